@@ -5,6 +5,9 @@
 mod codec;
 
 pub use self::codec::Codec;
+pub use self::codec::Decoder;
+pub use self::codec::Undecoded;
+pub use self::codec::unreadable;
 
 /// The public API and the event stream.
 pub mod v1 {

@@ -3,12 +3,13 @@
 
 use std::pin::Pin;
 
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::Stream;
 use futures_util::StreamExt as _;
 use futures_util::TryStreamExt as _;
 use futures_util::stream;
-use prost::Message;
+use prost::Message as _;
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::Streaming;
@@ -24,10 +25,13 @@ use super::status;
 use super::too_large;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
+use crate::codec::command::sent::Sent;
+use crate::codec::command::sent::independent_commands;
 use crate::ledger::Command;
 use crate::ledger::Grant;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
+use crate::proto::unreadable;
 use crate::proto::v1;
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
@@ -58,6 +62,23 @@ impl Api {
     pub(super) async fn run_batch(
         &self,
         caller: &Caller,
+        message: Bytes,
+    ) -> Result<v1::BatchResponse, Status> {
+        let Some(commands) = independent_commands(&message) else {
+            return self.run_message(caller, v1::BatchRequest::decode(message).map_err(unreadable)?).await;
+        };
+        let (mut each, mut resource) = (Each::with_capacity(commands.len()), None);
+        for command in commands {
+            each.add(caller, Sent::read(command, &mut resource).map_err(unreadable)?, in_batch);
+        }
+        drop(message);
+        Ok(v1::BatchResponse { results: self.run_each(caller, each).await, ..Default::default() })
+    }
+
+    /// A batch that says more than its commands, or has too few or too many.
+    async fn run_message(
+        &self,
+        caller: &Caller,
         batch: v1::BatchRequest,
     ) -> Result<v1::BatchResponse, Status> {
         let malformed = |error| status::malformed(&error);
@@ -73,40 +94,20 @@ impl Api {
             let problem = "is for atomic batches; of this one each command has its own";
             return Err(malformed(Malformed::new("request_id", problem)));
         }
-        let in_batch = |position: usize| format!("commands[{position}]");
-        let results = self.run_each(caller, batch.commands, in_batch).await;
-        Ok(v1::BatchResponse { results, ..Default::default() })
+        let mut each = Each::with_capacity(batch.commands.len());
+        for command in batch.commands {
+            each.add(caller, Sent::Message(Box::new(command)), in_batch);
+        }
+        Ok(v1::BatchResponse { results: self.run_each(caller, each).await, ..Default::default() })
     }
 
-    /// Has commands decided each on its own, in order. `prefix` names a command in errors.
-    async fn run_each(
-        &self,
-        caller: &Caller,
-        commands: Vec<v1::BatchCommand>,
-        prefix: impl Fn(usize) -> String,
-    ) -> Vec<v1::BatchResult> {
-        struct Read {
-            tag: u64,
-            holders: usize,
-            /// How it is answered, unless it is malformed.
-            answer: Result<answer::Shape, Malformed>,
-        }
-        let mut asked = Vec::with_capacity(commands.len());
-        let mut requests = Vec::with_capacity(commands.len());
-        for (position, v1::BatchCommand { tag, command: message }) in commands.into_iter().enumerate() {
-            let holders = message.as_ref().map_or(0, call::holders_asked);
-            let answer = request(caller, message, || prefix(position)).map(|request| {
-                let shape = answer::shape(&request.request.command);
-                requests.push(request);
-                shape
-            });
-            asked.push(Read { tag, holders, answer });
-        }
+    /// Has commands decided each on its own, in order.
+    async fn run_each(&self, caller: &Caller, Each { asked, requests }: Each) -> Vec<v1::BatchResult> {
         let mut decided = self.node.decide_all(requests, caller.deadline).await.into_iter();
         let bytes = share(asked.len());
         let mut explained = 0;
         let answered = asked.into_iter().map(|Read { tag, holders, answer }| {
-            let done = answer.map_err(Failure::from).and_then(|shape| {
+            let done = answer.map_err(|malformed| Failure::from(*malformed)).and_then(|shape| {
                 let outcome = decided.next().expect("every request has a result")?;
                 Ok((shape, call::result(outcome)?))
             });
@@ -194,14 +195,21 @@ impl Api {
 
     /// The results of a stream of commands, in order. What has come while earlier ones were decided
     /// is decided together.
-    pub(super) fn run_stream(&self, caller: Caller, commands: Streaming<v1::BatchCommand>) -> Results {
+    pub(super) fn run_stream(&self, caller: Caller, commands: Streaming<Bytes>) -> Results {
         let api = self.clone();
         let most = api.max_message_bytes;
         let commands = commands.map_err(move |said| too_large::explained_status(said, most));
-        let decide = move |commands| {
+        let mut resource = None;
+        let commands = commands.map(move |message| {
+            let message = message?;
+            Ok((Sent::read(&message, &mut resource).map_err(unreadable)?, message.len()))
+        });
+        let decide = move |commands: Vec<(Sent, usize)>| {
             let api = api.clone();
             let caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
-            async move { api.run_each(&caller, commands, |_| String::new()).await }
+            let mut each = Each::with_capacity(commands.len());
+            commands.into_iter().for_each(|(command, _)| each.add(&caller, command, |_| String::new()));
+            async move { api.run_each(&caller, each).await }
         };
         Box::pin(until_open(chunks(commands), decide))
     }
@@ -219,9 +227,10 @@ where
     let parts = Some(Box::pin(parts));
     let results = stream::unfold((parts, decide), |(parts, decide)| async move {
         let mut parts = parts?;
-        let mut commands = Vec::new();
+        let part = parts.next().await?;
+        let mut commands = Vec::with_capacity(part.len());
         let mut broken = None;
-        for command in parts.next().await? {
+        for command in part {
             match command {
                 Ok(command) => commands.push(command),
                 Err(status) => broken = Some(status),
@@ -234,16 +243,17 @@ where
             broken.get_or_insert_with(|| Status::unavailable(problem));
         }
         let go_on = if broken.is_none() { Some(parts) } else { None };
-        let results: Vec<_> = results.into_iter().map(Ok).chain(broken.map(Err)).collect();
+        let results = results.into_iter().map(Ok).chain(broken.map(Err));
         Some((stream::iter(results), (go_on, decide)))
     });
     results.flatten()
 }
 
-/// What has come of a stream while nobody looked, in parts that are decided together.
-fn chunks<T: Message>(
-    commands: impl Stream<Item = Result<T, Status>> + Unpin,
-) -> impl Stream<Item = Vec<Result<T, Status>>> {
+/// What has come of a stream while nobody looked, in parts that are decided together. Each command comes with
+/// how many bytes it had.
+fn chunks<T>(
+    commands: impl Stream<Item = Result<(T, usize), Status>> + Unpin,
+) -> impl Stream<Item = Vec<Result<(T, usize), Status>>> {
     stream::unfold(commands, |mut commands| async move {
         let mut chunk = vec![commands.next().await?];
         let mut bytes = size(&chunk[0]);
@@ -260,11 +270,52 @@ fn chunks<T: Message>(
     })
 }
 
-fn size<T: Message>(command: &Result<T, Status>) -> usize {
-    command.as_ref().map_or(0, Message::encoded_len)
+fn size<T>(command: &Result<(T, usize), Status>) -> usize {
+    command.as_ref().map_or(0, |(_, bytes)| *bytes)
 }
 
-/// What a command of an atomic batch says besides what is to be done.
+/// Commands that are decided each on its own.
+struct Each {
+    asked: Vec<Read>,
+    /// Of those that are not malformed.
+    requests: Vec<Prepared>,
+}
+
+struct Read {
+    tag: u64,
+    holders: usize,
+    /// How it is answered, unless it is malformed.
+    answer: Result<answer::Shape, Box<Malformed>>,
+}
+
+impl Each {
+    fn with_capacity(commands: usize) -> Self {
+        Self { asked: Vec::with_capacity(commands), requests: Vec::with_capacity(commands) }
+    }
+
+    /// `prefix` names a command in errors, by its position.
+    fn add(&mut self, caller: &Caller, sent: Sent, prefix: fn(usize) -> String) {
+        let (tag, holders, request) = match sent {
+            Sent::Plain { tag, id, command } => (tag, 0, Ok(call::identified(caller, id, command))),
+            Sent::Message(message) => {
+                let Asked { tag, holders } = Asked::of(&message);
+                (tag, holders, request(caller, message.command, || prefix(self.asked.len())))
+            }
+        };
+        let answer = request.map_err(Box::new).map(|request| {
+            let shape = answer::shape(&request.request.command);
+            self.requests.push(request);
+            shape
+        });
+        self.asked.push(Read { tag, holders, answer });
+    }
+}
+
+fn in_batch(position: usize) -> String {
+    format!("commands[{position}]")
+}
+
+/// What a command of a batch says besides what is to be done.
 struct Asked {
     tag: u64,
     /// How many holders it wants to be told of.
@@ -326,12 +377,11 @@ fn request(
 mod tests {
     use super::*;
 
-    fn command(bytes: usize) -> Result<v1::BatchCommand, Status> {
-        let reserve = v1::ReserveRequest { job: "x".repeat(bytes), ..Default::default() };
-        Ok(v1::BatchCommand { tag: 0, command: Some(command::Message::Reserve(reserve)) })
+    fn command(bytes: usize) -> Result<((), usize), Status> {
+        Ok(((), bytes))
     }
 
-    async fn lengths(commands: Vec<Result<v1::BatchCommand, Status>>) -> Vec<usize> {
+    async fn lengths(commands: Vec<Result<((), usize), Status>>) -> Vec<usize> {
         chunks(stream::iter(commands)).map(|chunk| chunk.len()).collect().await
     }
 

@@ -14,13 +14,13 @@ use std::task::ready;
 use futures_util::future::Either;
 use tokio::time::Instant;
 use tonic::body::Body;
-use tonic::codegen::BoxFuture;
 use tonic::codegen::http::Request;
 use tonic::codegen::http::Response;
 use tonic::service::Routes;
 use tower::Service;
 
 use super::Api;
+use super::ledger::Answer;
 use super::no_time::Unread;
 use super::too_large;
 use super::unfinished::Room;
@@ -33,7 +33,6 @@ use crate::proto::v1::cluster_server::ClusterServer;
 use crate::proto::v1::events_server;
 use crate::proto::v1::events_server::EventsServer;
 use crate::proto::v1::ledger_server;
-use crate::proto::v1::ledger_server::LedgerServer;
 use crate::proto::v1::query_server;
 use crate::proto::v1::query_server::QueryServer;
 use crate::proto::v1::quotas_server;
@@ -44,15 +43,13 @@ use crate::proto::v1::quotas_server::QuotasServer;
 pub struct Services(Arc<All>);
 
 struct All {
-    ledger: LedgerServer<Api>,
+    api: Api,
     quotas: QuotasServer<Api>,
     query: QueryServer<Api>,
     events: EventsServer<Api>,
     cluster: ClusterServer<Api>,
     others: Routes,
     unfinished: Room,
-    node: Arc<Node>,
-    max_message_bytes: usize,
 }
 
 impl Services {
@@ -60,15 +57,13 @@ impl Services {
     pub fn new(node: &Arc<Node>, max_message_bytes: usize, others: Routes) -> Self {
         let api = Api { node: Arc::clone(node), max_message_bytes };
         Self(Arc::new(All {
-            ledger: LedgerServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
+            api: api.clone(),
             quotas: QuotasServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
             query: QueryServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
             events: EventsServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
             cluster: ClusterServer::new(api).max_decoding_message_size(max_message_bytes),
             others,
             unfinished: Room::default(),
-            node: Arc::clone(node),
-            max_message_bytes,
         }))
     }
 }
@@ -86,13 +81,13 @@ impl Service<Request<Body>> for Services {
         let all = &*self.0;
         let came = Came(Instant::now());
         request.extensions_mut().insert(came);
-        let unread = Unread::new(&all.node, came, &request);
+        let unread = Unread::new(&all.api.node, came, &request);
         let path = request.uri().path();
         let is_short = unhurried::is_short(path);
         let service = path.split('/').nth(1).unwrap_or_default();
         let bounded = move |request: Request<Body>| request.map(|body| all.unfinished.bound(body, unread));
         let answer = match service {
-            ledger_server::SERVICE_NAME => all.ledger.clone().call(bounded(request)),
+            ledger_server::SERVICE_NAME => all.api.clone().ledger(bounded(request)),
             quotas_server::SERVICE_NAME => all.quotas.clone().call(bounded(request)),
             query_server::SERVICE_NAME => all.query.clone().call(bounded(request)),
             events_server::SERVICE_NAME => all.events.clone().call(bounded(request)),
@@ -103,11 +98,9 @@ impl Service<Request<Body>> for Services {
             }
         };
         let answer = unhurried::answered(is_short, answer);
-        Answering { answer, max_message_bytes: Some(all.max_message_bytes) }
+        Answering { answer, max_message_bytes: Some(all.api.max_message_bytes) }
     }
 }
-
-type Answer = BoxFuture<Response<Body>, Infallible>;
 
 /// The answer to a call, on its way.
 pub struct Answering {

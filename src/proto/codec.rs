@@ -1,17 +1,20 @@
-//! How messages lie in the bytes of a connection: as gRPC has it, with no more memory for each than it takes.
+//! How messages lie in the bytes of a connection: as gRPC has it, each put there and taken out as a whole.
 //!
 //! The usual codec begins with 8 KiB for each message, which most do not need, and copies a large one each time that
 //! it has outgrown them.
 
 use std::marker::PhantomData;
 
+use bytes::Buf as _;
+use bytes::BufMut as _;
+use bytes::Bytes;
+use prost::DecodeError;
 use prost::Message;
 use tonic::Status;
 use tonic::codec;
 use tonic::codec::BufferSettings;
+use tonic::codec::DecodeBuf;
 use tonic::codec::EncodeBuf;
-use tonic_prost::ProstCodec;
-use tonic_prost::ProstDecoder;
 
 /// Most messages of which there are many take less.
 const USUAL_BYTES: usize = 512;
@@ -36,18 +39,64 @@ impl<T: Message + 'static, U: Message + Default + 'static> codec::Codec for Code
     type Encode = T;
     type Decode = U;
     type Encoder = Encoder<T>;
-    type Decoder = ProstDecoder<U>;
+    type Decoder = Decoder<U>;
 
     fn encoder(&mut self) -> Encoder<T> {
         Encoder(PhantomData)
     }
 
-    fn decoder(&mut self) -> ProstDecoder<U> {
-        ProstCodec::<T, U>::raw_decoder(settings())
+    fn decoder(&mut self) -> Decoder<U> {
+        Decoder::default()
     }
 }
 
-/// Knows how long a message is before it writes it.
+/// Sends `T`, and receives the bytes of messages.
+#[derive(Default)]
+pub struct Undecoded<T>(PhantomData<T>);
+
+impl<T: Message + 'static> codec::Codec for Undecoded<T> {
+    type Encode = T;
+    type Decode = Bytes;
+    type Encoder = Encoder<T>;
+    type Decoder = Decoder<Bytes>;
+
+    fn encoder(&mut self) -> Encoder<T> {
+        Encoder(PhantomData)
+    }
+
+    fn decoder(&mut self) -> Decoder<Bytes> {
+        Decoder(Ok)
+    }
+}
+
+/// What gRPC says of bytes that are no message.
+pub fn unreadable(error: DecodeError) -> Status {
+    Status::internal(error.to_string())
+}
+
+/// Takes a message out of the connection as a whole before it looks into it: there every byte is a call.
+pub struct Decoder<U>(fn(Bytes) -> Result<U, DecodeError>);
+
+impl<U: Message + Default> Default for Decoder<U> {
+    fn default() -> Self {
+        Self(U::decode)
+    }
+}
+
+impl<U> codec::Decoder for Decoder<U> {
+    type Item = U;
+    type Error = Status;
+
+    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
+        self.0(from.copy_to_bytes(from.remaining())).map(Some).map_err(unreadable)
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        settings()
+    }
+}
+
+/// Puts a message into the connection as a whole.
 pub struct Encoder<T>(PhantomData<T>);
 
 impl<T: Message> codec::Encoder for Encoder<T> {
@@ -55,8 +104,7 @@ impl<T: Message> codec::Encoder for Encoder<T> {
     type Error = Status;
 
     fn encode(&mut self, message: T, to: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        to.reserve(message.encoded_len());
-        message.encode_raw(to);
+        to.put_slice(&message.encode_to_vec());
         Ok(())
     }
 

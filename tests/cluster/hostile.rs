@@ -177,6 +177,19 @@ async fn calls_without_a_message_are_refused_and_do_no_harm_to_a_node() {
                 assert_eq!(status.code(), too_large, "{method}: {status:?}");
             }
         }
+        let channel = channel_settings(&node.client_address()).expect("an address").connect_lazy();
+        let methods = include_str!("../../proto/quorate/v1/ledger.proto").lines();
+        for (method, _) in methods.filter_map(|line| line.strip_prefix("  rpc ")?.split_once('(')) {
+            let call = http::Request::post(format!("/quorate.v1.Ledger/{method}")).body(Body::empty());
+            let answer = channel.clone().oneshot(call.expect("a request")).await.expect("an answer");
+            let code = Status::from_header_map(answer.headers()).map(|status| status.code());
+            assert_ne!(code, Some(Code::Unimplemented), "{method} is not answered");
+        }
+        // A batch with such bytes for a command, and a method that there is not.
+        for (method, code) in [("Batch", Code::Internal), ("Borrow", Code::Unimplemented)] {
+            let (method, body) = (format!("/quorate.v1.Ledger/{method}"), "\0\0\0\0\u{a}\u{1a}\u{8}nonsense");
+            assert_eq!(refusal(&channel, [&cluster.name, &id], &method, body).await.code(), code, "{method}");
+        }
     })
     .await;
 }

@@ -15,9 +15,9 @@ use tonic::codec::EncodeBuf;
 use tonic::codec::Encoder;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
-use tonic_prost::ProstDecoder;
 
 use crate::client::DECODE_LIMIT_BYTES;
+use crate::proto::Decoder;
 
 /// Sends an encoded message, as the stubs send theirs.
 pub(super) async fn unary<A: Message + Default + Send + 'static>(
@@ -37,14 +37,14 @@ impl<A: Message + Default + Send + 'static> Codec for Encoded<A> {
     type Encode = Bytes;
     type Decode = A;
     type Encoder = Plain;
-    type Decoder = ProstDecoder<A>;
+    type Decoder = Decoder<A>;
 
     fn encoder(&mut self) -> Plain {
         Plain
     }
 
-    fn decoder(&mut self) -> ProstDecoder<A> {
-        ProstDecoder::default()
+    fn decoder(&mut self) -> Decoder<A> {
+        Decoder::default()
     }
 }
 

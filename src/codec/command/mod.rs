@@ -10,11 +10,13 @@
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold` | reservations and what becomes of them |
 //! | `plain` | reservations in the log, as most are |
+//! | `sent` | the same as clients send them |
 //! | `template` | templates, and whole plans |
 
 mod hold;
 mod plain;
 mod policy;
+pub mod sent;
 mod template;
 pub(super) mod tree;
 

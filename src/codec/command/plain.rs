@@ -14,6 +14,7 @@ use crate::ledger::Labels;
 use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::command::Line;
+use crate::ledger::command::MAX_LINES;
 use crate::ledger::command::Mode;
 use crate::ledger::command::Reserve;
 use crate::ledger::hold::Tags;
@@ -21,7 +22,7 @@ use crate::ledger::hold::Tags;
 const WHAT: &str = "a reservation";
 
 /// The field of `BatchCommand` with a reservation.
-const RESERVE: u32 = 16;
+pub(super) const RESERVE: u32 = 16;
 
 /// A reservation that can be written here: without labels.
 pub(in crate::codec) fn plain_reserve(command: &Command) -> Option<&Reserve> {
@@ -68,13 +69,25 @@ pub(in crate::codec) fn read_plain_reserve(command: &[u8], resource: &mut Option
     if !fields.rest().is_empty() {
         return None;
     }
+    let (id, command) = read_reserve_request(message, resource)?;
+    id.is_empty().then_some(command)
+}
+
+/// The same from the bytes of a `ReserveRequest`, with what it has for a request id: that need not be text.
+#[inline]
+pub(super) fn read_reserve_request<'a>(
+    message: &'a [u8],
+    resource: &mut Option<Name>,
+) -> Option<(&'a [u8], Command)> {
+    let mut id: &[u8] = &[];
     let mut lines = Vec::with_capacity(1);
     let (mut mode, mut commit, mut ttl_ms) = (Mode::Strict, false, None);
     let (mut job, mut consumer) = ("", "");
     let mut fields = Fields::new(WHAT, message);
     while let Some(field) = fields.next().ok()? {
         match field {
-            2 => lines.push(line(fields.bytes().ok()?, resource)?),
+            1 if id.is_empty() => id = fields.bytes().ok()?,
+            2 if lines.len() < MAX_LINES => lines.push(line(fields.bytes().ok()?, resource)?),
             3 => mode = hold::mode(i32::try_from(fields.number().ok()?).ok()?).ok()?,
             4 => commit = fields.number().ok()? != 0,
             5 => ttl_ms = Some(fields.number().ok()?),
@@ -87,7 +100,7 @@ pub(in crate::codec) fn read_plain_reserve(command: &[u8], resource: &mut Option
         ("", "") => None,
         (job, consumer) => Some(Arc::new(Tags::new(job, consumer, Labels::default()).ok()?)),
     };
-    Reserve::with(lines, mode, commit, ttl_ms, tags).map(Command::Reserve).ok()
+    Some((id, Command::Reserve(Reserve::with(lines, mode, commit, ttl_ms, tags).ok()?)))
 }
 
 fn line(message: &[u8], last: &mut Option<Name>) -> Option<Line> {
@@ -202,7 +215,12 @@ mod tests {
         let plain = of(v1::ReserveRequest::default());
         let behind = |more: &[u8]| [plain.as_slice(), more].concat();
         let labels = [("team".to_owned(), "ml".to_owned())].into();
+        let empty_minimum = [line("acme", "1").encode_to_vec().as_slice(), &[0x2A, 0]].concat();
+        let mut partial = plain[..3].to_vec();
+        Writer(&mut partial).encoded(2, &empty_minimum);
+        Writer(&mut partial).number(3, 2u8);
         let unusual = [
+            with_length(partial),
             of(v1::ReserveRequest { labels, ..Default::default() }),
             of(v1::ReserveRequest { largest_holders: 1, ..Default::default() }),
             of(v1::ReserveRequest { request_id: "one".into(), ..Default::default() }),
