@@ -96,15 +96,19 @@ impl Tree {
     /// A scope stands below the one whose number is the rest of its own.
     fn path(&self, level: usize, number: usize) -> String {
         if level == 0 {
-            return self.root.clone();
+            // With room for all that follows: streams ask for a path with every command.
+            let mut root = String::with_capacity(self.root.len() + 16 * self.shape.depth);
+            root.push_str(&self.root);
+            return root;
         }
-        let above = self.path(level - 1, number % self.shape.width(level - 1));
-        let name = match level {
-            _ if level + 1 == self.shape.depth => "user".to_owned(),
-            1 => "team".to_owned(),
-            _ => format!("group{level}-"),
-        };
-        format!("{above}/{name}{number}")
+        let mut path = self.path(level - 1, number % self.shape.width(level - 1));
+        let mut digits = itoa::Buffer::new();
+        match level {
+            _ if level + 1 == self.shape.depth => path.push_str("/user"),
+            1 => path.push_str("/team"),
+            _ => path.extend(["/group", digits.format(level), "-"]),
+        }
+        path + digits.format(number)
     }
 
     /// One unit at a leaf.

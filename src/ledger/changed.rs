@@ -11,7 +11,7 @@ const EXPECTED: usize = 100_000;
 
 /// So many places there are to remember that an account was noted; which of them is its own follows from its
 /// numbers.
-const RECENT: usize = 32;
+const RECENT: usize = 2_048;
 
 /// The rows that changed, in that order. A row may be there more than once, but not for every command: the
 /// accounts at the top of a tree change with each.
@@ -21,6 +21,8 @@ pub(super) struct Changed {
     /// sorted.
     holds: Vec<HoldId>,
     requests: Vec<RequestId>,
+    /// Requests that were forgotten: among the new ones they would spoil the order of both. That is never taken back.
+    forgotten: Vec<RequestId>,
     others: Vec<RowKey>,
     /// Accounts of which nothing changed but what is counted there.
     counted: Vec<(ScopeId, ResourceId)>,
@@ -30,8 +32,14 @@ pub(super) struct Changed {
 }
 
 /// Where some accounts stand in a list. They do so only if they are found there: it may have become shorter.
-#[derive(Debug, Clone, Default)]
-struct Recent([u32; RECENT]);
+#[derive(Debug, Clone)]
+struct Recent(Box<[u32; RECENT]>);
+
+impl Default for Recent {
+    fn default() -> Self {
+        Self(Box::new([0; RECENT]))
+    }
+}
 
 impl Recent {
     /// Adds an account to the list, unless it is known to be there.
@@ -76,13 +84,17 @@ impl Changed {
         }
     }
 
+    pub(super) fn note_forgotten(&mut self, request: RequestId) {
+        self.forgotten.push(request);
+    }
+
     /// An account of which nothing else changes.
     pub(super) fn note_counted(&mut self, scope: ScopeId, resource: ResourceId) {
         self.recently_counted.note(&mut self.counted, scope, resource, (scope, resource));
     }
 
     pub(super) fn len(&self) -> usize {
-        self.holds.len() + self.requests.len() + self.others.len() + self.counted.len()
+        self.holds.len() + self.requests.len() + self.forgotten.len() + self.others.len() + self.counted.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -92,6 +104,7 @@ impl Changed {
     pub(super) fn clear(&mut self) {
         self.holds.clear();
         self.requests.clear();
+        self.forgotten.clear();
         self.others.clear();
         self.counted.clear();
     }
@@ -136,6 +149,7 @@ impl Changed {
 
     fn take_rows(&mut self) -> Vec<RowKey> {
         let mut keys = Vec::with_capacity(self.len());
+        self.requests.splice(..0, std::mem::take(&mut self.forgotten));
         let (holds, requests, others) =
             (sorted(&mut self.holds), sorted(&mut self.requests), sorted(&mut self.others));
         // That of a hold comes before some of the others.

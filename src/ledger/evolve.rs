@@ -108,7 +108,7 @@ impl State {
         let decided = Decided { fingerprint, revision: self.revision, verdict };
         let changed = &mut self.changed;
         changed.note(RowKey::Request(id));
-        self.requests.insert(id, decided, self.time, |forgotten| changed.note(RowKey::Request(forgotten)));
+        self.requests.insert(id, decided, self.time, |forgotten| changed.note_forgotten(forgotten));
     }
 
     /// Says that a row is about to change.

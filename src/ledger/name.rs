@@ -101,21 +101,36 @@ impl fmt::Display for Name {
     }
 }
 
-/// The rule, in one pass: every node reads every path of the log.
-fn is_path(text: &[u8]) -> bool {
-    let (mut segments, mut length) = (1, 0);
-    for byte in text {
-        match byte {
-            b'/' if length > 0 => (segments, length) = (segments + 1, 0),
-            b'.' | b'_' | b'-' if length > 0 => length += 1,
-            byte if byte.is_ascii_alphanumeric() => length += 1,
-            _ => return false,
-        }
-        if length > MAX_NAME {
-            return false;
-        }
+/// What a byte is in a path. A sign cannot begin a segment.
+const SLASH: u8 = 1;
+const SIGN: u8 = 2;
+const FORBIDDEN: u8 = 4;
+
+const KINDS: [u8; 256] = {
+    let (mut kinds, mut byte) = ([FORBIDDEN; 256], 0u8);
+    while byte.is_ascii() {
+        kinds[byte as usize] = match byte {
+            b'/' => SLASH,
+            b'.' | b'_' | b'-' => SIGN,
+            _ if byte.is_ascii_alphanumeric() => 0,
+            _ => FORBIDDEN,
+        };
+        byte += 1;
     }
-    length > 0 && segments <= MAX_DEPTH
+    kinds
+};
+
+/// The rule, in one pass in which the processor has nothing to guess: every node reads every path of the log.
+fn is_path(text: &[u8]) -> bool {
+    let (mut slashes, mut begins, mut wrong) = (0, true, 0);
+    for byte in text {
+        let kind = KINDS[usize::from(*byte)];
+        wrong |= if begins { kind } else { kind & FORBIDDEN };
+        begins = kind == SLASH;
+        slashes += usize::from(begins);
+    }
+    let are_short = || text.split(|byte| *byte == b'/').all(|segment| segment.len() <= MAX_NAME);
+    wrong == 0 && !begins && slashes < MAX_DEPTH && (text.len() <= MAX_NAME || are_short())
 }
 
 /// What is wrong with a text that is no path: its first segment that is wrong, or that it has too many.

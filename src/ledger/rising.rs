@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 struct Chunk<K, V> {
     /// The key of its last entry: the row of chunks is searched without looking into them.
     last: K,
-    entries: Vec<(K, V)>,
+    entries: VecDeque<(K, V)>,
 }
 
 /// The map, in chunks of at most `MOST` entries.
@@ -68,7 +68,7 @@ impl<K: Copy + Ord, V, const MOST: usize> Rising<K, V, MOST> {
 
     /// The entry with the least key.
     pub(super) fn first(&self) -> Option<(K, &V)> {
-        self.chunks.front()?.entries.first().map(|(key, value)| (*key, value))
+        self.chunks.front()?.entries.front().map(|(key, value)| (*key, value))
     }
 
     /// Ascending.
@@ -100,14 +100,14 @@ impl<K: Copy + Ord, V, const MOST: usize> Rising<K, V, MOST> {
                     place = Place { chunk: place.chunk - 1, entry: chunk.entries.len() };
                 }
                 _ => {
-                    let mut entries = Vec::with_capacity(MOST);
-                    entries.push((key, value));
+                    let mut entries = VecDeque::with_capacity(MOST);
+                    entries.push_back((key, value));
                     self.chunks.push_back(Chunk { last: key, entries });
                     return None;
                 }
             }
         } else if self.chunks[place.chunk].entries.len() == MOST {
-            place = self.split(place);
+            place = self.hand_down(place).unwrap_or_else(|| self.split(place));
         }
         let chunk = &mut self.chunks[place.chunk];
         chunk.entries.insert(place.entry, (key, value));
@@ -119,9 +119,9 @@ impl<K: Copy + Ord, V, const MOST: usize> Rising<K, V, MOST> {
     pub(super) fn remove(&mut self, key: K) -> Option<V> {
         let Place { chunk: position, entry } = self.find(key).ok()?;
         let chunk = &mut self.chunks[position];
-        let (_, value) = chunk.entries.remove(entry);
+        let (_, value) = chunk.entries.remove(entry)?;
         self.len -= 1;
-        match chunk.entries.last() {
+        match chunk.entries.back() {
             Some((last, _)) => {
                 chunk.last = *last;
                 if chunk.entries.len() < MOST / 2 {
@@ -135,10 +135,28 @@ impl<K: Copy + Ord, V, const MOST: usize> Rising<K, V, MOST> {
         Some(value)
     }
 
+    /// Makes room in a full chunk by filling the one before, if that has some, and says where a place is now. Keys that
+    /// rise somewhere before the end, as those of each of many clients do, would else leave all chunks half empty.
+    fn hand_down(&mut self, place: Place) -> Option<Place> {
+        let before = place.chunk.checked_sub(1)?;
+        let mut both = self.chunks.range_mut(before..);
+        let (lower, full) = (both.next()?, both.next()?);
+        if lower.entries.len() == MOST {
+            return None;
+        }
+        if place.entry == 0 {
+            return Some(Place { chunk: before, entry: lower.entries.len() });
+        }
+        let moved = place.entry.min(MOST - lower.entries.len());
+        lower.last = full.entries[moved - 1].0;
+        lower.entries.extend(full.entries.drain(..moved));
+        Some(Place { chunk: place.chunk, entry: place.entry - moved })
+    }
+
     /// Makes two of a full chunk and says where in them a place is now.
     fn split(&mut self, place: Place) -> Place {
         let chunk = &mut self.chunks[place.chunk];
-        let mut entries = Vec::with_capacity(MOST);
+        let mut entries = VecDeque::with_capacity(MOST);
         entries.extend(chunk.entries.drain(MOST / 2..));
         let upper = Chunk { last: chunk.last, entries };
         chunk.last = chunk.entries[MOST / 2 - 1].0;
@@ -243,11 +261,20 @@ mod tests {
         assert_eq!(map.len(), model.len());
         assert_eq!(map.first(), model.first_key_value().map(|(key, value)| (*key, value)));
         for chunk in &map.chunks {
-            assert_eq!(Some(chunk.last), chunk.entries.last().map(|(key, _)| *key));
+            assert_eq!(Some(chunk.last), chunk.entries.back().map(|(key, _)| *key));
             assert!(chunk.entries.len() <= MOST && chunk.entries.capacity() <= MOST);
         }
         // Not much room is wasted, whatever was removed.
         assert!(map.chunks.len() <= 2 + map.len() / (MOST * 3 / 8));
+    }
+
+    #[test]
+    fn keys_that_rise_before_the_end_fill_their_chunks() {
+        let mut map = Rising::<u16, u32, MOST>::default();
+        for key in (5_000..5_003).chain(0..1_597) {
+            map.insert(key, 0);
+        }
+        assert!(map.chunks.len() <= 102, "{} chunks for what fills 100", map.chunks.len());
     }
 
     proptest! {

@@ -39,12 +39,17 @@ pub(super) fn warm(state: &State, requests: &[Request]) {
     for hash in &hashes {
         black_box(state.paths.peek(*hash));
     }
-    let mut ids: Vec<ScopeId> = hashes.iter().filter_map(|hash| state.paths.guess(*hash)).collect();
+    let mut ids = Vec::with_capacity(TOGETHER);
+    ids.extend(hashes.iter().filter_map(|hash| state.paths.guess(*hash)));
     for hold in &holds {
         black_box(hold.lines.len());
     }
     ids.extend(holds.iter().flat_map(|hold| hold.lines.iter().map(|line| line.scope)));
-    look_at(state, &ids);
+    // The text of a path, and the number of its owners in front of it.
+    for scope in look_at(state, &ids) {
+        let path = scope.path.as_str().as_bytes();
+        black_box((path.first().copied(), path.last().copied()));
+    }
 }
 
 /// Looks at what rows are made of, before they are written.
@@ -63,20 +68,20 @@ pub fn warm_accounts(state: &State, accounts: &[(ScopeId, ResourceId)]) {
 }
 
 /// Looks at scopes with their accounts and quotas.
-fn look_at(state: &State, ids: &[ScopeId]) {
+fn look_at<'a>(state: &'a State, ids: &[ScopeId]) -> Vec<&'a Scope> {
     for id in ids {
         black_box(state.scopes.get(id.0 as usize).is_some_and(Option::is_some));
     }
-    let scopes: Vec<&Scope> =
-        ids.iter().filter_map(|id| state.scopes.get(id.0 as usize)?.as_deref()).collect();
+    let mut scopes = Vec::with_capacity(ids.len());
+    scopes.extend(ids.iter().filter_map(|id| state.scopes.get(id.0 as usize)?.as_deref()));
+    // Before anything that depends on what is found there: a wrong guess of the processor ends its looking ahead.
+    for scope in &scopes {
+        black_box((scope.parent, scope.accounts.spilled(), scope.path.as_str().len()));
+    }
     for scope in &scopes {
         let account = scope.accounts.first();
         black_box(account.map(|account| (account.used, account.sequence)));
         black_box(account.and_then(|account| account.quota.as_ref()).map(|quota| quota.policy.limit));
-        black_box(scope.parent);
     }
-    // The text of a path, and the number of its owners in front of it.
-    for scope in &scopes {
-        black_box(scope.path.as_str().as_bytes().last().copied());
-    }
+    scopes
 }

@@ -1,9 +1,9 @@
 //! Which rows of accounts are behind what was counted there, and whose turn it is to be written.
 //!
-//! They take turns in the order of their keys, about as many at each checkpoint as accounts changed: so a row is
+//! They take turns in the order of their keys, at each checkpoint one for a few accounts that changed: so a row is
 //! written with its neighbours, and once for all that changed until then. What is counted at the others stands in a
-//! record of that checkpoint (`codec::counted`), until all of their rows have had a turn. In a ledger in which most
-//! accounts change all the time, each has its turn at every checkpoint, and there are no such records.
+//! record of that checkpoint (`codec::counted`), until all of their rows have had a turn. In a small ledger
+//! each has its turn at every checkpoint, and there are no such records.
 
 use std::collections::VecDeque;
 
@@ -18,6 +18,9 @@ use crate::ledger::State;
 use crate::ledger::rows::RowKey;
 use crate::store::Space;
 use crate::store::StateStore;
+
+/// One row is written for so many accounts that changed: it takes about as long as what is counted at all of them.
+const CHANGED_PER_ROW: usize = 8;
 
 /// So many scopes have their turn at least: all of a small ledger.
 const LEAST: usize = 64;
@@ -82,7 +85,7 @@ impl Behind {
             (self.next, self.end, self.begun) = (0, self.scopes.len(), self.records.back().copied());
         }
         let share = self.scopes.len().div_ceil(ROUND) * (1 + self.records.len() / MANY);
-        let most = counted.len().max(LEAST).max(share);
+        let most = (counted.len() / CHANGED_PER_ROW).max(LEAST).max(share);
         let first = self.next;
         let mut turn = Turn::default();
         // A scope may have many accounts.

@@ -5,6 +5,9 @@
 //! of the disk as a part of the events, however large the state is. Its rows are written first and in
 //! several batches, and then what says that it is complete: one that is not is none.
 //!
+//! A keyframe is read as a whole, and each key costs more than the row under it: so neighbours of one kind share a
+//! record.
+//!
 //! Requests are left out: nobody reads them, and they are most of the rows.
 
 use super::behind::Behind;
@@ -31,6 +34,12 @@ use crate::store::StateStore;
 
 /// A keyframe is due after so many events for every row of the last one.
 const EVENTS_PER_ROW: u64 = 4;
+
+/// To copy a row takes a part of what it takes to load one.
+const COPIED_PER_STEP: usize = 4 * ROWS_PER_STEP;
+
+/// A record takes no more rows when it has so many bytes.
+const RECORD_BYTES: usize = 16 << 10;
 
 /// A complete keyframe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,23 +134,35 @@ fn copy_some(
     from: &[u8],
     prefix: &[u8],
 ) -> Result<(Batch, usize, Option<Vec<u8>>), RecoveryError> {
-    let (mut batch, mut copied, mut next, mut problem) = (Batch::default(), 0, None, None);
+    let (mut joined, mut copied, mut next, mut problem) = (Vec::new(), 0, None, None);
     records::scan(store, records::WITHOUT_REQUESTS, from, keys::ROWS.1, &mut |key, record| {
-        if copied >= ROWS_PER_STEP {
+        if copied >= COPIED_PER_STEP {
             next = Some(key.to_vec());
             return false;
         }
-        let complete = counted.complete(record);
-        match complete.and_then(|record| Ok((rows::split(&record)?.len(), record.into_owned()))) {
-            Ok((rows, record)) => {
-                copied += rows;
-                batch.put(Space::Keyframes, [prefix, key].concat(), record);
-            }
+        match counted.complete(record).and_then(|record| join(&mut joined, key, &record)) {
+            Ok(rows) => copied += rows,
             Err(corrupt) => problem = Some(corrupt),
         }
         problem.is_none()
     })?;
+    let mut batch = Batch::default();
+    for (key, record) in joined {
+        batch.put(Space::Keyframes, [prefix, &key].concat(), record);
+    }
     problem.map_or(Ok((batch, copied, next)), |corrupt| Err(corrupt.into()))
+}
+
+/// Adds the rows of a record to the last one, or as the next; returns how many they are. Kinds stay apart: amounts
+/// cannot be read before the record with their resource was.
+fn join(joined: &mut Vec<(Vec<u8>, Vec<u8>)>, key: &[u8], record: &[u8]) -> Result<usize, Corrupt> {
+    match joined.last_mut() {
+        Some((first, last)) if first.first() == key.first() && last.len() < RECORD_BYTES => {
+            last.extend_from_slice(local::payload("rows of the state", record)?);
+        }
+        _ => joined.push((key.to_vec(), record.to_vec())),
+    }
+    Ok(rows::split(record)?.len())
 }
 
 /// The newest keyframe at or before a revision.

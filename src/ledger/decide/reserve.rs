@@ -142,7 +142,10 @@ fn find_lines<'a>(state: &'a State, lines: &'a [Line]) -> Result<Vec<Found<'a>>,
         if scope.is_none() {
             push_once(&mut unknown_scopes, &line.scope);
         }
-        let Some(resource) = state.resource_id(&line.resource) else {
+        // Most scopes count one resource: then it need not be looked for.
+        let counted = scope.and_then(|scope| scope.accounts().first()).map(|account| account.resource);
+        let counted = counted.filter(|id| state.resource(*id).name == line.resource);
+        let Some(resource) = counted.or_else(|| state.resource_id(&line.resource)) else {
             push_once(&mut unknown_resources, &line.resource);
             continue;
         };

@@ -24,6 +24,9 @@ const BLOCK_CACHE_BYTES: usize = 32 * MIB;
 /// How many bytes of events are compressed together.
 const EVENTS_TOGETHER: usize = 64 << 10;
 
+/// And of rows, which are read from one end to the other: to begin anew every 4 KiB costs time and room.
+const ROWS_TOGETHER: usize = 16 << 10;
+
 /// What the instances of one node share.
 #[derive(Clone)]
 pub(super) struct Shared {
@@ -118,8 +121,7 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
         (Instance::State, _) => DBCompressionType::Lz4,
     });
     if space == Space::Events {
-        // Level 1 instead of 3, and else what is usual: what is large comes compressed, and what is small is much
-        // the same.
+        // Level 1 instead of 3, and else what is usual: they come abridged, and what is left is much the same.
         options.set_compression_options(-14, 1, 0, 0);
     }
     // Memtables are allocated as they fill: an idle node pays for none of this. An atomic flush
@@ -130,15 +132,19 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
         _ => 64 * MIB,
     });
     options.set_max_write_buffer_number(3);
-    let is_everywhere = matches!(
-        space,
-        Space::Rows | Space::Holds | Space::Closed | Space::Requests | Space::Views | Space::History
-    );
-    if is_everywhere {
-        // What is flushed has something of all kinds of records, from the first to the last, so that everything
-        // below, or all of a stretch of the history, is written anew with it. That is done half as often as usual.
-        options.set_level_zero_file_num_compaction_trigger(8);
-    }
+    // What is flushed of these has something of all kinds of records, from the first to the last, so that everything
+    // below, or all of a stretch of the history, is written anew with it. That waits for more files than the usual four,
+    // or for 256 MiB of them: the longer, the less somebody looks for single records, and so into each file.
+    let files = match space {
+        Space::Views => 8,
+        Space::History => 16,
+        Space::Rows | Space::Holds | Space::Closed | Space::Requests => 24,
+        Space::Meta | Space::Entries | Space::Events | Space::Proofs | Space::Keyframes => 4,
+    };
+    options.set_level_zero_file_num_compaction_trigger(files);
+    // As far beyond it as usual.
+    options.set_level_zero_slowdown_writes_trigger(files + 16);
+    options.set_level_zero_stop_writes_trigger(files + 32);
 
     let mut blocks = BlockBasedOptions::default();
     if space == Space::Events {
@@ -168,6 +174,9 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
         | Space::Keyframes => {
             blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
         }
+    }
+    if matches!(space, Space::Rows | Space::Holds | Space::Closed | Space::Requests | Space::Keyframes) {
+        blocks.set_block_size(ROWS_TOGETHER);
     }
     if space == Space::Views {
         // They are asked for single records which may not be there.
