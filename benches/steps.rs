@@ -23,7 +23,7 @@ use openraft::storage::RaftStateMachine as _;
 use openraft::vote::leader_id_adv::LeaderId;
 use quorate::codec::batch;
 use quorate::codec::event::Position;
-use quorate::codec::event::WrittenEntry;
+use quorate::codec::event::abridged::AbridgedEntry;
 use quorate::ledger::Command;
 use quorate::ledger::Name;
 use quorate::ledger::Path;
@@ -153,7 +153,7 @@ impl Entries {
             }
             count(&mut time, || {
                 let position = Position { term: 1, index };
-                let mut events = WrittenEntry::new(&decoded.requests, &decoded.commands, position);
+                let mut events = AbridgedEntry::new(&decoded.requests, &decoded.commands, position);
                 let outcomes = apply_in_parts(&mut state, decoded.stamp, &decoded.requests, &mut |part| {
                     if writes_events {
                         events.add(part);

@@ -68,7 +68,7 @@ pub fn write(form: Form, record: &v1::ExportRecord, into: &mut Vec<u8>) -> io::R
     Ok(())
 }
 
-/// Adds an event as it is stored.
+/// Adds an event in full.
 pub fn write_event(form: Form, event: &[u8], into: &mut Vec<u8>) -> io::Result<()> {
     let leaf_hash = merkle::leaf(event).0.to_vec();
     match form {

@@ -16,7 +16,6 @@ use super::command::Logged;
 use super::fields::Fields;
 use super::fields::Writer;
 use super::packed;
-use super::packed::Packer;
 use super::required;
 use super::sha256::sha256;
 use crate::ledger::Command;
@@ -190,8 +189,7 @@ const LARGE: usize = 8 << 10;
 
 /// A payload as it is stored and sent: a large one is packed.
 pub fn pack(payload: Vec<u8>) -> Bytes {
-    // A packer for each: to make one takes some microseconds, and one that is kept would keep its memory.
-    if payload.len() < LARGE { payload.into() } else { Packer::default().compress(&payload) }
+    if payload.len() < LARGE { payload.into() } else { packed::pack(&payload) }
 }
 
 /// A payload from how it is stored.
@@ -326,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_payload_that_would_be_larger_than_any_is_corrupt() {
-        let packed = |length| Packer::default().compress(&vec![7; length]);
+        let packed = |length| packed::pack(&vec![7; length]);
         assert_eq!(unpack(&packed(LARGEST)).expect("the largest").len(), LARGEST);
         assert!(unpack(&packed(LARGEST + 1)).is_err());
     }

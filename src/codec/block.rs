@@ -1,14 +1,18 @@
-//! Event blocks: the events of one log entry, as they are stored. What is proven of an event are its
+//! Event blocks: the events of one log entry, in full. What is proven of an event are its
 //! bytes in here, so they are given out as they stand.
+
+use std::borrow::Cow;
 
 use prost::Message as _;
 use prost::encoding::decode_varint;
 use prost::encoding::encode_varint;
 
 use super::Corrupt;
+use super::event::abridged::Reader;
 use super::fields::Writer;
 use super::keys::FORMAT;
 use super::local;
+use super::packed;
 use crate::proto::storage::v1 as storage;
 use crate::proto::v1;
 
@@ -28,8 +32,21 @@ pub(super) fn begin(events: usize) -> Vec<u8> {
 }
 
 /// Adds an event to a block: what `write` writes.
-pub(super) fn add(block: &mut Vec<u8>, write: impl FnOnce(&mut Writer<'_>)) {
-    Writer(block).message(1, write);
+pub(super) fn add<T>(block: &mut Vec<u8>, write: impl FnOnce(&mut Writer<'_>) -> T) -> T {
+    Writer(block).message(1, write)
+}
+
+/// A block from how it is stored: abridged, or as earlier programs have left it, in full or packed.
+pub fn in_full(stored: &[u8]) -> Result<Cow<'_, [u8]>, Corrupt> {
+    let Some(mut reader) = Reader::of(stored)? else {
+        return packed::unpack(WHAT, stored);
+    };
+    let (mut block, mut touched) = (begin(1 + stored.len() / USUAL), Vec::new());
+    while !reader.is_done() {
+        touched.clear();
+        add(&mut block, |bytes| reader.read(bytes.0, &mut touched))?;
+    }
+    Ok(Cow::Owned(block))
 }
 
 /// The bytes of a block.

@@ -87,8 +87,21 @@ impl<'a> Fields<'a> {
         if std::mem::replace(&mut self.kind, READ) != BYTES {
             return Err(self.corrupt("something else stands where text should"));
         }
+        self.counted()
+    }
+
+    /// Bytes behind their length, of no field.
+    #[inline(always)]
+    pub(super) fn counted(&mut self) -> Result<&'a [u8], Corrupt> {
         let length = self.varint()?;
         self.take(length)
+    }
+
+    /// A number with its sign in the lowest bit, of no field.
+    #[inline(always)]
+    pub(super) fn signed(&mut self) -> Result<i64, Corrupt> {
+        let number = self.varint()?;
+        Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed())
     }
 
     /// The text that the field has.
@@ -141,7 +154,7 @@ impl<'a> Fields<'a> {
 
     /// A number of as many bytes as it needs: mostly one, and of lengths and the last fields two.
     #[inline(always)]
-    fn varint(&mut self) -> Result<u64, Corrupt> {
+    pub(super) fn varint(&mut self) -> Result<u64, Corrupt> {
         match *self.rest {
             [byte, ref rest @ ..] if byte < 0x80 => {
                 self.rest = rest;
@@ -160,8 +173,9 @@ impl<'a> Fields<'a> {
         decode_varint(&mut self.rest).map_err(|error| self.corrupt(error))
     }
 
+    /// So many bytes, of no field.
     #[inline(always)]
-    fn take(&mut self, length: u64) -> Result<&'a [u8], Corrupt> {
+    pub(super) fn take(&mut self, length: u64) -> Result<&'a [u8], Corrupt> {
         let split = usize::try_from(length).ok().and_then(|length| self.rest.split_at_checked(length));
         let Some((taken, rest)) = split else {
             return Err(self.corrupt("a field is longer than what it stands in"));
@@ -204,13 +218,46 @@ impl Writer<'_> {
         }
     }
 
-    /// A number of as many bytes as it needs.
-    fn varint(&mut self, mut number: u64) {
-        while number >= 0x80 {
-            self.0.push((number & 0x7F) as u8 | 0x80);
-            number >>= 7;
+    /// A number of as many bytes as it needs, of no field.
+    #[inline(always)]
+    pub(crate) fn varint(&mut self, number: u64) {
+        let low = (number & 0x7F) as u8;
+        match number {
+            0..0x80 => self.0.push(low),
+            0x80..0x4000 => self.0.extend_from_slice(&[low | 0x80, (number >> 7 & 0x7F) as u8]),
+            _ => self.long_varint(number),
         }
-        self.0.push((number & 0x7F) as u8);
+    }
+
+    /// All of its bytes at once: room is looked for once, and nothing has to be guessed of how many they are.
+    fn long_varint(&mut self, number: u64) {
+        if number >= 1 << 56 {
+            return encode_varint(number, self.0);
+        }
+        // Halves, quarters and eighths move apart, until each byte has seven bits.
+        let bits = number & 0x0FFF_FFFF | (number >> 28) << 32;
+        let bits = bits & 0x0000_3FFF_0000_3FFF | (bits & 0x0FFF_C000_0FFF_C000) << 2;
+        let bits = bits & 0x007F_007F_007F_007F | (bits & 0x3F80_3F80_3F80_3F80) << 1;
+        let unused = bits.leading_zeros() / 8;
+        let goes_on = 0x0080_8080_8080_8080 >> (8 * unused);
+        self.0.extend_from_slice(&(bits | goes_on).to_le_bytes());
+        self.0.truncate(self.0.len() - unused as usize);
+    }
+
+    /// A number with its sign in the lowest bit, of no field.
+    #[inline]
+    pub(super) fn signed(&mut self, number: i64) {
+        self.varint((number << 1 ^ number >> 63).cast_unsigned());
+    }
+
+    /// Bytes behind their length, of no field.
+    #[inline]
+    pub(super) fn counted(&mut self, bytes: &[u8]) {
+        self.varint(bytes.len() as u64);
+        // To copy nothing is a call all the same.
+        if !bytes.is_empty() {
+            self.0.extend_from_slice(bytes);
+        }
     }
 
     /// Bytes, unless there are none.
@@ -228,7 +275,7 @@ impl Writer<'_> {
     }
 
     /// A message that is encoded already, or bytes; it is there also when it is empty.
-    #[inline]
+    #[inline(always)]
     pub(super) fn encoded(&mut self, field: u32, message: &[u8]) {
         self.two(field, WireType::LengthDelimited, message.len() as u64);
         self.0.extend_from_slice(message);
@@ -236,21 +283,31 @@ impl Writer<'_> {
 
     /// A message of which the fields are written; it is there also when it is empty.
     #[inline]
-    pub(crate) fn message(&mut self, field: u32, write: impl FnOnce(&mut Writer<'_>)) {
-        self.two(field, WireType::LengthDelimited, 0);
-        let start = self.0.len() - 1;
-        write(&mut Writer(self.0));
+    pub(crate) fn message<T>(&mut self, field: u32, write: impl FnOnce(&mut Writer<'_>) -> T) -> T {
+        self.varint(u64::from(field) << 3 | WireType::LengthDelimited as u64);
+        self.measured(write)
+    }
+
+    /// What is written, behind its length, of no field.
+    #[inline]
+    pub(super) fn measured<T>(&mut self, write: impl FnOnce(&mut Writer<'_>) -> T) -> T {
+        let start = self.0.len();
+        self.0.push(0);
+        let written = write(&mut Writer(self.0));
         let length = self.0.len() - start - 1;
         match u8::try_from(length) {
             Ok(short) if short < 0x80 => self.0[start] = short,
-            // Moved once: else all lengths had to be known before.
-            _ => {
-                let (end, more) = (self.0.len(), encoded_len_varint(length as u64) - 1);
-                self.0.resize(end + more, 0);
-                self.0.copy_within(start + 1..end, start + 1 + more);
-                encode_varint(length as u64, &mut &mut self.0[start..=start + more]);
-            }
+            _ => self.put_long_length(start, length),
         }
+        written
+    }
+
+    /// What follows is moved once: else all lengths had to be known before.
+    fn put_long_length(&mut self, start: usize, length: usize) {
+        let (end, more) = (self.0.len(), encoded_len_varint(length as u64) - 1);
+        self.0.resize(end + more, 0);
+        self.0.copy_within(start + 1..end, start + 1 + more);
+        encode_varint(length as u64, &mut &mut self.0[start..=start + more]);
     }
 
     /// A message.
@@ -264,8 +321,9 @@ impl Writer<'_> {
     }
 
     /// An amount as text, also when it is nothing.
+    #[inline]
     pub(super) fn amount(&mut self, field: u32, amount: Amount) {
-        match u64::try_from(amount.units()) {
+        match i64::try_from(amount.units()) {
             // Most of them, and much faster.
             Ok(whole) if amount.scale() == 0 => self.whole(field, whole),
             _ => self.shown(field, amount),
@@ -273,6 +331,7 @@ impl Writer<'_> {
     }
 
     /// A number as text, without trailing zeros.
+    #[inline(always)]
     pub(crate) fn decimal(&mut self, field: u32, number: Decimal) {
         match i64::try_from(number.mantissa()) {
             Ok(whole) if number.scale() == 0 => self.whole(field, whole),
@@ -281,17 +340,24 @@ impl Writer<'_> {
     }
 
     /// A change as text, unless it is none.
+    #[inline(always)]
     pub(super) fn change(&mut self, field: u32, change: Decimal) {
         if !change.is_zero() {
             self.decimal(field, change);
         }
     }
 
-    #[inline]
-    fn whole(&mut self, field: u32, number: impl itoa::Integer) {
-        self.encoded(field, itoa::Buffer::new().format(number).as_bytes());
+    /// A whole number as text.
+    #[inline(always)]
+    pub(super) fn whole(&mut self, field: u32, number: i64) {
+        match u8::try_from(number) {
+            // Of `used` and `held` one is mostly nothing.
+            Ok(digit @ 0..10) => self.encoded(field, &[b'0' + digit]),
+            _ => self.encoded(field, itoa::Buffer::new().format(number).as_bytes()),
+        }
     }
 
+    #[inline(never)]
     fn shown(&mut self, field: u32, value: impl Display) {
         self.message(field, |text| write!(text.0, "{value}").expect("a vector has room"));
     }
@@ -319,6 +385,23 @@ mod tests {
             let mut encoded = Vec::new();
             Writer(&mut encoded).encoded(1, &name.encode_to_vec());
             assert_eq!(encoded, written);
+        }
+    }
+
+    #[test]
+    fn numbers_of_every_length_are_written_as_messages_write_them() {
+        for bits in 0..64 {
+            for number in [1 << bits, u64::MAX >> bits, 0x9E37_79B9_7F4A_7C15 >> bits] {
+                let (mut written, mut expected) = (Vec::new(), Vec::new());
+                Writer(&mut written).varint(number);
+                encode_varint(number, &mut expected);
+                assert_eq!(written, expected, "{number}");
+                for signed in [number.cast_signed(), number.cast_signed().wrapping_neg()] {
+                    written.clear();
+                    Writer(&mut written).signed(signed);
+                    assert_eq!(Fields::new("a number", &written).signed(), Ok(signed));
+                }
+            }
         }
     }
 

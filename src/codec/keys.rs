@@ -10,10 +10,10 @@
 //! | log | Entries | index, 8 bytes | format byte, then `quorate.storage.v1.Entry`; a large payload is packed (`packed`) |
 //! | state | Meta | `applied` | format byte, then `quorate.storage.v1.Applied` |
 //! | state | Meta | `checkpoint` | format byte, then the revision of the rows, 8 bytes |
-//! | state | Events | first revision, 8 bytes | format byte, then `quorate.storage.v1.EventBlock`; a large one is packed (`packed`) |
+//! | state | Events | first revision, 8 bytes | the events of an entry (`event::abridged`); of earlier programs a format byte, then `quorate.storage.v1.EventBlock`, perhaps packed (`packed`) |
 //! | state | Rows, Holds, Closed, Requests | tag, then as below | format byte, then `quorate.storage.v1.Record` |
 //! | state | Keyframes | revision, 8 bytes | format byte, then how many rows this keyframe has, 8 bytes |
-//! | state | Keyframes | revision, 8 bytes, key of a record | a record of this keyframe, as in Rows, Holds and Closed |
+//! | state | Keyframes | revision, 8 bytes, key of a record | that record as in Rows, Holds and Closed, with the rows of some that follow it under the same tag |
 //! | state | Views | number of a projection | how far it has come: see `projection::views` |
 //! | state | Views, History, Proofs | number of a projection, 0, then as its file says | as its file says |
 //!
@@ -102,7 +102,7 @@ pub fn record(key: RowKey) -> Vec<u8> {
 /// Whether two rows lie in one record.
 pub fn are_together(one: RowKey, other: RowKey) -> bool {
     match (one, other) {
-        (RowKey::Hold(one), RowKey::Hold(other)) => holds_beside(one).contains(&other),
+        (RowKey::Hold(one), RowKey::Hold(other)) => one >> HOLD_BITS == other >> HOLD_BITS,
         (RowKey::Request(one), RowKey::Request(other)) => requests_beside(one).contains(&other),
         _ => one == other,
     }

@@ -1,6 +1,5 @@
-//! What is large and says the same again and again, as it is stored: event blocks and log entries. It is compressed
-//! here, where it is made: whoever gets it as it is copies it several times, and an entry is sent, synced and kept by
-//! every node.
+//! Large log entries as they are stored, and the event blocks of earlier programs. An entry is compressed where it is
+//! made: it is sent, synced and kept by every node.
 //!
 //! Small ones are stored as they are. They have too little in common with themselves.
 
@@ -23,54 +22,21 @@ const PACKED: u8 = 2;
 /// a damaged frame says of its length is no reason to take the room.
 const USUAL: usize = 16;
 
-/// Blocks of so many bytes are compressed: those of some hundred events. The store compresses many smaller ones
-/// together.
-pub const LARGE: usize = 64 << 10;
-
-/// The fastest that finds what events have in common: the next takes half as long again for a few percent. What is
+/// The fastest that finds what requests have in common: the next takes half as long again for a few percent. What is
 /// found nowhere else is stored as it is. That is mostly ids, of which nothing can be saved: it takes a quarter less for
 /// a twenty-fifth more.
 const SETTINGS: [CParameter; 2] = [CParameter::CompressionLevel(1), CParameter::TargetLength(1)];
 
-/// So much room is kept for the next block, that of some ten thousand events. Whatever is larger is rare.
-const MOST_ROOM: usize = 8 << 20;
-
-/// Compresses blocks.
-#[derive(Default)]
-pub struct Packer {
-    /// It takes a megabyte: a node that has never seen a large block has none.
-    context: Option<CCtx<'static>>,
-    /// Where they are compressed. Room for the worst case is mostly left empty, and would be made anew for each: the
-    /// system takes longer for that than it takes to copy what was compressed.
-    room: Vec<u8>,
-}
-
-impl Packer {
-    /// A block as it is stored.
-    pub fn pack(&mut self, block: &Bytes) -> Bytes {
-        if block.len() < LARGE { block.clone() } else { self.compress(block) }
+/// Something as it is stored, however small it is.
+pub fn pack(whole: &[u8]) -> Bytes {
+    // One for each: to make it takes some microseconds, and one that is kept would keep its memory.
+    let mut context = CCtx::create();
+    for setting in SETTINGS {
+        context.set_parameter(setting).expect("there is such a setting");
     }
-
-    /// Something as it is stored, however small it is.
-    pub(super) fn compress(&mut self, whole: &[u8]) -> Bytes {
-        let context = self.context.get_or_insert_with(|| {
-            let mut context = CCtx::create();
-            for setting in SETTINGS {
-                context.set_parameter(setting).expect("there is such a setting");
-            }
-            context
-        });
-        let most = zstd_safe::compress_bound(whole.len());
-        if self.room.len() < most {
-            self.room = vec![0; most];
-        }
-        let length = context.compress2(&mut self.room[..], whole).expect("there is room for the worst case");
-        let packed = Bytes::from([&[PACKED], &self.room[..length]].concat());
-        if most > MOST_ROOM {
-            self.room = Vec::new();
-        }
-        packed
-    }
+    let mut room = Vec::with_capacity(zstd_safe::compress_bound(whole.len()));
+    context.compress2(&mut room, whole).expect("there is room for the worst case");
+    Bytes::from([&[PACKED], &room[..]].concat())
 }
 
 /// What is in a frame, if something is packed.
@@ -96,8 +62,9 @@ pub fn unpack<'a>(what: &'static str, stored: &'a [u8]) -> Result<Cow<'a, [u8]>,
     let length = length_in(frame).ok_or_else(|| Corrupt::new(what, "it does not say how long it is"))?;
     let mut room = length.min(frame.len() * USUAL);
     loop {
-        let mut whole = vec![0; room];
-        match zstd_safe::decompress(&mut whole[..], frame) {
+        // Not zeroed: for that the allocator would have the system make the memory anew.
+        let mut whole = Vec::with_capacity(room);
+        match zstd_safe::decompress(&mut whole, frame) {
             Ok(read) if read == length => return Ok(Cow::Owned(whole)),
             Ok(read) => return Err(Corrupt::new(what, format!("it has {read} of {length} bytes"))),
             Err(code) if is_too_small(code) && room < length => room = length.min(room.saturating_mul(4)),
@@ -123,31 +90,21 @@ mod tests {
 
     #[test]
     fn a_block_comes_back_as_it_was() {
-        let mut packer = Packer::default();
         for count in [1, 100, 50_000, 10_000] {
             let block = events(count);
-            let stored = packer.pack(&block);
+            let stored = pack(&block);
             assert_eq!(unpack(WHAT, &stored).expect("what was packed"), &block[..]);
             let shrinks = stored.len() < block.len() / 3;
-            assert_eq!(shrinks, block.len() >= LARGE, "{} of {} bytes", stored.len(), block.len());
+            assert_eq!(shrinks, count > 1, "{} of {} bytes", stored.len(), block.len());
         }
     }
 
     #[test]
     fn a_block_of_nothing_but_the_same_comes_back_too() {
         let block = Bytes::from(vec![7; 1 << 20]);
-        let stored = Packer::default().pack(&block);
+        let stored = pack(&block);
         assert!(stored.len() * USUAL * 16 < block.len());
         assert_eq!(unpack(WHAT, &stored).expect("what was packed"), &block[..]);
-    }
-
-    #[test]
-    fn the_room_for_a_block_is_kept_unless_it_is_large() {
-        let mut packer = Packer::default();
-        for (length, is_kept) in [(LARGE, true), (MOST_ROOM, false), (LARGE, true)] {
-            packer.pack(&Bytes::from(vec![7; length]));
-            assert_eq!(!packer.room.is_empty(), is_kept, "{length} bytes");
-        }
     }
 
     #[test]
@@ -164,7 +121,7 @@ mod tests {
 
     #[test]
     fn a_block_that_is_cut_or_not_compressed_is_corrupt() {
-        let stored = Packer::default().pack(&events(10_000));
+        let stored = pack(&events(10_000));
         for cut in [1, 2, 5, stored.len() / 2, stored.len() - 1] {
             assert!(unpack(WHAT, &stored[..cut]).is_err(), "cut at {cut}");
         }

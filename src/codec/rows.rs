@@ -62,7 +62,7 @@ const REQUEST: u32 = 9;
 
 /// About so many bytes such a row has, and those that stand together.
 const USUAL: usize = 96;
-const TOGETHER: usize = 8 * USUAL;
+const TOGETHER: usize = 1 << 10;
 
 /// The record with a row of a state as it is now; `None` when there is nothing in it.
 pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {

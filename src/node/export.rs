@@ -1,4 +1,4 @@
-//! Events as they are stored: what is exported is what is proven.
+//! Events in full: what is exported is what is proven.
 
 use std::ops::Range;
 use std::sync::Mutex;
@@ -65,7 +65,7 @@ impl Block {
 }
 
 /// What the last page was cut from: most often the next begins there, and a block may be far larger than a
-/// page. It is not read and decompressed for each. What happened stays what it is, so that this is never
+/// page. It is not read and made whole for each. What happened stays what it is, so that this is never
 /// old; one block stays when an export is broken off.
 #[derive(Debug, Default)]
 pub(super) struct Exporting(Mutex<Kept>);

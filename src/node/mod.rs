@@ -11,7 +11,7 @@
 //! | `project` | keeps the projections up to date |
 //! | `proofs` | checkpoints and proofs; nodes compare what they have |
 //! | `retention` | lets go of old events |
-//! | `export` | events as they are stored |
+//! | `export` | events in full |
 //! | `scrub` | reads what is stored, before somebody needs it |
 //! | `watch/` | events as they come, for many readers |
 //! | `view` | how new an answer must be, and the state that is |

@@ -85,17 +85,9 @@ impl Node {
     fn check_page(&self, after: Revision) -> Result<Option<Checked>, ProjectionError> {
         // Before the events: it has none that are not there.
         let tree = Tree::open(&**self.parts.applied.store())?;
-        let mut blocks: Vec<Vec<u8>> = Vec::new();
-        let mut bytes = 0;
-        self.parts.applied.blocks(after + 1, &mut |block| {
-            // Where the next one is missing, the one before it comes first.
-            if blocks.is_empty() && last_of(block).is_ok_and(|last| last <= Some(after)) {
-                return true;
-            }
-            bytes += block.len();
-            blocks.push(block.to_vec());
-            bytes < PAGE_BYTES
-        })?;
+        // What was checked before ended with its block.
+        let blocks = self.parts.applied.blocks_after(after, PAGE_BYTES)?;
+        let bytes = blocks.iter().map(Vec::len).sum();
         let removed = self.parts.applied.removed_through()?;
         let missing = |from: Revision, to: Revision| {
             Corrupt::new("the event stream", format!("the events {from} to {to} are missing"))
@@ -142,9 +134,4 @@ impl Node {
         }
         Ok(Some(Checked { last, bytes }))
     }
-}
-
-/// The last event of a block; `None` when it has none.
-fn last_of(block: &[u8]) -> Result<Option<Revision>, Corrupt> {
-    block::events(block)?.last().map(|event| Ok(Stored::new(event)?.revision)).transpose()
 }

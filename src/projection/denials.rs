@@ -148,7 +148,7 @@ impl Projection for Denials {
         let Happened::Rejected(rejected) = &event.happened else {
             return Ok(());
         };
-        let (last, time) = (event.stored.revision, event.stored.time);
+        let (last, time) = (event.revision, event.time);
         for kind in rejected.rejection.iter().flat_map(kinds) {
             self.counts.entry((time / HOUR, kind)).or_default().add(Count { count: 1, last, time });
         }

@@ -13,20 +13,17 @@
 use std::collections::BTreeMap;
 
 use prost::encoding::decode_varint;
-use prost::encoding::encode_varint;
 
 use super::About;
-use super::Account;
 use super::Folded;
-use super::Index;
 use super::Projection;
 use super::ProjectionError;
-use super::deepest;
-use super::look_at;
+use super::by_account::ByAccount;
 use super::views::ViewBatch;
 use super::views::Views;
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Happened;
+use crate::codec::fields::Writer;
 use crate::codec::local;
 use crate::ledger::HoldId;
 use crate::ledger::ResourceId;
@@ -107,7 +104,7 @@ impl Run {
         if self.first == 0 {
             self.first = revision;
         } else {
-            encode_varint(revision - self.last, &mut self.steps);
+            Writer(&mut self.steps).varint(revision - self.last);
         }
         self.last = revision;
     }
@@ -125,7 +122,7 @@ impl Run {
 /// What is not written yet of a stretch.
 #[derive(Debug, Default)]
 struct Stretch {
-    quotas: Index<Account, Run>,
+    quotas: ByAccount<Run>,
     holds: BTreeMap<HoldId, Run>,
     jobs: BTreeMap<Box<[u8]>, Run>,
 }
@@ -142,20 +139,22 @@ impl Stretch {
         }
     }
 
-    fn write(self, number: u32, batch: &mut ViewBatch<'_>) {
+    fn write(&mut self, number: u32, batch: &mut ViewBatch<'_>) {
         let mut put = |prefix: &[u8], run: &Run| {
             let key = key_at(&within(number, prefix), run.first);
             batch.put_fields(&key, |fields| fields.bytes(1, &run.steps));
         };
         // Neighbours lie together where they are written.
-        for ((scope, resource), run) in self.quotas.sorted_unstable_by(|one, _, other, _| one.cmp(other)) {
+        let mut quotas = self.quotas.take();
+        quotas.sort_unstable_by_key(|(account, _)| *account);
+        for ((scope, resource), run) in quotas {
             let run = if planted(Bug::HistoryBeginsLate) { run.without_first() } else { run };
             put(&quota_prefix(scope, resource), &run);
         }
-        for (hold, run) in self.holds {
+        for (hold, run) in std::mem::take(&mut self.holds) {
             put(&hold_prefix(hold), &run);
         }
-        for (job, run) in self.jobs {
+        for (job, run) in std::mem::take(&mut self.jobs) {
             put(&job_prefix(&job), &run);
         }
     }
@@ -179,7 +178,7 @@ impl Projection for History {
 
     fn warm(&self, events: &[Folded<'_>]) {
         if let Some((_, now)) = self.stretches.last_key_value() {
-            look_at(&now.quotas, deepest(events), |run| run.steps.last().copied());
+            now.quotas.look_at(events, |run| run.steps.last().copied());
         }
     }
 
@@ -189,10 +188,14 @@ impl Projection for History {
     }
 
     fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
-        let revision = event.stored.revision;
+        let revision = event.revision;
         let now = self.stretches.entry(stretch(revision)).or_default();
         for touched in event.touched {
-            now.quotas.entry((touched.scope, touched.resource)).or_default().push(revision);
+            let account = (touched.scope, touched.resource);
+            match now.quotas.get_mut(account) {
+                Some(run) => run.push(revision),
+                None => now.quotas.add(account, Run::default()).push(revision),
+            }
         }
         match &event.happened {
             Happened::Reserved(origin) => now.note_job(origin.job, revision),
@@ -206,9 +209,11 @@ impl Projection for History {
     }
 
     fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
-        for (number, stretch) in std::mem::take(&mut self.stretches) {
-            stretch.write(number, batch);
+        for (number, stretch) in &mut self.stretches {
+            stretch.write(*number, batch);
         }
+        // The last one goes on.
+        self.stretches = self.stretches.pop_last().into_iter().collect();
         Ok(())
     }
 }

@@ -19,15 +19,11 @@ use indexmap::map::Entry;
 use rust_decimal::Decimal;
 
 use super::About;
-use super::Account;
 use super::Folded;
-use super::Index;
 use super::KEPT;
 use super::Projection;
 use super::ProjectionError;
-use super::deepest;
-use super::forget;
-use super::look_at;
+use super::by_account::ByAccount;
 use super::views::READ_TOGETHER;
 use super::views::ViewBatch;
 use super::views::Views;
@@ -86,6 +82,10 @@ pub struct Amounts {
 }
 
 impl Amounts {
+    fn changed_at(touched: &stored::Touched<'_>) -> Self {
+        Self { used: touched.used_change, held: touched.held_change }
+    }
+
     /// Both.
     pub fn taken(&self) -> Decimal {
         self.used.saturating_add(self.held)
@@ -102,12 +102,6 @@ impl Amounts {
 
     fn is_nothing(&self) -> bool {
         self.used.is_zero() && self.held.is_zero()
-    }
-}
-
-impl From<(Decimal, Decimal)> for Amounts {
-    fn from((used, held): (Decimal, Decimal)) -> Self {
-        Self { used, held }
     }
 }
 
@@ -144,9 +138,10 @@ fn parent(path: &[u8]) -> Option<&[u8]> {
 /// Whether something changed at one place alone, the last: then the same is told of each scope above it, up to
 /// the root. It may be so without being seen here.
 fn is_one_change(touched: &[stored::Touched<'_>]) -> bool {
+    let digits = |at: &stored::Touched<'_>| (at.used_change.serialize(), at.held_change.serialize());
     let is_below = |above: &stored::Touched<'_>, touched: &stored::Touched<'_>| {
         let is_child = parent(touched.path) == Some(above.path);
-        is_child && touched.resource == above.resource && touched.changed_like(above)
+        is_child && touched.resource == above.resource && digits(touched) == digits(above)
     };
     touched.first().is_some_and(|first| parent(first.path).is_none())
         && touched.windows(2).all(|pair| is_below(&pair[0], &pair[1]))
@@ -195,7 +190,7 @@ pub struct Holders {
     /// By key. That has names in it which clients choose: hashed with a secret, so that none can have all of them
     /// in one place.
     sums: IndexMap<Vec<u8>, Sum>,
-    latest: Index<Account, Latest>,
+    latest: ByAccount<Latest>,
 }
 
 impl Holders {
@@ -230,13 +225,14 @@ impl Holders {
         touched: &stored::Touched<'_>,
         holder: (u8, &[u8]),
     ) -> Result<(), ProjectionError> {
-        let more = Amounts::from(touched.changes()?);
+        let more = Amounts::changed_at(touched);
         let fresh = || Latest::new(touched.resource, touched.path, holder, more);
-        match self.latest.entry((touched.scope, touched.resource)) {
-            Entry::Vacant(entry) => drop(entry.insert(fresh())),
-            Entry::Occupied(mut entry) if entry.get().is_of(holder) => entry.get_mut().more.add(more),
-            Entry::Occupied(mut entry) => {
-                let before = entry.insert(fresh());
+        let account = (touched.scope, touched.resource);
+        match self.latest.get_mut(account) {
+            None => _ = self.latest.add(account, fresh()),
+            Some(latest) if latest.is_of(holder) => latest.more.add(more),
+            Some(latest) => {
+                let before = std::mem::replace(latest, fresh());
                 self.sum(views, before.key)?.add(before.more);
             }
         }
@@ -253,7 +249,7 @@ impl Holders {
     ) -> Result<(), ProjectionError> {
         let mut own: BTreeMap<(u32, &[u8]), Amounts> = BTreeMap::new();
         for touched in touched {
-            let more = Amounts::from(touched.changes()?);
+            let more = Amounts::changed_at(touched);
             own.entry((touched.resource, touched.path)).or_default().add(more);
             if let Some(parent) = parent(touched.path) {
                 own.entry((touched.resource, parent)).or_default().subtract(more);
@@ -268,10 +264,10 @@ impl Holders {
     /// Adds what is not yet in the sums. Gives those that were not in memory, and need not be: they may be many.
     fn take_latest(&mut self, views: &Views<'_>) -> Result<Vec<(Vec<u8>, Sum)>, ProjectionError> {
         // Neighbours lie together where they are read.
-        let latest =
-            std::mem::take(&mut self.latest).sorted_unstable_by(|_, one, _, other| one.key.cmp(&other.key));
+        let mut latest = self.latest.take();
+        latest.sort_unstable_by(|(_, one), (_, other)| one.key.cmp(&other.key));
         let mut unread = Vec::new();
-        for (_, latest) in latest.filter(|(_, latest)| !latest.more.is_nothing()) {
+        for (_, latest) in latest.into_iter().filter(|(_, latest)| !latest.more.is_nothing()) {
             match self.sums.get_mut(&latest.key) {
                 Some(sum) => {
                     sum.is_new = true;
@@ -367,7 +363,7 @@ impl Projection for Holders {
     }
 
     fn warm(&self, events: &[Folded<'_>]) {
-        look_at(&self.latest, deepest(events), |latest| latest.key.last().copied());
+        self.latest.look_at(events, |latest| latest.key.last().copied());
     }
 
     fn records(&self) -> usize {
@@ -400,7 +396,11 @@ impl Projection for Holders {
         if latest.len() <= KEPT {
             self.sums.extend(latest);
         }
-        forget(&mut self.sums, |sum| std::mem::take(&mut sum.is_new));
+        self.sums.retain(|_, sum| std::mem::take(&mut sum.is_new));
+        if self.sums.len() > KEPT {
+            // With their room, which may have been that of a busy hour.
+            self.sums = IndexMap::default();
+        }
         Ok(())
     }
 }

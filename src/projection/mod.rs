@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `runner` | folds events into all projections, and writes what they made of them |
 //! | `views` | what a projection reads and writes |
+//! | `by_account` | how it finds what it has of an account |
 //! | `proofs` | the Merkle tree over the events |
 //! | `usage` | what was taken over time |
 //! | `history` | the events of a quota, a hold, a job |
@@ -17,6 +18,7 @@
 //! The ledger waits for nothing here: events are folded after they were written. It knows nothing of Raft,
 //! threads, or who asks.
 
+mod by_account;
 pub mod denials;
 pub mod history;
 pub mod holders;
@@ -27,19 +29,14 @@ mod tests;
 pub mod usage;
 pub mod views;
 
-use std::hash::BuildHasher;
-use std::hash::Hash;
-use std::hint::black_box;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use indexmap::IndexMap;
-use rustc_hash::FxBuildHasher;
 
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Happened;
-use crate::codec::event::stored::Stored;
 use crate::codec::event::stored::Touched;
+use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::planted::Bug;
 use crate::planted::planted;
@@ -81,10 +78,12 @@ pub struct About {
 
 /// An event on its way into projections.
 pub struct Folded<'a> {
-    /// As it is stored, which is what is proven.
+    /// In full, which is what is proven.
     pub bytes: &'a [u8],
-    /// What it says.
-    pub stored: &'a Stored<'a>,
+    /// Its position.
+    pub revision: Revision,
+    /// When it was decided.
+    pub time: LogTime,
     /// What it touched.
     pub touched: &'a [Touched<'a>],
     /// What was decided.
@@ -142,43 +141,8 @@ pub fn all() -> Vec<Box<dyn Projection>> {
 /// not be read then. In tests it is sometimes too few.
 const KEPT: usize = if cfg!(test) { 12 } else { 4_096 };
 
-/// What is looked for with every event: found at once, and walked in the order in which it came, which is the
-/// same wherever the same is folded.
-type Index<K, V> = IndexMap<K, V, FxBuildHasher>;
-
 /// A scope and a resource, by their numbers.
 type Account = (u32, u32);
-
-/// Of each event the account that it touched last, if any: the deepest, and there are more of them the deeper they
-/// lie. Those above are touched all the time.
-fn deepest(events: &[Folded<'_>]) -> impl Iterator<Item = Account> {
-    events.iter().filter_map(|event| event.touched.last()).map(|touched| (touched.scope, touched.resource))
-}
-
-/// Looks at what there is of some accounts. Where it is is found out for all of them before any is looked at.
-fn look_at<V, T>(
-    records: &Index<Account, V>,
-    accounts: impl Iterator<Item = Account>,
-    look: impl Fn(&V) -> T,
-) {
-    let found: Vec<usize> = accounts.filter_map(|account| records.get_index_of(&account)).collect();
-    for (_, record) in found.into_iter().filter_map(|at| records.get_index(at)) {
-        black_box(look(record));
-    }
-}
-
-/// Forgets what was not touched since the last time, and everything when that is much. `take_touched` tells
-/// whether a record was, and has it begin anew.
-fn forget<K: Eq + Hash, V, S: BuildHasher + Default>(
-    records: &mut IndexMap<K, V, S>,
-    mut take_touched: impl FnMut(&mut V) -> bool,
-) {
-    records.retain(|_, record| take_touched(record));
-    if records.len() > KEPT {
-        // With their room, which may have been that of a busy hour.
-        *records = IndexMap::default();
-    }
-}
 
 /// Where events come from and views go.
 pub trait Journal: Send + Sync + 'static {
@@ -201,7 +165,7 @@ pub trait Journal: Send + Sync + 'static {
     fn blocks(&self, from: Revision, visit: &mut dyn FnMut(&[u8]) -> bool) -> Result<(), StoreError>;
 
     /// The blocks of some of the newest events from a revision on, until they have so many bytes, if they
-    /// need not be read. They are given once.
+    /// need not be read. They are given once, and may be abridged.
     fn fresh(&self, from: Revision, bytes: usize) -> Vec<Bytes>;
 
     /// Writes views made from a generation; see [`Written`].

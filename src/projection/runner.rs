@@ -20,12 +20,18 @@ use super::views::ViewBatch;
 use super::views::Views;
 use crate::codec::Corrupt;
 use crate::codec::block;
+use crate::codec::event::abridged::Reader;
+use crate::codec::event::stored::Gist;
 use crate::codec::event::stored::Stored;
+use crate::codec::event::stored::Touched;
 use crate::ledger::Revision;
 use crate::store::Batch;
 
 /// A page ends with the block with which it has so many bytes…
 const PAGE_BYTES: usize = 256 << 10;
+
+/// … of which about so many are left when they are abridged…
+const ABRIDGED_PAGE_BYTES: usize = PAGE_BYTES / 4;
 
 /// … or so many blocks.
 const PAGE_BLOCKS: usize = 512;
@@ -277,7 +283,7 @@ impl Runner {
         if here.is_empty() {
             return Ok(());
         }
-        let fresh = journal.fresh(from + 1, PAGE_BYTES);
+        let fresh = journal.fresh(from + 1, ABRIDGED_PAGE_BYTES);
         if !fresh.is_empty() {
             return fresh.iter().try_for_each(|block| fold_block(&mut here, block));
         }
@@ -341,35 +347,64 @@ impl Runner {
 }
 
 fn fold_block(slots: &mut [(Views<'_>, &mut Slot)], block: &[u8]) -> Result<(), ProjectionError> {
-    // One piece of memory for all that are in it.
-    let (mut all, mut touched) = (Vec::with_capacity(TOGETHER), Vec::new());
-    for bytes in block::events(block)?.chunks(TOGETHER) {
-        all.clear();
-        touched.clear();
-        for bytes in bytes {
-            let stored = Stored::new(bytes)?;
-            let first = touched.len();
-            for account in stored.touched() {
-                touched.push(account?);
-            }
-            all.push((*bytes, stored, first..touched.len()));
+    let mut some = Events::default();
+    if let Some(mut reader) = Reader::of(block)? {
+        while !reader.is_done() {
+            let gist = reader.read(&mut some.bytes, &mut some.touched)?;
+            some.end(gist, slots)?;
         }
-        let folded = all.iter().map(|(bytes, stored, accounts)| {
-            let happened = stored.happened()?;
-            Ok(Folded { bytes, stored, touched: &touched[accounts.clone()], happened })
-        });
-        let events = folded.collect::<Result<Vec<_>, Corrupt>>()?;
-        for (views, slot) in &mut *slots {
-            fold(views, slot, &events)?;
+    } else {
+        for event in block::events(block)? {
+            some.bytes.extend_from_slice(event);
+            let gist = Stored::new(event)?.gist(&mut some.touched)?;
+            some.end(gist, slots)?;
         }
     }
-    Ok(())
+    some.fold_into(slots)
+}
+
+/// Events that are folded together.
+#[derive(Default)]
+struct Events<'a> {
+    bytes: Vec<u8>,
+    touched: Vec<Touched<'a>>,
+    /// Each with where it ends in both.
+    gists: Vec<(Gist<'a>, usize, usize)>,
+}
+
+impl<'a> Events<'a> {
+    /// Ends an event, and folds all when they are enough.
+    fn end(&mut self, gist: Gist<'a>, slots: &mut [(Views<'_>, &mut Slot)]) -> Result<(), ProjectionError> {
+        self.gists.push((gist, self.bytes.len(), self.touched.len()));
+        if self.gists.len() == TOGETHER { self.fold_into(slots) } else { Ok(()) }
+    }
+
+    fn fold_into(&mut self, slots: &mut [(Views<'_>, &mut Slot)]) -> Result<(), ProjectionError> {
+        let mut events = Vec::with_capacity(self.gists.len());
+        let mut begin = (0, 0);
+        for (gist, bytes, touched) in self.gists.drain(..) {
+            events.push(Folded {
+                bytes: &self.bytes[begin.0..bytes],
+                revision: gist.revision,
+                time: gist.time,
+                touched: &self.touched[begin.1..touched],
+                happened: gist.happened()?,
+            });
+            begin = (bytes, touched);
+        }
+        for (views, slot) in slots {
+            fold(views, slot, &events)?;
+        }
+        self.bytes.clear();
+        self.touched.clear();
+        Ok(())
+    }
 }
 
 fn fold(views: &Views<'_>, slot: &mut Slot, events: &[Folded<'_>]) -> Result<(), ProjectionError> {
     slot.projection.warm(events);
     for event in events {
-        let revision = event.stored.revision;
+        let revision = event.revision;
         if revision <= slot.folded {
             continue;
         }

@@ -56,6 +56,8 @@ struct Source {
     generation: AtomicU64,
     state: Mutex<State>,
     events: Mutex<Vec<v1::Event>>,
+    /// The same by the first revision of their entry, as a node hands them over.
+    abridged: Mutex<BTreeMap<Revision, Bytes>>,
     index: AtomicU64,
     now: AtomicU64,
     /// How often a write is refused because everything is being replaced.
@@ -72,6 +74,7 @@ impl Source {
             generation: AtomicU64::new(0),
             state: Mutex::default(),
             events: Mutex::default(),
+            abridged: Mutex::default(),
             index: AtomicU64::new(0),
             now: AtomicU64::new(NOW),
             busy: AtomicU64::new(0),
@@ -97,6 +100,9 @@ impl Source {
         let applied = ledger::apply(&mut self.state.lock().unwrap(), time, &requests);
         let Some(first) = applied.events.first() else { return };
         let position = Position { term: 1, index };
+        let mut abridged = event::abridged::AbridgedEntry::new(&requests, &commands, position);
+        abridged.add(&applied.events);
+        self.abridged.lock().unwrap().insert(first.revision, abridged.finish().expect("events").into());
         let block = event::write_entry(&applied.events, &requests, &commands, position);
         self.events.lock().unwrap().extend(block::decode(&block).expect("what was written"));
         let mut batch = Batch::default();
@@ -130,7 +136,7 @@ impl Journal for Source {
         let rest: Vec<_> = entries.skip_while(|entry| entry[0].revision != from).collect();
         // Only the newest are kept.
         let kept = if rest.len() > 100 { &[] } else { &rest[..] };
-        kept.iter().map(|entry| block::encode(entry).into()).collect()
+        kept.iter().map(|entry| self.abridged.lock().unwrap()[&entry[0].revision].clone()).collect()
     }
 
     fn generation(&self) -> u64 {
@@ -902,11 +908,14 @@ fn a_scope_with_the_path_of_one_that_was_deleted_goes_on_with_its_holders() {
 #[test]
 fn what_was_touched_lately_stays_in_memory_unless_it_is_much() {
     let left = |touched: usize, others: usize| {
-        let mut records: Index<_, _> = (0..touched + others).map(|at| (at, at < touched)).collect();
-        forget(&mut records, std::mem::take);
+        let mut records = by_account::ByAccount::default();
+        for at in 0..touched + others {
+            records.add((at as u32, 0), at < touched);
+        }
+        records.forget(std::mem::take);
         let left = records.len();
-        forget(&mut records, std::mem::take);
-        assert!(records.is_empty(), "it was touched once");
+        records.forget(std::mem::take);
+        assert_eq!(records.len(), 0, "it was touched once");
         left
     };
     assert_eq!([left(KEPT, KEPT), left(KEPT + 1, 0), left(0, 3)], [KEPT, 0, 0]);

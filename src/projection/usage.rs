@@ -11,22 +11,19 @@
 //! | 0; scope, 4 bytes; resource, 4 bytes | `UsageHead`: what was last taken, and the last periods; not before something was taken |
 //! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; place in the segment, 1 | `UsagePeriod` |
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use indexmap::map::Entry;
 use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
 use super::About;
 use super::Account;
 use super::Folded;
-use super::Index;
 use super::KEPT;
 use super::Projection;
 use super::ProjectionError;
-use super::deepest;
-use super::forget;
-use super::look_at;
+use super::by_account::ByAccount;
 use super::views::READ_TOGETHER;
 use super::views::ViewBatch;
 use super::views::Views;
@@ -181,9 +178,17 @@ impl Taken {
             self.area = add(self.area, self.last, at - self.until);
             self.until = at;
         }
-        self.peak = self.peak.max(taken);
+        if compare(taken, self.peak).is_ge() {
+            self.peak = taken;
+        }
         self.last = taken;
     }
+}
+
+/// As `cmp`, and much sooner when both have as many decimals.
+#[inline]
+fn compare(one: Decimal, other: Decimal) -> Ordering {
+    if one.scale() == other.scale() { one.mantissa().cmp(&other.mantissa()) } else { one.cmp(&other) }
 }
 
 /// Sums an amount over time. Of the largest amounts the last decimals are lost: it is for an average.
@@ -234,7 +239,7 @@ struct Touched {
 /// written.
 #[derive(Debug, Default)]
 pub struct Usage {
-    touched: Index<Account, Touched>,
+    touched: ByAccount<Touched>,
     /// How many pieces they have, all together: of old events, which are folded fast, each account may have many.
     pieces: usize,
     now: LogTime,
@@ -252,11 +257,10 @@ impl Usage {
         let account = (now.scope, now.resource);
         let head = Head { at: time, used: now.used, held: now.held };
         let taken = head.taken();
-        let touched = match self.touched.entry(account) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => {
-                let (used, held) = now.changes()?;
-                let change = used.saturating_add(held);
+        let touched = match self.touched.get_mut(account) {
+            Some(touched) => touched,
+            None => {
+                let change = now.used_change.saturating_add(now.held_change);
                 let (mut open, mut pieces) = (None, SmallVec::new());
                 // What is written is read when more is added to it, but whether there is anything matters now.
                 if change.is_zero() {
@@ -275,14 +279,14 @@ impl Usage {
                     }
                 }
                 let opening = taken.saturating_sub(change);
-                entry.insert(Touched { head, taken: opening, open, pieces, is_new: true })
+                self.touched.add(account, Touched { head, taken: opening, open, pieces, is_new: true })
             }
         };
         touched.head = head;
         touched.is_new = true;
         let opening = std::mem::replace(&mut touched.taken, taken);
         // A policy that changes takes nothing.
-        if opening == taken {
+        if compare(opening, taken).is_eq() {
             return Ok(());
         }
         match touched.pieces.last_mut() {
@@ -350,8 +354,8 @@ impl Projection for Usage {
     }
 
     fn warm(&self, events: &[Folded<'_>]) {
-        look_at(&self.touched, deepest(events), |touched| {
-            touched.pieces.last().map(|piece| piece.taken.until)
+        self.touched.look_at(events, |touched| {
+            (touched.head.at, touched.pieces.last().map(|piece| (piece.minute, piece.taken.until)))
         });
     }
 
@@ -360,7 +364,7 @@ impl Projection for Usage {
     }
 
     fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
-        self.now = event.stored.time;
+        self.now = event.time;
         let left_out = usize::from(planted(Bug::UsageMissesLevel));
         let mut touched = event.touched.iter().skip(left_out);
         touched.try_for_each(|touched| self.touch(views, self.now, touched))
@@ -369,11 +373,11 @@ impl Projection for Usage {
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
         let mut new: Vec<_> = self.touched.iter_mut().filter(|(_, touched)| touched.is_new).collect();
         // Neighbours lie together, where they are read and where they are written.
-        new.sort_unstable_by_key(|(account, _)| **account);
+        new.sort_unstable_by_key(|(account, _)| *account);
         let stay = new.len() <= KEPT;
         for together in new.chunks_mut(READ_TOGETHER) {
             let unread = together.iter().filter(|(_, touched)| touched.open.is_none());
-            let unread: Vec<_> = unread.map(|(account, _)| head_key(**account)).collect();
+            let unread: Vec<_> = unread.map(|(account, _)| head_key(*account)).collect();
             let mut read = views.get_all(unread.iter().map(<[u8; 9]>::as_slice))?.into_iter();
             for (account, touched) in together {
                 let mut open = match touched.open.take() {
@@ -389,17 +393,17 @@ impl Projection for Usage {
                     }
                 };
                 for (period, over) in Period::ALL.into_iter().zip(go_on(&mut open, &touched.pieces)) {
-                    put_over(batch, **account, (period, period.oldest(self.now)), &over);
+                    put_over(batch, *account, (period, period.oldest(self.now)), &over);
                 }
                 touched.pieces = SmallVec::new();
-                batch.put_fields(&head_key(**account), |fields| write_head(fields, &touched.head, &open));
+                batch.put_fields(&head_key(*account), |fields| write_head(fields, &touched.head, &open));
                 if stay {
                     touched.open = Some(Box::new(open));
                 }
             }
         }
         self.pieces = 0;
-        forget(&mut self.touched, |touched| std::mem::take(&mut touched.is_new));
+        self.touched.forget(|touched| std::mem::take(&mut touched.is_new));
         for period in Period::ALL {
             let oldest = period.oldest(self.now);
             // Once for each that is dropped: removing a range costs reads that come later.

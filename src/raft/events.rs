@@ -9,7 +9,6 @@ use super::fresh::Fresh;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::keys;
-use crate::codec::packed;
 use crate::ledger::Revision;
 use crate::proto::v1;
 use crate::store::Space;
@@ -50,6 +49,17 @@ impl Applied {
         problem.map_or(Ok(page.events), |corrupt| Err(corrupt.into()))
     }
 
+    /// The blocks that begin after a revision, until they have so many bytes.
+    pub fn blocks_after(&self, revision: Revision, enough: usize) -> Result<Vec<Vec<u8>>, StoreError> {
+        let (mut blocks, mut bytes) = (Vec::new(), 0);
+        visit_from(&**self.store(), &keys::block(revision + 1), &mut |block| {
+            bytes += block.len();
+            blocks.push(block.into_owned());
+            bytes < enough
+        })?;
+        Ok(blocks)
+    }
+
     /// Takes some of the newest log entries from the one whose events begin with a revision on, until they
     /// have so many bytes: nothing when they were taken before, or are too many to be kept. They are in
     /// the store, too.
@@ -83,24 +93,24 @@ pub(super) fn visit_blocks(
     let first = store.last(Space::Events, &keys::block(0), &keys::block(from.saturating_add(1)))?;
     let mut next = keys::block(0).to_vec();
     if let Some((key, stored)) = first {
-        if !visit(&unpack(&stored)?) {
+        if !visit(&in_full(&stored)?) {
             return Ok(());
         }
         next = key.to_vec();
         next.push(0);
     }
-    visit_from(store, &next, visit)
+    visit_from(store, &next, &mut |block| visit(&block))
 }
 
 /// Visits the event blocks from a key on, in order, until `visit` returns false.
 pub(super) fn visit_from(
     store: &dyn StateStore,
     key: &[u8],
-    visit: &mut dyn FnMut(&[u8]) -> bool,
+    visit: &mut dyn FnMut(Cow<'_, [u8]>) -> bool,
 ) -> Result<(), StoreError> {
     let mut problem = None;
-    store.scan(Space::Events, key, &keys::block(Revision::MAX), &mut |_, stored| match unpack(stored) {
-        Ok(block) => visit(&block),
+    store.scan(Space::Events, key, &keys::block(Revision::MAX), &mut |_, stored| match in_full(stored) {
+        Ok(block) => visit(block),
         Err(damaged) => {
             problem = Some(damaged);
             false
@@ -109,8 +119,8 @@ pub(super) fn visit_from(
     problem.map_or(Ok(()), Err)
 }
 
-fn unpack(stored: &[u8]) -> Result<Cow<'_, [u8]>, StoreError> {
-    packed::unpack("an event block", stored).map_err(damaged)
+fn in_full(stored: &[u8]) -> Result<Cow<'_, [u8]>, StoreError> {
+    block::in_full(stored).map_err(damaged)
 }
 
 fn damaged(corrupt: Corrupt) -> StoreError {
@@ -118,7 +128,7 @@ fn damaged(corrupt: Corrupt) -> StoreError {
 }
 
 /// The block in which the last page ended. Most often the next begins there, and a block may be far
-/// larger than a page: it is not read and decompressed for each.
+/// larger than a page: it is not read and made whole for each.
 #[derive(Debug, Default)]
 pub struct OpenBlock {
     /// The events that are left of it.

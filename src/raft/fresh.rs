@@ -11,9 +11,9 @@ use bytes::Bytes;
 use crate::ledger::Revision;
 
 /// Blocks that take so many bytes together are kept, or one that is larger. An entry of 4,096 reservations
-/// makes one of 1.4 MiB, and whoever folds them is some seconds behind on a busy node, while he writes what he made
+/// makes one of 0.3 to 0.5 MiB, and whoever folds them is some seconds behind on a busy node, while he writes what he made
 /// of those before. To read them again would keep him behind.
-const MAX_BYTES: usize = 64 << 20;
+const MAX_BYTES: usize = 24 << 20;
 
 /// The events of one log entry.
 #[derive(Debug)]

@@ -3,7 +3,14 @@
 //!
 //! One space after the other, they are in the order of their keys.
 
+use crate::codec::keys;
+use crate::codec::rows;
+use crate::ledger::RequestId;
+use crate::ledger::State;
 use crate::ledger::rows::RowKey;
+use crate::ledger::warm::TOGETHER;
+use crate::ledger::warm::warm_rows;
+use crate::store::Batch;
 use crate::store::Space;
 use crate::store::StateStore;
 use crate::store::StoreError;
@@ -26,6 +33,38 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Scope(_)
         | RowKey::Account(..)
         | RowKey::Transfer(_) => Space::Rows,
+    }
+}
+
+/// So many forgotten requests are removed as one range. Of fewer it is not worth it: each range costs whoever reads.
+const MANY_FORGOTTEN: usize = 256;
+
+/// Adds to a batch the records of rows that changed, ascending, as they are now.
+pub(super) fn write(state: &State, changed: &[RowKey], batch: &mut Batch) {
+    let requests = changed.partition_point(|key| !matches!(key, RowKey::Request(_)));
+    let (others, mut requests) = changed.split_at(requests);
+    // Requests are forgotten from the front: before the record of the oldest there is nothing any more.
+    if let Some((oldest, _)) = state.decided_from(RequestId::default()).next() {
+        let kept = RowKey::Request(*keys::requests_beside(oldest).start());
+        let forgotten = requests.partition_point(|key| *key < kept);
+        if forgotten >= MANY_FORGOTTEN {
+            batch.delete_range(Space::Requests, keys::record(requests[0]), keys::record(kept));
+            requests = &requests[forgotten..];
+        }
+    }
+    let mut last = None;
+    for part in others.chunks(TOGETHER).chain(requests.chunks(TOGETHER)) {
+        warm_rows(state, part);
+        for &key in part {
+            // Those of one record come one after the other.
+            if last.replace(key).is_some_and(|last| keys::are_together(last, key)) {
+                continue;
+            }
+            match rows::record_of(state, key) {
+                Some(record) => batch.put(space_of(key), keys::record(key), record),
+                None => batch.delete(space_of(key), keys::record(key)),
+            }
+        }
     }
 }
 
@@ -54,7 +93,6 @@ pub fn scan(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::RequestId;
     use crate::ledger::ResourceId;
     use crate::ledger::ScopeId;
     use crate::ledger::rows::TemplateId;

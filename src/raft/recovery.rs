@@ -166,7 +166,7 @@ fn fold_events(store: &dyn StateStore, state: &mut State) -> Result<(), Recovery
     let mut problem = None;
     let from = keys::block(state.revision() + 1);
     visit_from(store, &from, &mut |block| {
-        problem = fold_block(state, block, &(..), State::evolve).err();
+        problem = fold_block(state, &block, &(..), State::evolve).err();
         problem.is_none()
     })?;
     problem.map_or(Ok(()), |corrupt| Err(corrupt.into()))

@@ -46,11 +46,10 @@ use super::wire;
 use crate::codec::batch;
 use crate::codec::counted;
 use crate::codec::event;
+use crate::codec::event::abridged::AbridgedEntry;
 use crate::codec::keys;
 use crate::codec::local;
 use crate::codec::packed;
-use crate::codec::packed::Packer;
-use crate::codec::rows;
 use crate::ledger;
 use crate::ledger::LogTime;
 use crate::ledger::Outcome;
@@ -58,8 +57,7 @@ use crate::ledger::Request;
 use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::ledger::rows::Changes;
-use crate::ledger::warm::TOGETHER;
-use crate::ledger::warm::warm_rows;
+use crate::ledger::rows::RowKey;
 use crate::long_work::aside;
 use crate::long_work::aside_if;
 use crate::long_work::wait_aside;
@@ -140,7 +138,7 @@ pub struct Applied {
     writing: RwLock<()>,
     /// Held while an entry is applied: a node that is busy with them writes rows between them, as many as there
     /// are then, and not when it is time to.
-    applying: Mutex<Packer>,
+    applying: Mutex<()>,
     /// True once a write or a replacement has failed: what is in memory and what is stored have then parted, and
     /// nothing may be written any more.
     is_broken: AtomicBool,
@@ -256,16 +254,12 @@ impl Applied {
     /// while a snapshot is being installed: that brings rows of its own. Nor while rows are read, or an entry is
     /// applied.
     pub fn checkpoint(&self) -> Result<bool, StoreError> {
-        let (Ok(mut packer), Ok(writing)) = (self.applying.try_lock(), self.writing.try_read()) else {
+        let (Ok(_applying), Ok(writing)) = (self.applying.try_lock(), self.writing.try_read()) else {
             return Ok(false);
         };
         let mut current = self.current_mut();
         match current.state.changed_count() {
-            0 => {
-                // Nothing happens here: its memory is given back.
-                *packer = Packer::default();
-                Ok(false)
-            }
+            0 => Ok(false),
             // Few changes may be the turn of many rows.
             _ => aside(|| self.write_rows(&writing, &mut current)),
         }
@@ -296,9 +290,12 @@ impl Applied {
         let Changes { rows: mut changed, counted } = state.take_changes();
         let turn = behind.take_turn(state, counted);
         if !turn.rows.is_empty() {
-            changed.extend(turn.rows);
-            changed.sort();
-            changed.dedup();
+            // Holds and requests are most of them, and stand behind all accounts.
+            let accounts = changed.partition_point(|key| *key < RowKey::Transfer(0));
+            let mut first = [&changed[..accounts], &turn.rows].concat();
+            first.sort();
+            first.dedup();
+            changed.splice(..accounts, first);
         }
         let mut batch = Batch { ops: Vec::with_capacity(changed.len() / 4) };
         turn.outdated.into_iter().for_each(|revision| batch.delete(Space::Rows, keys::counted(revision)));
@@ -306,21 +303,7 @@ impl Applied {
             let record = counted::encode(state, &turn.counted);
             batch.put(Space::Rows, keys::counted(state.revision()), record);
         }
-        let mut last = None;
-        for part in changed.chunks(TOGETHER) {
-            warm_rows(state, part);
-            for &key in part {
-                // Ascending, so those of one record come one after the other.
-                if last.replace(key).is_some_and(|last| keys::are_together(last, key)) {
-                    continue;
-                }
-                let (space, at) = (records::space_of(key), keys::record(key));
-                match rows::record_of(state, key) {
-                    Some(record) => batch.put(space, at, record),
-                    None => batch.delete(space, at),
-                }
-            }
-        }
+        records::write(state, &changed, &mut batch);
         let mut revision = vec![keys::FORMAT];
         revision.extend_from_slice(&state.revision().to_be_bytes());
         batch.put(Space::Meta, keys::CHECKPOINT, revision);
@@ -337,7 +320,7 @@ impl Applied {
         }
     }
 
-    fn applying(&self) -> MutexGuard<'_, Packer> {
+    fn applying(&self) -> MutexGuard<'_, ()> {
         match self.applying.try_lock() {
             Ok(applying) => applying,
             Err(_) => wait_aside(|| self.applying.lock()).expect(NO_PANIC),
@@ -376,7 +359,7 @@ impl Applied {
             EntryPayload::Blank | EntryPayload::Membership(_) => None,
         };
         let decoded = payload.as_deref().map(batch::decode).transpose()?;
-        let (mut packer, writing) = (self.applying(), self.writing());
+        let (_applying, writing) = (self.applying(), self.writing());
         let mut current = self.current_mut();
         // That none is left out is seen to where they are read (`Log::check_complete`).
         assert!(Some(log_id) > current.last_applied, "entries are applied in order, each once");
@@ -396,15 +379,13 @@ impl Applied {
             stamp.time = current.time;
             let first = current.state.revision() + 1;
             let position = event::Position { term: log_id.leader_id.term, index: log_id.index };
-            let mut events = event::WrittenEntry::new(&requests, &commands, position);
+            let mut events = AbridgedEntry::new(&requests, &commands, position);
             let state = &mut current.state;
             outcomes = aside_if(may_take_long(&requests), || {
                 ledger::apply_in_parts(state, stamp, &requests, &mut |part| events.add(part))
             });
-            if current.state.revision() >= first {
-                let block = Bytes::from(events.finish());
-                let stored = aside_if(block.len() >= packed::LARGE, || packer.pack(&block));
-                batch.put(Space::Events, keys::block(first), stored);
+            if let Some(block) = events.finish().map(Bytes::from) {
+                batch.put(Space::Events, keys::block(first), block.clone());
                 fresh = Some(Fresh { first, block });
             }
         }

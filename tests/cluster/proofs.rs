@@ -174,7 +174,7 @@ async fn tamper(node: &Node, change: impl FnOnce(&dyn quorate::store::StateStore
 fn change_an_event(store: &dyn quorate::store::StateStore, batch: &mut Batch) {
     let (key, value) =
         store.last(Space::Events, &keys::block(0), &keys::block(4)).expect("read").expect("a block");
-    let mut events = block::decode(&value).expect("a block");
+    let mut events = block::in_full(&value).and_then(|block| block::decode(&block)).expect("a block");
     events[0].actor = "mallory".to_owned();
     batch.put(Space::Events, key.to_vec(), local::framed(&storage::EventBlock { events }));
 }

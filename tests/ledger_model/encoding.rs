@@ -49,9 +49,15 @@ pub fn check_block(requests: &[Request], events: &[Event]) -> Result<(), TestCas
     let commands = batch::commands(requests);
     let position = event::Position { term: 1, index: 2 };
     let stored = event::write_entry(events, requests, &commands, position);
-    let mut in_parts = event::WrittenEntry::new(requests, &commands, position);
+    let mut in_parts = event::abridged::AbridgedEntry::new(requests, &commands, position);
     events.chunks(3).for_each(|part| in_parts.add(part));
-    prop_assert_eq!(&in_parts.finish(), &stored, "events are stored in another way when they come by and by");
+    let abridged = in_parts.finish();
+    let in_full = abridged.as_deref().map(|abridged| block::in_full(abridged).expect("it was just written"));
+    prop_assert_eq!(
+        in_full.as_deref(),
+        (!events.is_empty()).then_some(&stored[..]),
+        "abridged events come back as others"
+    );
     let messages = block::decode(&stored).expect("a block was just written");
     let encoded = local::framed(&storage::EventBlock { events: messages.clone() });
     prop_assert_eq!(&encoded, &stored, "events are not stored as messages are encoded");

@@ -27,10 +27,10 @@ use crate::support::*;
 
 /// What is stored of one history, by the layout and the versions of the projections that store it.
 const LAYOUT: &str = "\
-quorate data 9
+quorate data 10
 Meta 9ed3237ce646ce13
 Entries f8aa8278a640062e
-Events 9ef4d39424856024
+Events 6410c2ef6dc337eb
 Rows 31a2e1f0d853980f
 Holds 63fb0936196edbb2
 Closed 7ef365f2bd258bc4
@@ -49,7 +49,7 @@ async fn what_is_stored_changes_only_with_the_number_of_its_layout() {
     let opened = SimulatedStore::new(Arc::clone(&disk)).open().expect("the store opens");
     let mut log = Log::open(opened.log).expect("the log opens");
     log.save_vote(&Vote { leader_id: log_id(1, 0).leader_id, committed: true }).await.expect("it is saved");
-    // So many reservations that their events are compressed.
+    // So many reservations that their entry is compressed.
     let entries = || history(LENGTH).into_iter().chain([crowd(LENGTH, 500)]).collect::<Vec<_>>();
     append(&mut log, entries()).await;
     let applied = Applied::open(opened.state).expect("the state opens");

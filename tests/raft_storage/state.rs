@@ -6,9 +6,13 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use prost::Message;
 use quorate::codec::batch;
+use quorate::codec::block;
 use quorate::codec::digest::StateDigest;
 use quorate::codec::keys;
 use quorate::codec::local;
+use quorate::codec::packed;
+use quorate::ledger::RequestId;
+use quorate::ledger::request::WINDOW_MS;
 use quorate::ledger::rows::RowKey;
 use quorate::proto::storage::v1 as storage;
 use quorate::raft::Applied;
@@ -27,7 +31,9 @@ on_both_stores! {
     what_follows_a_checkpoint_is_folded_from_the_events,
     a_state_that_was_never_checkpointed_is_folded_from_the_events,
     a_large_entry_is_stored_compressed_and_leads_to_the_same,
-    a_large_block_of_events_is_stored_compressed_and_read_as_it_was,
+    a_large_block_of_events_is_stored_abridged_and_read_as_it_was,
+    blocks_of_earlier_programs_are_read_beside_abridged_ones,
+    requests_that_are_forgotten_together_leave_no_row_and_take_no_other,
     an_empty_state_is_the_same_after_a_checkpoint_and_reopening,
     what_is_stored_after_each_checkpoint_is_the_state_and_nothing_else,
     a_state_whose_writes_were_lost_is_the_same_once_the_log_is_applied_again,
@@ -134,12 +140,15 @@ async fn a_large_entry_is_stored_compressed_and_leads_to_the_same(subject: Subje
     assert!(summaries[0].events.len() > 500 && summaries[0] == summaries[1]);
 }
 
-async fn a_large_block_of_events_is_stored_compressed_and_read_as_it_was(subject: Subject) {
+async fn a_large_block_of_events_is_stored_abridged_and_read_as_it_was(subject: Subject) {
     const CROWD: usize = 500;
     let applied = subject.open_state();
-    apply(&applied, history(LENGTH)).await;
+    apply(&applied, history(LENGTH - 1)).await;
+    let mut tree: Vec<_> = ["large", "large/team", "large/team/user"].map(scope).into();
+    tree.push(set_quota("large", limit(CROWD as u64)));
+    apply(&applied, vec![entry_of(LENGTH - 1, tree)]).await;
     let first = applied.read().revision() + 1;
-    apply(&applied, vec![crowd(LENGTH, CROWD)]).await;
+    apply(&applied, vec![entry_of(LENGTH, vec![reserve_at("large/team/user", 1); CROWD])]).await;
     // Two entries whose blocks are small follow it.
     apply(&applied, vec![crowd(LENGTH + 1, 1), crowd(LENGTH + 2, 1)]).await;
     let before = summary(&applied).await;
@@ -155,6 +164,38 @@ async fn a_large_block_of_events_is_stored_compressed_and_read_as_it_was(subject
     write(&*state, |batch| batch.put(Space::Events, keys::block(first), stored.slice(..stored.len() - 9)));
     let problem = problem(state);
     assert!(problem.contains("an event block") && problem.contains("damaged"), "{problem}");
+}
+
+async fn blocks_of_earlier_programs_are_read_beside_abridged_ones(subject: Subject) {
+    let state = written(&subject, 20).await;
+    for (position, key) in keys_of(&*state, Space::Events).into_iter().enumerate() {
+        let abridged = state.get(Space::Events, &key).unwrap().expect("it is there");
+        let full = block::in_full(&abridged).expect("a block").into_owned();
+        let forms = [packed::pack(&full), full.into(), abridged];
+        write(&*state, |batch| batch.put(Space::Events, key, forms[position % 3].clone()));
+    }
+    assert_eq!(summary(&Applied::open(state).unwrap()).await, summary_after(LENGTH).await);
+}
+
+async fn requests_that_are_forgotten_together_leave_no_row_and_take_no_other(subject: Subject) {
+    const NOW: u64 = 1_767_225_600_000;
+    let applied = subject.open_state();
+    // The last entry has those of the first forgotten, and not those of the second.
+    for (index, time, requests) in [(0, NOW, 1_000), (1, NOW + 1, 20), (2, NOW + 1 + WINDOW_MS, 1)] {
+        let request = |number| {
+            batch::Prepared::new(RequestId::made_at(time, number), "".into(), "".into(), scope("acme"))
+                .request
+        };
+        let requests: Vec<_> = (0..requests).map(request).collect();
+        apply(&applied, vec![normal(1, index, batch::encode(&time.into(), &requests))]).await;
+        assert!(applied.checkpoint().unwrap(), "there was something to write");
+    }
+    let before = summary(&applied).await;
+    applied.store().flush().await.unwrap();
+    drop(applied);
+    let applied = subject.open_state();
+    assert_eq!(applied.read().decided_from(RequestId::default()).count(), 21);
+    assert_eq!(summary(&applied).await, before);
 }
 
 async fn an_empty_state_is_the_same_after_a_checkpoint_and_reopening(subject: Subject) {

@@ -449,7 +449,7 @@ fn a_directory_of_a_format_before_is_taken_over() {
     let node = Node::new();
     drop(node.open());
     let now = fs::read_to_string(node.path("FORMAT")).unwrap();
-    for before in ["quorate data 7\n", "quorate data 8\n"] {
+    for before in ["quorate data 7\n", "quorate data 8\n", "quorate data 9\n"] {
         fs::write(node.path("FORMAT"), before).unwrap();
         drop(node.open());
         assert_eq!(

@@ -184,7 +184,7 @@ impl Client {
         call!(self, Repeat::Read, events.get_proof, message)
     }
 
-    /// A page of events as they are stored.
+    /// A page of events in full.
     pub async fn export_events(
         &self,
         from_revision: u64,

@@ -22,7 +22,7 @@ use crate::ledger::apply::RefusedClock;
 use crate::ledger::apply::Stamp;
 use crate::proto::v1;
 
-/// An event as it is stored, with the request that it answers alone. Finding that out takes most of the
+/// An event in full, with the request that it answers alone. Finding that out takes most of the
 /// time of reading a log entry back, and can be done for each event by itself.
 #[derive(Debug, Clone)]
 pub struct Recorded {

@@ -5,11 +5,13 @@
 //! | `tree` | what happened to scopes, resources and templates |
 //! | `policy` | what happened to quotas |
 //! | `hold` | what happened to holds |
-//! | `write` | the events of one log entry, with what was asked, as they are stored |
-//! | `stored` | events as they are stored, looked into |
+//! | `write` | the events of one log entry, with what was asked, in full: what is proven |
+//! | `abridged` | the same as a node keeps them |
+//! | `stored` | events in full, looked into |
 //! | `entry` | what was asked, from the events that it led to |
 //! | `filter`, `names` | which events a reader wants; what an event names |
 
+pub mod abridged;
 mod entry;
 pub mod filter;
 mod hold;
@@ -54,7 +56,6 @@ pub(super) use tree::encode_template;
 pub(super) use tree::encode_versions;
 #[cfg(test)]
 pub(super) use write::Unwritten;
-pub use write::WrittenEntry;
 #[cfg(test)]
 pub(super) use write::write;
 pub use write::write_entry;

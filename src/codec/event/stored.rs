@@ -1,8 +1,9 @@
-//! Events as they are stored, looked into without making anything of them: for whoever folds all of them.
+//! Events in full, looked into without making anything of them: for whoever folds all of them.
 //!
 //! | type | what it is |
 //! |---|---|
 //! | `Stored` | an event |
+//! | `Gist` | what a fold needs of it |
 //! | `Happened` | its body, of those that a fold asks for |
 //! | `Touched` | what it touched |
 
@@ -94,7 +95,7 @@ impl<'a> Stored<'a> {
     }
 
     /// Every account that it touched, from the root down.
-    pub fn touched(&self) -> impl Iterator<Item = Result<Touched<'a>, Corrupt>> {
+    fn touched(&self) -> impl Iterator<Item = Result<Touched<'a>, Corrupt>> {
         let mut touched = self.touched.clone();
         std::iter::from_fn(move || {
             let fields = touched.as_mut()?;
@@ -107,6 +108,33 @@ impl<'a> Stored<'a> {
         })
     }
 
+    /// What a fold needs of it; the accounts that it touched are added to `touched`.
+    pub fn gist(&self, touched: &mut Vec<Touched<'a>>) -> Result<Gist<'a>, Corrupt> {
+        for account in self.touched() {
+            touched.push(account?);
+        }
+        Ok(Gist { revision: self.revision, time: self.time, actor: self.actor, body: self.body })
+    }
+
+    /// What was decided.
+    pub fn happened(&self) -> Result<Happened<'a>, Corrupt> {
+        Gist { revision: self.revision, time: self.time, actor: self.actor, body: self.body }.happened()
+    }
+}
+
+/// What a fold needs of an event, besides what it touched.
+#[derive(Debug, Clone, Copy)]
+pub struct Gist<'a> {
+    /// Its position.
+    pub revision: Revision,
+    /// When it was decided.
+    pub time: LogTime,
+    pub(super) actor: &'a [u8],
+    /// Its field and what stands there; of a new hold perhaps without its number and its lines.
+    pub(super) body: (u32, &'a [u8]),
+}
+
+impl<'a> Gist<'a> {
     /// Where the hold comes from that it made.
     fn reserved(&self, body: &'a [u8]) -> Result<Origin<'a>, Corrupt> {
         let mut origin = Origin { actor: self.actor, ..Origin::default() };
@@ -126,12 +154,12 @@ impl<'a> Stored<'a> {
         let (field, body) = self.body;
         let message = |error: prost::DecodeError| Corrupt::new(WHAT, error);
         Ok(match field {
-            18 => Happened::ScopeMoved(v1::ScopeMoved::decode(body).map_err(message)?),
-            20 => Happened::ResourceRegistered(v1::ResourceRegistered::decode(body).map_err(message)?),
+            18 => Happened::ScopeMoved(Box::decode(body).map_err(message)?),
+            20 => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
             34 => Happened::Reserved(self.reserved(body)?),
             35..=39 => changed(body)?,
             40 => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),
-            41 => Happened::Rejected(v1::Rejected::decode(body).map_err(message)?),
+            41 => Happened::Rejected(Box::decode(body).map_err(message)?),
             _ => Happened::Other,
         })
     }
@@ -166,12 +194,12 @@ fn changed(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
 }
 
 /// What was decided, as far as a fold asks for it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum Happened<'a> {
     /// A scope was moved with everything below it.
-    ScopeMoved(v1::ScopeMoved),
+    ScopeMoved(Box<v1::ScopeMoved>),
     /// A resource was added.
-    ResourceRegistered(v1::ResourceRegistered),
+    ResourceRegistered(Box<v1::ResourceRegistered>),
     /// A hold was made.
     Reserved(Origin<'a>),
     /// Something became of a hold: it was committed, renewed, resized, or given back.
@@ -179,7 +207,7 @@ pub enum Happened<'a> {
     /// A leader's clock was not believed.
     TimeRefused(v1::TimeRefused),
     /// A command was not carried out.
-    Rejected(v1::Rejected),
+    Rejected(Box<v1::Rejected>),
     /// Anything else.
     Other,
 }
@@ -212,7 +240,7 @@ impl<'a> Origin<'a> {
 }
 
 /// An account that an event touched, with its counters after it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Touched<'a> {
     /// The number of the scope.
     pub scope: u32,
@@ -226,15 +254,16 @@ pub struct Touched<'a> {
     pub held: Decimal,
     /// Which event it was that touched it, counted from 1.
     pub sequence: u64,
-    /// What comes after the sequence: by how much it changed, and its clocks.
-    rest: &'a [u8],
+    /// By how much `used` changed.
+    pub used_change: Decimal,
+    /// By how much `held` changed.
+    pub held_change: Decimal,
 }
 
 impl<'a> Touched<'a> {
     #[inline]
-    fn new(bytes: &'a [u8]) -> Result<Self, Corrupt> {
-        let (used, held) = (Decimal::ZERO, Decimal::ZERO);
-        let mut touched = Self { scope: 0, path: &[], resource: 0, used, held, sequence: 0, rest: &[] };
+    pub(super) fn new(bytes: &'a [u8]) -> Result<Self, Corrupt> {
+        let mut touched = Self::default();
         let mut fields = Fields::new(WHAT, bytes);
         while let Some(field) = fields.next()? {
             match field {
@@ -242,39 +271,14 @@ impl<'a> Touched<'a> {
                 2 => touched.path = fields.bytes()?,
                 3 => touched.resource = fields.small()?,
                 5 => touched.used = fields.decimal()?,
-                6 => {
-                    touched.held = fields.decimal()?;
-                    touched.rest = fields.rest();
-                }
-                7 => {
-                    touched.sequence = fields.number()?;
-                    touched.rest = fields.rest();
-                    break;
-                }
+                6 => touched.held = fields.decimal()?,
+                7 => touched.sequence = fields.number()?,
+                8 => touched.used_change = fields.decimal()?,
+                9 => touched.held_change = fields.decimal()?,
                 _ => {}
             }
         }
         Ok(touched)
-    }
-
-    /// Whether both changed by as much, and nothing else is told of either. Said without reading numbers.
-    pub fn changed_like(&self, other: &Self) -> bool {
-        self.rest == other.rest
-    }
-
-    /// By how much `used` and `held` changed.
-    #[inline]
-    pub fn changes(&self) -> Result<(Decimal, Decimal), Corrupt> {
-        let (mut used, mut held) = (Decimal::ZERO, Decimal::ZERO);
-        let mut fields = Fields::new(WHAT, self.rest);
-        while let Some(field) = fields.next()? {
-            match field {
-                8 => used = fields.decimal()?,
-                9 => held = fields.decimal()?,
-                _ => {}
-            }
-        }
-        Ok((used, held))
     }
 }
 

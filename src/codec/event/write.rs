@@ -1,4 +1,4 @@
-//! The events of one log entry as they are stored, with what was asked, so that whoever has them alone can
+//! The events of one log entry in full, with what was asked, so that whoever has them alone can
 //! decide all of it again.
 //!
 //! The first event of a request carries its command; of an atomic batch that took effect each event
@@ -36,64 +36,40 @@ pub fn write_entry(
     commands: &[impl AsRef<[u8]>],
     position: Position,
 ) -> Vec<u8> {
-    let mut entry = WrittenEntry::new(requests, commands, position);
-    entry.add(events);
-    entry.finish()
+    let (mut block, mut answered) = (block::begin(events.len()), Answered::new(requests, commands));
+    for event in events {
+        answered.by(event, |reason, asked| {
+            block::add(&mut block, |bytes| write(bytes, event, position, reason, asked));
+        });
+    }
+    block
 }
 
-/// What [`write_entry`] writes, by and by.
-///
-/// The commands are copied, and the events written as they are: what a message of an event is made of
-/// would take longer to put together than everything that was decided.
-pub struct WrittenEntry<'a, C> {
+/// Finds what the events of an entry answer.
+pub(super) struct Answered<'a, C> {
     /// Those whose events have not come yet.
     unanswered: Zip<slice::Iter<'a, Request>, slice::Iter<'a, C>>,
-    position: Position,
     asked: Unwritten<'a>,
     reason: &'a str,
-    block: Vec<u8>,
 }
 
-impl<'a, C: AsRef<[u8]>> WrittenEntry<'a, C> {
-    /// The block of an entry, for its events.
-    pub fn new(requests: &'a [Request], commands: &'a [C], position: Position) -> Self {
-        Self {
-            unanswered: requests.iter().zip(commands),
-            position,
-            asked: Unwritten::Nothing,
-            reason: "",
-            block: Vec::new(),
-        }
+impl<'a, C: AsRef<[u8]>> Answered<'a, C> {
+    pub(super) fn new(requests: &'a [Request], commands: &'a [C]) -> Self {
+        Self { unanswered: requests.iter().zip(commands), asked: Unwritten::Nothing, reason: "" }
     }
 
-    /// Adds the next events.
-    pub fn add(&mut self, events: &[Event]) {
-        let Self { unanswered, position, asked, reason, block } = self;
-        if block.is_empty() && !events.is_empty() {
-            *block = block::begin(events.len().max(unanswered.len()));
+    /// Has the next event written, with why it was asked for and what was.
+    pub(super) fn by(&mut self, event: &Event, write: impl FnOnce(&str, &mut Unwritten<'a>)) {
+        let Cause::Request { id, .. } = &event.cause else {
+            return write("", &mut Unwritten::Nothing);
+        };
+        if event.part.is_none_or(|part| part.index == 0) {
+            let answered = self.unanswered.find(|(request, _)| request.id == *id);
+            let (request, command) = answered.expect("an event answers a request of its entry");
+            self.reason = &request.reason;
+            self.asked = Unwritten::of(request, command.as_ref(), event.part.is_some());
         }
-        for event in events {
-            if let Cause::Request { id, .. } = &event.cause {
-                if event.part.is_none_or(|part| part.index == 0) {
-                    let answered = unanswered.find(|(request, _)| request.id == *id);
-                    let (request, command) = answered.expect("an event answers a request of its entry");
-                    *reason = &request.reason;
-                    *asked = Unwritten::of(request, command.as_ref(), event.part.is_some());
-                }
-                block::add(block, |bytes| write(bytes, event, *position, reason, asked));
-            } else {
-                block::add(block, |bytes| write(bytes, event, *position, "", &mut Unwritten::Nothing));
-            }
-        }
-    }
-
-    /// The block.
-    pub fn finish(self) -> Vec<u8> {
-        let mut block = if self.block.is_empty() { block::begin(0) } else { self.block };
-        if block.capacity() > 2 * block.len() {
-            block.shrink_to_fit();
-        }
-        block
+        write(self.reason, &mut self.asked);
     }
 }
 
@@ -134,8 +110,9 @@ impl<'a> Unwritten<'a> {
 }
 
 /// The fields of an event that stand in more than one place here.
-const COMMAND: u32 = 11;
+pub(super) const COMMAND: u32 = 11;
 const BATCH: u32 = 12;
+pub(super) const RESERVED: u32 = 34;
 
 /// Writes the fields of an event.
 pub(in crate::codec) fn write(
@@ -165,9 +142,14 @@ pub(in crate::codec) fn write(
     }
     bytes.text(10, reason);
     asked.write(bytes);
+    write_body(bytes, event);
+}
+
+/// The field of an event that says what was decided.
+pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
     match &event.body {
         Body::Reserved(reserved) => {
-            bytes.message(34, |bytes| write_reserved(bytes, reserved, event.revision));
+            bytes.message(RESERVED, |bytes| write_reserved(bytes, reserved, event.revision));
         }
         Body::Committed { hold, origin, after, overruns } if overruns.is_empty() => {
             bytes.message(35, |bytes| write_change(bytes, *hold, origin, after.as_ref()));
@@ -183,11 +165,16 @@ pub(in crate::codec) fn write(
     }
 }
 
-fn write_touched(bytes: &mut Writer<'_>, touched: &Touched) {
+/// The fields of a `Touched` that say which account it is.
+pub(super) fn write_names(bytes: &mut Writer<'_>, touched: &Touched) {
     bytes.number(1, touched.scope.0);
     bytes.text(2, touched.path.as_str());
     bytes.number(3, touched.resource.0);
     bytes.text(4, touched.name.as_str());
+}
+
+fn write_touched(bytes: &mut Writer<'_>, touched: &Touched) {
+    write_names(bytes, touched);
     bytes.amount(5, touched.used);
     bytes.amount(6, touched.held);
     bytes.number(7, touched.sequence);
@@ -206,6 +193,11 @@ fn write_touched(bytes: &mut Writer<'_>, touched: &Touched) {
 fn write_reserved(bytes: &mut Writer<'_>, reserved: &Reserved, revision: u64) {
     bytes.number(1, revision);
     write_lines(bytes, 2, &reserved.lines);
+    write_terms(bytes, reserved);
+}
+
+/// The fields of a `Reserved` behind its lines.
+pub(super) fn write_terms(bytes: &mut Writer<'_>, reserved: &Reserved) {
     bytes.number(3, reserved.committed);
     bytes.number(4, reserved.forced);
     bytes.number(5, reserved.expires_at.map_or(0, NonZeroU64::get));

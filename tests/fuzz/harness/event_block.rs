@@ -1,10 +1,10 @@
-//! Events: on the disk, in the stream and on the wire they have one form.
+//! Events, in full and abridged.
 
 use prost::Message as _;
+use quorate::codec::block;
 use quorate::codec::event;
 use quorate::codec::event::Position;
 use quorate::codec::local;
-use quorate::codec::packed;
 use quorate::codec::rejection;
 use quorate::codec::verdict;
 use quorate::ledger::Body;
@@ -22,7 +22,7 @@ const WHAT: &str = "an event block";
 
 /// Decodes a block as it is read from the disk, event by event.
 pub fn run(bytes: &[u8]) {
-    let block = packed::unpack(WHAT, bytes).and_then(|block| local::message(WHAT, &block));
+    let block = block::in_full(bytes).and_then(|block| local::message(WHAT, &block));
     match block {
         Ok(storage::EventBlock { events }) => events.into_iter().for_each(one),
         Err(corrupt) => seen::note(seen::problem(&corrupt)),

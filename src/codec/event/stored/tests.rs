@@ -25,7 +25,7 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
     assert_eq!(event.part.map(|part| v1::Part { index: part.index, of: part.of }), message.part);
     let touched = event.touched().map(|touched| touched.expect("it is read"));
     let seen = touched.map(|touched| {
-        let (path, changes) = (touched.path.to_vec(), touched.changes().expect("changes"));
+        let (path, changes) = (touched.path.to_vec(), (touched.used_change, touched.held_change));
         let (used, held) = (touched.used.to_string(), touched.held.to_string());
         (touched.scope, path, touched.resource, used, held, changes)
     });
@@ -48,12 +48,12 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
         origin(seen, &from.actor, &from.consumer, &from.job);
     };
     match (event.happened().expect("a body"), message.body.as_ref().expect("a body")) {
-        (Happened::ScopeMoved(seen), Body::ScopeMoved(body)) => assert_eq!(seen, *body),
+        (Happened::ScopeMoved(seen), Body::ScopeMoved(body)) => assert_eq!(*seen, *body),
         (Happened::ResourceRegistered(seen), Body::ResourceRegistered(body)) => {
-            assert_eq!(seen, *body);
+            assert_eq!(*seen, *body);
         }
         (Happened::TimeRefused(seen), Body::TimeRefused(body)) => assert_eq!(seen, *body),
-        (Happened::Rejected(seen), Body::Rejected(body)) => assert_eq!(seen, *body),
+        (Happened::Rejected(seen), Body::Rejected(body)) => assert_eq!(*seen, *body),
         (Happened::Reserved(seen), Body::Reserved(body)) => {
             origin(seen, &message.actor, &body.consumer, &body.job);
         }

@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 
 use quorate::codec::batch;
+use quorate::codec::block::in_full;
 use quorate::codec::event;
 use quorate::codec::event::Position;
 use quorate::codec::local;
@@ -73,7 +74,10 @@ impl Follower {
         let commands = batch::commands(requests);
         let bytes = event::write_entry(&applied.events, requests, &commands, position);
         let block: storage::EventBlock = local::message("an event block", &bytes).expect("a block");
-        if !applied.events.is_empty() {
+        let mut abridged = event::abridged::AbridgedEntry::new(requests, &commands, position);
+        abridged.add(&applied.events);
+        if let Some(abridged) = abridged.finish() {
+            assert_eq!(in_full(&abridged).expect("a block"), bytes, "abridged events come back as others");
             self.blocks.push(bytes);
         }
         assert_eq!(block.events.len(), applied.events.len());
