@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures what Quorate promises, beside its peers, on this machine, and prints it as Markdown: three
-# nodes and whoever asks them share it. About 25 minutes; nothing else should run meanwhile. The program is
+# nodes and whoever asks them share it. About 30 minutes; nothing else should run meanwhile. The program is
 # that of scripts/dist.sh, which is built before (half an hour, if it has changed), or another one that
 # QUORATE_BIN names.
 #
@@ -198,11 +198,17 @@ seconds=$(calculate "printf \"%.2f\", $(quantile max) / 1000")
 row "restart of a node with $(whole "$events") events and $(whole "$holds") live holds" "–" "$seconds s" "–" "10 s" "3 s" \
     "$(verdict less "$seconds" 10 3)"
 
-if [[ -z $quick ]]; then
-    measure batch --size 8192 --clients 2 --spawn 3 --warm-up 5s --duration 10m
+sustained() { # WORK WORDS…
+    measure batch --size 8192 --clients 2 --spawn 3 "${@:2}"
     share=$(calculate "printf \"%.2f\", $(number the_last_minute_against_the_first)")
-    row "sustained 10 minutes, batch: last minute against the first" "–" "$share×" "–" "0.8×" "0.95×" \
-        "$(verdict more "$share" 0.8 0.95)"
+    row "$1: last minute against the first" "–" "$share×, at $(whole "$(number throughput_per_second)")/s" "–" \
+        "0.8×" "0.95×" "$(verdict more "$share" 0.8 0.95)"
+}
+
+# Ten minutes of holds that nobody gives back are a hundred million, 12 GB on each of three nodes of one machine.
+if [[ -z $quick ]]; then
+    sustained "sustained 10 minutes, batch, holds expire after 30 s" --ttl 30s --warm-up 35s --duration 10m
+    sustained "sustained 4 minutes, batch, holds stay" --warm-up 5s --duration 4m
 fi
 
 cpu=$(sed -n 's/^model name[[:space:]]*: //p' /proc/cpuinfo 2>/dev/null | head -n 1)
