@@ -4,6 +4,7 @@
 //!
 //! On a runtime of one thread, as in simulation, it is simply done.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::pin::Pin;
 use std::sync::atomic::AtomicUsize;
@@ -93,6 +94,13 @@ pub fn aside_if<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     if is_long { aside(work) } else { work() }
 }
 
+/// Whether a panic only says that a task has come back from long work after its runtime was ended. Other tasks are dropped
+/// then; this one runs on until it waits, and a timer has no other way to stop it. Nothing is broken.
+pub fn has_outlived_its_runtime(panic: &dyn Any) -> bool {
+    let said = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+    said.is_some_and(|said| said.ends_with("context was found, but it is being shutdown."))
+}
+
 /// An answer to a client of which each step may take long.
 #[derive(Debug)]
 pub struct Aside<F>(pub F);
@@ -107,7 +115,11 @@ impl<F: Future + Unpin> Future for Aside<F> {
 
 #[cfg(test)]
 mod tests {
+    use std::panic::AssertUnwindSafe;
     use std::sync::mpsc;
+    use std::time::Duration;
+
+    use futures_util::FutureExt as _;
 
     use super::*;
 
@@ -116,6 +128,30 @@ mod tests {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().expect("a runtime");
         runtime.block_on(async { tokio::spawn(task).await.expect("it ends") })
+    }
+
+    #[test]
+    fn a_task_that_outlives_its_runtime_is_told_from_one_that_is_broken() {
+        static OWN: Places = Places::new(1);
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_time()
+            .build()
+            .expect("a runtime");
+        let (say, heard) = mpsc::channel();
+        runtime.spawn(async move {
+            OWN.aside(|| {
+                say.send(None).expect("it is heard");
+                let wait =
+                    || AssertUnwindSafe(tokio::time::sleep(Duration::MAX)).catch_unwind().now_or_never();
+                let panic = std::iter::repeat_with(wait).find_map(|waited| waited?.err());
+                say.send(panic).expect("it is heard");
+            });
+        });
+        heard.recv().expect("it has begun");
+        drop(runtime);
+        assert!(has_outlived_its_runtime(&*heard.recv().expect("it has ended").expect("a panic")));
+        assert!(!has_outlived_its_runtime(&"events are folded without a gap"));
     }
 
     #[test]

@@ -12,6 +12,7 @@ use quorate::clock::SystemClock;
 use quorate::config;
 use quorate::config::Config;
 use quorate::config::StartArgs;
+use quorate::long_work::has_outlived_its_runtime;
 use quorate::net::TcpNet;
 use quorate::planted;
 use quorate::rng::SystemRng;
@@ -99,8 +100,10 @@ async fn serve(config: Config) -> Result<(), String> {
 fn abort_on_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        report(panic);
-        std::process::abort();
+        if !has_outlived_its_runtime(panic.payload()) {
+            report(panic);
+            std::process::abort();
+        }
     }));
 }
 
