@@ -21,9 +21,13 @@ use crate::client::numbered_request_id;
 use crate::client::v1;
 use crate::client::v1::batch_command::Command;
 
-/// How many commands are made ahead together, and how many messages at most.
+/// How many commands are made ahead at least…
 const COMMANDS_AHEAD: usize = 65_536;
-const MOST_AHEAD: usize = 1_024;
+
+/// … and for each leaf, up to some hundred megabytes: they come again and again, and a large tree would else be
+/// measured by a small part of it. So many uniform picks reach 95 % of the leaves.
+const AHEAD_PER_LEAF: usize = 3;
+const BYTES_AHEAD: usize = 512 << 20;
 
 /// How many characters an id is written with.
 const ID_LENGTH: usize = 36;
@@ -42,7 +46,8 @@ pub(super) fn templates(size: usize, tree: &Tree, draw: &Draw, seed: u64) -> Arc
         let reserve = Command::Reserve(tree.reserve(draw.pick(&mut random)));
         v1::BatchCommand { tag: 0, command: Some(reserve) }
     };
-    let count = (COMMANDS_AHEAD / size).clamp(4, MOST_AHEAD);
+    let most = BYTES_AHEAD / (reserve().encoded_len() + ID_LENGTH);
+    let count = ((tree.leaves() * AHEAD_PER_LEAF).max(COMMANDS_AHEAD).min(most) / size).max(4);
     (0..count).map(|_| Template::new((0..size).map(|_| reserve()).collect())).collect()
 }
 
@@ -60,6 +65,7 @@ impl Template {
             let at = template.bytes[start..].windows(ID_LENGTH).position(|bytes| bytes == id.as_bytes());
             template.ids.push(start + at.expect("the id was encoded"));
         }
+        template.bytes.shrink_to_fit();
         template
     }
 
@@ -108,6 +114,20 @@ mod tests {
     use super::*;
     use crate::bench::Shape;
     use crate::bench::Skew;
+
+    #[test]
+    fn batches_reach_most_leaves_of_a_large_tree() {
+        let leaves = 2 * COMMANDS_AHEAD;
+        let tree = Tree::new(Shape { depth: 3, leaves }, 0, None);
+        let mut reached = std::collections::BTreeSet::new();
+        for template in &*templates(100, &tree, &Draw::new(Skew::Uniform, leaves), 1) {
+            for command in v1::BatchRequest::decode(&template.bytes[..]).expect("a message").commands {
+                let Some(Command::Reserve(mut reserve)) = command.command else { panic!("a reservation") };
+                reached.insert(reserve.lines.remove(0).scope);
+            }
+        }
+        assert!(reached.len() > leaves * 9 / 10, "{} of {leaves}", reached.len());
+    }
 
     #[test]
     fn a_template_is_the_message_that_it_was_made_of_under_other_ids() {

@@ -93,7 +93,11 @@ pub(super) async fn run(
         };
         match plan.work {
             Work::Unary => askers.spawn(asker.unary()),
-            Work::Batch { .. } => askers.spawn(asker.batch(Arc::clone(&templates), number)),
+            Work::Batch { .. } => {
+                // Far apart: none finds at hand what another has just asked for.
+                let first = number * templates.len() / plan.clients;
+                askers.spawn(asker.batch(Arc::clone(&templates), first))
+            }
             Work::Stream { window } => askers.spawn(asker.stream(window)),
             Work::Read { read } => askers.spawn(asker.read(read)),
             Work::Mixed => askers.spawn(asker.mixed()),
