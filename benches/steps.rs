@@ -132,11 +132,12 @@ impl Entries {
     }
 
     fn read(&self) -> Duration {
+        let mut familiar = Default::default();
         let mut time = Duration::ZERO;
         for entry in &self.reservations {
             count(&mut time, || {
                 let payload = batch::unpack(entry).expect("a payload");
-                drop(batch::decode(&payload).expect("an entry"));
+                drop(batch::decode_among(&payload, &mut familiar).expect("an entry"));
             });
         }
         time

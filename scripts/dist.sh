@@ -102,7 +102,8 @@ watch_it_work() {
         sleep 0.5
     done
     for work_kind in "batch --size 8192 --clients 2" "batch --size 1000 --clients 1" \
-        "stream --clients 64 --window 16" "unary --clients 64" "unary --clients 1" "read --clients 64" mixed; do
+        "stream --clients 64 --window 16" "unary --clients 64" "unary --clients 1" "read --clients 64" mixed \
+        "batch --size 8192 --clients 2 --scopes 50000 --ttl 1s"; do
         # shellcheck disable=SC2086 # They are words.
         timeout --foreground 120 "$program" --endpoints "$endpoints" bench $work_kind --duration 6s >"$work/out" 2>&1 || {
             tail -n 15 "$work/out" "$work"/node*.log >&2

@@ -21,10 +21,12 @@ use super::call;
 use super::call::Caller;
 use super::call::Done;
 use super::call::Failure;
+use super::results::Results;
 use super::status;
 use super::too_large;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
+use crate::codec::command::sent::Reader;
 use crate::codec::command::sent::Sent;
 use crate::codec::command::sent::independent_commands;
 use crate::ledger::Command;
@@ -55,36 +57,33 @@ fn share(results: usize) -> usize {
     (MAX_REJECTIONS / results.max(1)).clamp(*REJECTION_BYTES.start(), *REJECTION_BYTES.end())
 }
 
-/// The results of a stream of commands.
-pub(super) type Results = Pin<Box<dyn Stream<Item = Result<v1::BatchResult, Status>> + Send>>;
+/// The results of a stream of commands, each an encoded `BatchResult`.
+pub(super) type Streamed = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 
 impl Api {
-    pub(super) async fn run_batch(
-        &self,
-        caller: &Caller,
-        message: Bytes,
-    ) -> Result<v1::BatchResponse, Status> {
+    fn reader(&self, caller: &Caller) -> Reader {
+        Reader::new(self.sent_before.clone(), caller.actor.clone(), caller.reason.clone())
+    }
+
+    /// From an encoded `BatchRequest` to an encoded `BatchResponse`.
+    pub(super) async fn run_batch(&self, caller: &Caller, message: Bytes) -> Result<Bytes, Status> {
         let Some(commands) = independent_commands(&message) else {
             return self.run_message(caller, v1::BatchRequest::decode(message).map_err(unreadable)?).await;
         };
-        let (mut each, mut resource) = (Each::with_capacity(commands.len()), None);
+        let (mut each, mut reader) = (Each::with_capacity(commands.len()), self.reader(caller));
         for command in commands {
-            each.add(caller, Sent::read(command, &mut resource).map_err(unreadable)?, in_batch);
+            each.add(caller, reader.read(command).map_err(unreadable)?, in_batch);
         }
         drop(message);
-        Ok(v1::BatchResponse { results: self.run_each(caller, each).await, ..Default::default() })
+        Ok(self.run_each(caller, each).await.together())
     }
 
     /// A batch that says more than its commands, or has too few or too many.
-    async fn run_message(
-        &self,
-        caller: &Caller,
-        batch: v1::BatchRequest,
-    ) -> Result<v1::BatchResponse, Status> {
+    async fn run_message(&self, caller: &Caller, batch: v1::BatchRequest) -> Result<Bytes, Status> {
         let malformed = |error| status::malformed(&error);
         command::check_batch(batch.commands.len()).map_err(malformed)?;
         if batch.atomic {
-            return self.run_atomic(caller, batch).await;
+            return Ok(self.run_atomic(caller, batch).await?.encode_to_vec().into());
         }
         if batch.validate_only {
             let problem = "is for atomic batches; of this one each command would find another state";
@@ -98,29 +97,30 @@ impl Api {
         for command in batch.commands {
             each.add(caller, Sent::Message(Box::new(command)), in_batch);
         }
-        Ok(v1::BatchResponse { results: self.run_each(caller, each).await, ..Default::default() })
+        Ok(self.run_each(caller, each).await.together())
     }
 
     /// Has commands decided each on its own, in order.
-    async fn run_each(&self, caller: &Caller, Each { asked, requests }: Each) -> Vec<v1::BatchResult> {
+    async fn run_each(&self, caller: &Caller, Each { asked, requests }: Each) -> Results {
         let mut decided = self.node.decide_all(requests, caller.deadline).await.into_iter();
         let bytes = share(asked.len());
         let mut explained = 0;
-        let answered = asked.into_iter().map(|Read { tag, holders, answer }| {
+        let mut results = Results::with_capacity(asked.len());
+        for Read { tag, holders, answer } in asked {
             let done = answer.map_err(|malformed| Failure::from(*malformed)).and_then(|shape| {
                 let outcome = decided.next().expect("every request has a result")?;
                 Ok((shape, call::result(outcome)?))
             });
             match done {
-                Ok((shape, done)) => answer::done(tag, shape, done, bytes),
+                Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
                 Err(failure) if holders > 0 && explained < MAX_EXPLAINED => {
                     explained += 1;
-                    answer::not_done(tag, &self.explained(failure, holders), bytes)
+                    results.add(&answer::not_done(tag, &self.explained(failure, holders), bytes));
                 }
-                Err(failure) => answer::not_done(tag, &failure, bytes),
+                Err(failure) => results.add(&answer::not_done(tag, &failure, bytes)),
             }
-        });
-        answered.collect()
+        }
+        results
     }
 
     /// Has commands decided together: all of them take effect, or none.
@@ -195,14 +195,14 @@ impl Api {
 
     /// The results of a stream of commands, in order. What has come while earlier ones were decided
     /// is decided together.
-    pub(super) fn run_stream(&self, caller: Caller, commands: Streaming<Bytes>) -> Results {
+    pub(super) fn run_stream(&self, caller: Caller, commands: Streaming<Bytes>) -> Streamed {
         let api = self.clone();
         let most = api.max_message_bytes;
         let commands = commands.map_err(move |said| too_large::explained_status(said, most));
-        let mut resource = None;
+        let mut reader = self.reader(&caller);
         let commands = commands.map(move |message| {
             let message = message?;
-            Ok((Sent::read(&message, &mut resource).map_err(unreadable)?, message.len()))
+            Ok((reader.read(&message).map_err(unreadable)?, message.len()))
         });
         let decide = move |commands: Vec<(Sent, usize)>| {
             let api = api.clone();
@@ -220,9 +220,9 @@ impl Api {
 fn until_open<T, F>(
     parts: impl Stream<Item = Vec<Result<T, Status>>>,
     decide: impl Fn(Vec<T>) -> F,
-) -> impl Stream<Item = Result<v1::BatchResult, Status>>
+) -> impl Stream<Item = Result<Bytes, Status>>
 where
-    F: Future<Output = Vec<v1::BatchResult>>,
+    F: Future<Output = Results>,
 {
     let parts = Some(Box::pin(parts));
     let results = stream::unfold((parts, decide), |(parts, decide)| async move {
@@ -237,13 +237,13 @@ where
             }
         }
         let results = decide(commands).await;
-        if results.iter().any(answer::is_open) {
+        if results.has_open() {
             let problem = "a command has no outcome, and those after it were not tried; send them again in \
                            another stream, under the same request ids";
             broken.get_or_insert_with(|| Status::unavailable(problem));
         }
         let go_on = if broken.is_none() { Some(parts) } else { None };
-        let results = results.into_iter().map(Ok).chain(broken.map(Err));
+        let results = results.each().map(Ok).chain(broken.map(Err));
         Some((stream::iter(results), (go_on, decide)))
     });
     results.flatten()
@@ -296,7 +296,7 @@ impl Each {
     /// `prefix` names a command in errors, by its position.
     fn add(&mut self, caller: &Caller, sent: Sent, prefix: fn(usize) -> String) {
         let (tag, holders, request) = match sent {
-            Sent::Plain { tag, id, command } => (tag, 0, Ok(call::identified(caller, id, command))),
+            Sent::Plain { tag, request } => (tag, 0, Ok(request)),
             Sent::Message(message) => {
                 let Asked { tag, holders } = Asked::of(&message);
                 (tag, holders, request(caller, message.command, || prefix(self.asked.len())))
@@ -408,11 +408,15 @@ mod tests {
             tried.lock().expect("not poisoned").extend(tags.clone());
             let code = |tag| if tag == 4 { tonic::Code::Unavailable } else { tonic::Code::Ok };
             let result = move |tag| v1::BatchResult { tag, code: code(tag).into(), ..Default::default() };
-            async move { tags.into_iter().map(result).collect::<Vec<_>>() }
+            let mut results = Results::with_capacity(tags.len());
+            tags.into_iter().for_each(|tag| results.add(&result(tag)));
+            async { results }
         };
         let results: Vec<_> = until_open(parts, decide).collect().await;
-        let told: Vec<_> =
-            results.iter().map(|result| result.as_ref().map(|result| result.tag).ok()).collect();
+        let told: Vec<_> = results
+            .into_iter()
+            .map(|result| Some(v1::BatchResult::decode(result.ok()?).expect("a result").tag))
+            .collect();
         assert_eq!(told, [Some(1), Some(2), Some(3), Some(4), None]);
         assert_eq!(*tried.lock().expect("not poisoned"), [1, 2, 3, 4]);
     }

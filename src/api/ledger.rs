@@ -19,7 +19,7 @@ use tonic::server::Grpc;
 use tower::service_fn;
 
 use super::Api;
-use super::batch::Results;
+use super::batch::Streamed;
 use super::call::Caller;
 use super::call::Done;
 use super::status;
@@ -44,9 +44,9 @@ impl Api {
             Some("Release") => self.command::<_, v1::ReleaseResponse>(call, Message::Release),
             Some("Renew") => self.command::<_, v1::RenewResponse>(call, Message::Renew),
             Some("Resize") => self.command::<_, v1::ResizeResponse>(call, Message::Resize),
-            Some("Batch") => self.unary(call, Undecoded::default(), Self::batch),
+            Some("Batch") => self.unary(call, Undecoded, Self::batch),
             Some("Submit") => Box::pin(async move {
-                let mut grpc = self.grpc(Undecoded::default());
+                let mut grpc = self.grpc(Undecoded);
                 let submit = service_fn(move |request| std::future::ready(self.submit(request)));
                 Ok(grpc.streaming(submit, call).await)
             }),
@@ -106,12 +106,12 @@ impl Api {
         done.map(|done| Response::new(done.into())).map_err(|failure| status::of(&failure))
     }
 
-    async fn batch(self, request: Request<Bytes>) -> Result<Response<v1::BatchResponse>, Status> {
+    async fn batch(self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
         let caller = Caller::of(&request)?;
         self.run_batch(&caller, request.into_inner()).await.map(Response::new)
     }
 
-    fn submit(&self, request: Request<Streaming<Bytes>>) -> Result<Response<Results>, Status> {
+    fn submit(&self, request: Request<Streaming<Bytes>>) -> Result<Response<Streamed>, Status> {
         let caller = Caller::of(&request)?;
         Ok(Response::new(self.run_stream(caller, request.into_inner())))
     }

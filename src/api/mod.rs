@@ -6,6 +6,7 @@
 //! | `call` | one command on its way: decoded, decided or only looked at, answered |
 //! | `answer` | what was done, as the response of its method |
 //! | `ledger`, `batch` | reserving and giving back; many commands at once |
+//! | `results` | what became of many commands, encoded |
 //! | `quotas` | scopes, policies, templates and plans |
 //! | `query`, `events`, `cluster` | reads, the event stream, the nodes |
 //! | `usage`, `projections` | what is taken; what is made of the events besides |
@@ -33,6 +34,7 @@ mod proofs;
 mod query;
 mod quotas;
 mod read;
+mod results;
 mod services;
 mod status;
 mod too_large;
@@ -45,6 +47,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::services::Services;
+use crate::codec::command::sent::SentBefore;
 use crate::node::Node;
 
 /// How long a call may take when its client does not say.
@@ -55,4 +58,5 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 struct Api {
     node: Arc<Node>,
     max_message_bytes: usize,
+    sent_before: SentBefore,
 }

@@ -55,7 +55,7 @@ struct All {
 impl Services {
     /// Those of a node, of which requests over `max_message_bytes` are refused, and others.
     pub fn new(node: &Arc<Node>, max_message_bytes: usize, others: Routes) -> Self {
-        let api = Api { node: Arc::clone(node), max_message_bytes };
+        let api = Api { node: Arc::clone(node), max_message_bytes, sent_before: Arc::default() };
         Self(Arc::new(All {
             api: api.clone(),
             quotas: QuotasServer::new(api.clone()).max_decoding_message_size(max_message_bytes),

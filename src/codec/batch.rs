@@ -13,6 +13,7 @@ use super::Corrupt;
 use super::array;
 use super::command;
 use super::command::Logged;
+use super::familiar::Familiar;
 use super::fields::Fields;
 use super::fields::Writer;
 use super::packed;
@@ -26,6 +27,8 @@ use crate::ledger::RequestId;
 use crate::ledger::apply::RefusedClock;
 use crate::ledger::apply::Stamp;
 use crate::ledger::command::MAX_BATCH;
+use crate::ledger::command::Reserve;
+use crate::ledger::warm::TOGETHER;
 use crate::proto::storage::v1 as storage;
 use crate::proto::v1;
 
@@ -106,10 +109,37 @@ impl Prepared {
     pub fn decode_all(requests: Vec<Vec<u8>>) -> Result<Vec<Self>, Corrupt> {
         let mut names = Names::default();
         let decode = |bytes: Vec<u8>| {
-            let (request, _) = decode_encoded(&bytes, &mut names)?;
+            let request = Unread::new(&bytes)?.read(&mut names, None)?;
             Ok(Self { request, bytes })
         };
         requests.into_iter().map(decode).collect()
+    }
+}
+
+/// What is the same in all requests with one command, whoever sends them.
+#[derive(Debug)]
+pub struct Canonical {
+    command: Command,
+    fingerprint: Fingerprint,
+    /// Of a request.
+    field: Box<[u8]>,
+}
+
+impl Canonical {
+    pub(super) fn of(request: &Request) -> Self {
+        let mut field = Vec::with_capacity(USUAL);
+        write_command(&mut field, &request.command);
+        Self { command: request.command.clone(), fingerprint: request.fingerprint, field: field.into() }
+    }
+
+    /// What [`Prepared::new`] would make of it.
+    #[inline]
+    pub(super) fn under(&self, id: RequestId, actor: Arc<str>, reason: Arc<str>) -> Prepared {
+        let request =
+            Request { id, fingerprint: self.fingerprint, actor, reason, command: self.command.clone() };
+        let (mut bytes, _) = begin(&request);
+        bytes.extend_from_slice(&self.field);
+        Prepared { request, bytes }
     }
 }
 
@@ -213,26 +243,49 @@ pub struct Decoded<'a> {
 
 /// What a log entry says.
 pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, Corrupt> {
+    decode_entry(bytes, None)
+}
+
+/// The same for whoever reads one after the other: commands that came before are not read again.
+pub fn decode_among<'a>(bytes: &'a [u8], familiar: &mut Familiar<Reserve>) -> Result<Decoded<'a>, Corrupt> {
+    decode_entry(bytes, Some(familiar))
+}
+
+fn decode_entry<'a>(
+    bytes: &'a [u8],
+    mut familiar: Option<&mut Familiar<Reserve>>,
+) -> Result<Decoded<'a>, Corrupt> {
     let mut stamp = Stamp::from(0);
     let (mut refused_clock, mut refused_node) = (None, 0);
     // Not too few, as most are: what is not used of it costs nothing. And not too many when few of them are large.
     let most = (bytes.len() / LEAST).min(MAX_BATCH);
     let (mut requests, mut commands) = (Vec::with_capacity(most), Vec::with_capacity(most));
     let mut names = Names::default();
+    let mut read = |unread: &mut Vec<Unread<'a>>| {
+        if let Some(familiar) = &familiar {
+            familiar.warm(unread.iter().map(Unread::one), |reserve| reserve.lines()[0].if_sequence);
+        }
+        for request in unread.drain(..) {
+            requests.push(request.read(&mut names, familiar.as_deref_mut())?);
+            commands.push(request.one());
+        }
+        Ok::<_, Corrupt>(())
+    };
+    let mut unread = Vec::with_capacity(most.min(TOGETHER));
     let mut fields = Fields::new(WHAT, bytes);
     while let Some(field) = fields.next()? {
         match field {
             1 => stamp.time = fields.number()?,
-            2 => {
-                let (request, command) = decode_encoded(fields.bytes()?, &mut names)?;
-                requests.push(request);
-                commands.push(command);
-            }
+            2 => unread.push(Unread::new(fields.bytes()?)?),
             3 => refused_clock = Some(fields.number()?),
             4 => refused_node = fields.number()?,
             _ => {}
         }
+        if unread.len() == TOGETHER {
+            read(&mut unread)?;
+        }
     }
+    read(&mut unread)?;
     stamp.refused = refused_clock.map(|clock| RefusedClock { clock, node: refused_node });
     Ok(Decoded { stamp, requests, commands })
 }
@@ -259,43 +312,72 @@ fn again(last: &mut Arc<str>, text: &[u8]) -> Result<Arc<str>, Corrupt> {
     Ok(Arc::clone(last))
 }
 
-/// A request with its command as it stands there.
-fn decode_encoded<'a>(bytes: &'a [u8], names: &mut Names) -> Result<(Request, &'a [u8]), Corrupt> {
-    let (mut id, mut fingerprint): (&[u8], &[u8]) = (&[], &[]);
-    let (mut actor, mut reason): (&[u8], &[u8]) = (&[], &[]);
-    let mut asked = None;
-    let mut command: &[u8] = &[];
-    let corrupt = |error: prost::DecodeError| Corrupt::new(WHAT, error);
-    let mut fields = Fields::new(WHAT, bytes);
-    while let Some(field) = fields.next()? {
-        match field {
-            1 => id = fields.bytes()?,
-            2 => fingerprint = fields.bytes()?,
-            3 => actor = fields.bytes()?,
-            4 => reason = fields.bytes()?,
-            ONE => {
-                command = fields.bytes()?;
-                asked = Some(match command::read_plain_reserve(command, &mut names.resource) {
-                    Some(reserve) => reserve,
-                    None => logged(Logged::One(v1::BatchCommand::decode(command).map_err(corrupt)?))?,
-                });
+/// The fields of a request as they stand there.
+#[derive(Default)]
+struct Unread<'a> {
+    id: &'a [u8],
+    fingerprint: &'a [u8],
+    actor: &'a [u8],
+    reason: &'a [u8],
+    /// With its field.
+    command: Option<(u32, &'a [u8])>,
+}
+
+impl<'a> Unread<'a> {
+    #[inline]
+    fn new(bytes: &'a [u8]) -> Result<Self, Corrupt> {
+        let (mut request, mut fields) = (Self::default(), Fields::new(WHAT, bytes));
+        while let Some(field) = fields.next()? {
+            match field {
+                1 => request.id = fields.bytes()?,
+                2 => request.fingerprint = fields.bytes()?,
+                3 => request.actor = fields.bytes()?,
+                4 => request.reason = fields.bytes()?,
+                ONE | BATCH => request.command = Some((field, fields.bytes()?)),
+                _ => {}
             }
-            BATCH => {
-                command = &[];
-                let batch = v1::BatchRequest::decode(fields.bytes()?).map_err(corrupt)?;
-                asked = Some(logged(Logged::Batch(batch))?);
-            }
-            _ => {}
         }
+        Ok(request)
     }
-    let request = Request {
-        id: request_id(id)?,
-        fingerprint: array(fingerprint, WHAT, "fingerprint")?,
-        actor: again(&mut names.actor, actor)?,
-        reason: again(&mut names.reason, reason)?,
-        command: required(asked, WHAT, "the command")?,
-    };
-    Ok((request, command))
+
+    /// Its command; nothing when it has many.
+    fn one(&self) -> &'a [u8] {
+        if let Some((ONE, command)) = self.command { command } else { &[] }
+    }
+
+    #[inline]
+    fn read(&self, names: &mut Names, familiar: Option<&mut Familiar<Reserve>>) -> Result<Request, Corrupt> {
+        let corrupt = |error: prost::DecodeError| Corrupt::new(WHAT, error);
+        Ok(Request {
+            id: request_id(self.id)?,
+            fingerprint: array(self.fingerprint, WHAT, "fingerprint")?,
+            actor: again(&mut names.actor, self.actor)?,
+            reason: again(&mut names.reason, self.reason)?,
+            command: match required(self.command, WHAT, "the command")? {
+                (ONE, one) => match plain_reserve(one, names, familiar) {
+                    Some(reserve) => reserve,
+                    None => logged(Logged::One(v1::BatchCommand::decode(one).map_err(corrupt)?))?,
+                },
+                (_, many) => logged(Logged::Batch(v1::BatchRequest::decode(many).map_err(corrupt)?))?,
+            },
+        })
+    }
+}
+
+#[inline]
+fn plain_reserve(
+    bytes: &[u8],
+    names: &mut Names,
+    mut familiar: Option<&mut Familiar<Reserve>>,
+) -> Option<Command> {
+    if let Some(known) = familiar.as_mut().and_then(|familiar| familiar.get(bytes)) {
+        return Some(Command::Reserve(known.clone()));
+    }
+    let command = command::read_plain_reserve(bytes, &mut names.resource)?;
+    if let (Some(familiar), Command::Reserve(reserve)) = (familiar, &command) {
+        familiar.meet(bytes, || reserve.clone());
+    }
+    Some(command)
 }
 
 fn logged(message: Logged) -> Result<Command, Corrupt> {
@@ -309,6 +391,27 @@ fn request_id(bytes: &[u8]) -> Result<RequestId, Corrupt> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_that_comes_again_is_not_read_again_and_is_the_same() {
+        let request = |number: u8| {
+            let amount = (1 + number % 2).to_string();
+            let line =
+                v1::Line { scope: "acme".into(), resource: "gpu".into(), amount, ..Default::default() };
+            let reserve = v1::ReserveRequest { lines: vec![line], ..Default::default() };
+            let command = command::decode(command::Message::Reserve(reserve)).expect("a command");
+            Prepared::new(RequestId::made_at(1, number.into()), number.to_string().into(), "".into(), command)
+                .request
+        };
+        let requests: Vec<_> = (0..70).map(request).collect();
+        let entry = encode(&1.into(), &requests);
+        let decoded = decode_among(&entry, &mut Familiar::default()).expect("an entry").requests;
+        assert_eq!(decoded, requests);
+        let [Command::Reserve(one), Command::Reserve(again)] = [4, 68].map(|at| &decoded[at].command) else {
+            panic!("they are reservations");
+        };
+        assert!(std::ptr::eq(one.lines(), again.lines()));
+    }
 
     #[test]
     fn a_payload_comes_back_as_it_was() {

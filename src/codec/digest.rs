@@ -38,7 +38,7 @@ pub struct DigestOfRows(Sha256);
 impl DigestOfRows {
     /// Takes in the rows of the next record.
     pub fn add(&mut self, record: &[u8]) -> Result<(), Corrupt> {
-        for row in rows::split(record)? {
+        for row in rows::split(&rows::in_full(record)?)? {
             self.0.update(&(1 + row.len() as u64).to_be_bytes());
             self.0.update(&[FORMAT]);
             self.0.update(row);

@@ -311,7 +311,7 @@ impl Writer<'_> {
     }
 
     /// A message.
-    pub(super) fn of(&mut self, field: u32, message: &impl Message) {
+    pub(crate) fn of(&mut self, field: u32, message: &impl Message) {
         prost::encoding::message::encode(field, message, self.0);
     }
 

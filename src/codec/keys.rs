@@ -11,7 +11,7 @@
 //! | state | Meta | `applied` | format byte, then `quorate.storage.v1.Applied` |
 //! | state | Meta | `checkpoint` | format byte, then the revision of the rows, 8 bytes |
 //! | state | Events | first revision, 8 bytes | the events of an entry (`event::abridged`); of earlier programs a format byte, then `quorate.storage.v1.EventBlock`, perhaps packed (`packed`) |
-//! | state | Rows, Holds, Closed, Requests | tag, then as below | format byte, then `quorate.storage.v1.Record` |
+//! | state | Rows, Holds, Closed, Requests | tag, then as below | format byte, then `quorate.storage.v1.Record`, perhaps abridged (`rows`) |
 //! | state | Keyframes | revision, 8 bytes | format byte, then how many rows this keyframe has, 8 bytes |
 //! | state | Keyframes | revision, 8 bytes, key of a record | that record as in Rows, Holds and Closed, with the rows of some that follow it under the same tag |
 //! | state | Views | number of a projection | how far it has come: see `projection::views` |
@@ -26,13 +26,14 @@
 //! | 4 | scope | number, 4 bytes |
 //! | 5 | account | scope, 4 bytes; resource, 4 bytes |
 //! | 6 | transfer | revision that made it, 8 bytes |
-//! | 7 | up to eight holds | the revisions that created them, without the last three bits; 8 bytes |
-//! | 8 | closed hold | revision that closed it, 8 bytes |
-//! | 9 | up to 16 requests | their ids, without the last four bits; 16 bytes |
+//! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
+//! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
+//! | 9 | up to 64 requests | their ids, without the last six bits, 16 bytes; 6 |
 //!
 //! Tags are never used again for something else. Holds and requests come by the thousand, and each key costs
 //! more than what is stored under it: so those that stand together share one, as the requests of a batch do,
-//! whose ids are numbered. Not too many: when one of them changes, all are written.
+//! whose ids are numbered. Not too many: when one of them changes, all are written. Earlier programs put fewer
+//! together, under keys without the last byte.
 
 use std::ops::RangeInclusive;
 
@@ -75,10 +76,10 @@ pub fn number(key: &[u8]) -> Option<u64> {
 }
 
 /// How many of the last bits of a hold's number its key leaves out, wherever holds lie together.
-const HOLD_BITS: u32 = 3;
+const HOLD_BITS: u8 = 4;
 
 /// How many of the last bits of a request id its key leaves out.
-const REQUEST_BITS: u32 = 4;
+const REQUEST_BITS: u8 = 6;
 
 /// The key of the record with a row.
 pub fn record(key: RowKey) -> Vec<u8> {
@@ -89,9 +90,11 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Scope(id) => (4, &[&id.0.to_be_bytes()]),
         RowKey::Account(scope, resource) => (5, &[&scope.0.to_be_bytes(), &resource.0.to_be_bytes()]),
         RowKey::Transfer(id) => (6, &[&id.to_be_bytes()]),
-        RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes()]),
-        RowKey::Closed(revision) => (8, &[&revision.to_be_bytes()]),
-        RowKey::Request(id) => (9, &[&(u128::from_be_bytes(id.to_bytes()) >> REQUEST_BITS).to_be_bytes()]),
+        RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
+        RowKey::Closed(revision) => (8, &[&(revision >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
+        RowKey::Request(id) => {
+            (9, &[&(u128::from_be_bytes(id.to_bytes()) >> REQUEST_BITS).to_be_bytes(), &[REQUEST_BITS]])
+        }
     };
     let mut bytes = Vec::with_capacity(1 + rest.iter().map(|part| part.len()).sum::<usize>());
     bytes.push(tag);
@@ -99,16 +102,23 @@ pub fn record(key: RowKey) -> Vec<u8> {
     bytes
 }
 
+/// Whether an earlier program has put rows under a key which belong under another now.
+pub fn is_outdated(key: &[u8]) -> bool {
+    matches!((key.first(), key.len()), (Some(7 | 8), 9) | (Some(9), 17))
+}
+
 /// Whether two rows lie in one record.
 pub fn are_together(one: RowKey, other: RowKey) -> bool {
     match (one, other) {
-        (RowKey::Hold(one), RowKey::Hold(other)) => one >> HOLD_BITS == other >> HOLD_BITS,
+        (RowKey::Hold(one), RowKey::Hold(other)) | (RowKey::Closed(one), RowKey::Closed(other)) => {
+            one >> HOLD_BITS == other >> HOLD_BITS
+        }
         (RowKey::Request(one), RowKey::Request(other)) => requests_beside(one).contains(&other),
         _ => one == other,
     }
 }
 
-/// The numbers of the holds that lie in the record with one.
+/// The numbers of the holds that lie in the record with one; of closed holds, the revisions that closed them.
 pub fn holds_beside(id: HoldId) -> RangeInclusive<HoldId> {
     let others = (1 << HOLD_BITS) - 1;
     id & !others..=id | others
@@ -178,6 +188,7 @@ mod tests {
         assert!(ordered.map(record).is_sorted());
         for key in ordered.map(record) {
             assert!(ROWS.0 <= key.as_slice() && key.as_slice() < ROWS.1);
+            assert!(!is_outdated(&key));
         }
     }
 
@@ -195,11 +206,12 @@ mod tests {
             assert_eq!(are_together(one, other), same, "{one:?} and {other:?}");
             same
         };
-        for id in [0, 7, 8, 12_345, Revision::MAX] {
+        for id in [0, 15, 16, 12_345, Revision::MAX] {
             let beside = holds_beside(id);
-            assert!(beside.contains(&id) && beside.end() - beside.start() == 7);
+            assert!(beside.contains(&id) && beside.end() - beside.start() == 15);
             for other in [*beside.start(), *beside.end()] {
                 assert!(share(RowKey::Hold(other), RowKey::Hold(id)));
+                assert!(share(RowKey::Closed(other), RowKey::Closed(id)));
             }
             let outside = [beside.start().checked_sub(1), beside.end().checked_add(1)];
             for other in outside.into_iter().flatten() {
@@ -210,11 +222,11 @@ mod tests {
         let request = |random| RequestId::made_at(1_000, random);
         let id = request(0xABC5);
         let beside = requests_beside(id);
-        for other in [request(0xABC0), request(0xABCF)] {
+        for other in [request(0xABC0), request(0xABFF)] {
             assert!(beside.contains(&other));
             assert!(share(RowKey::Request(other), RowKey::Request(id)));
         }
-        for other in [request(0xABBF), request(0xABD0), RequestId::made_at(1_001, 0xABC5)] {
+        for other in [request(0xABBF), request(0xAC00), RequestId::made_at(1_001, 0xABC5)] {
             assert!(!beside.contains(&other));
             assert!(!share(RowKey::Request(other), RowKey::Request(id)));
         }

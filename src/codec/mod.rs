@@ -14,6 +14,7 @@ pub mod command;
 pub mod counted;
 pub mod digest;
 pub mod event;
+pub mod familiar;
 pub(crate) mod fields;
 mod hold;
 pub mod json;

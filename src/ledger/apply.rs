@@ -21,6 +21,7 @@ use super::request::Request;
 use super::state::State;
 use super::warm::TOGETHER;
 use super::warm::warm;
+use super::warm::warm_due;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -86,7 +87,11 @@ pub fn apply_in_parts(
     let now = stamp.time.max(state.time());
     let mut outcomes = Vec::with_capacity(requests.len());
     let mut events = Vec::with_capacity(requests.len().min(TOGETHER));
-    sweep(state, now, stamp.refused, &mut events);
+    let mut hand_over = |events: &mut Vec<Event>| {
+        take(events);
+        events.clear();
+    };
+    sweep(state, now, stamp.refused, &mut events, &mut hand_over);
     for part in requests.chunks(TOGETHER) {
         warm(state, part);
         for request in part {
@@ -98,10 +103,9 @@ pub fn apply_in_parts(
             state.remember(request.id, request.fingerprint, verdict.clone());
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
         }
-        take(&mut events);
-        events.clear();
+        hand_over(&mut events);
     }
-    take(&mut events);
+    hand_over(&mut events);
     outcomes
 }
 
@@ -122,7 +126,7 @@ pub fn preview_with<T>(
     state.undo = Some(Vec::new());
     let now = time.max(state.time());
     // What is due by then has happened before the request is decided.
-    sweep(state, now, None, &mut Vec::new());
+    sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
     let mut applied = Applied::default();
     let verdict = carry_out(state, now, request, &mut applied.events);
     applied.outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
@@ -178,7 +182,13 @@ pub(super) fn happened<'a>(
 }
 
 /// What time does by itself: first to quotas and transfers, then to holds.
-fn sweep(state: &mut State, now: LogTime, refused: Option<RefusedClock>, events: &mut Vec<Event>) {
+fn sweep(
+    state: &mut State,
+    now: LogTime,
+    refused: Option<RefusedClock>,
+    events: &mut Vec<Event>,
+    hand_over: &mut dyn FnMut(&mut Vec<Event>),
+) {
     if let Some(RefusedClock { clock, node }) = refused {
         let decision = Decision { body: Body::TimeRefused { clock, node }, touched: Vec::new() };
         happened(state, now, Cause::Time, decision, events);
@@ -190,10 +200,14 @@ fn sweep(state: &mut State, now: LogTime, refused: Option<RefusedClock>, events:
         let decision = decide::due(Context { state, now, actor: &nobody, places_later: false }, due);
         happened(state, now, Cause::Time, decision, events);
     }
-    for _ in 0..SWEEP {
+    for expired in 0..SWEEP {
         let Some(hold) = next_due(state, now) else {
             break;
         };
+        if expired % TOGETHER == 0 {
+            hand_over(events);
+            warm_due(state, now);
+        }
         let decision = decide::expire(Context { state, now, actor: &nobody, places_later: false }, hold);
         happened(state, now, Cause::Time, decision, events);
     }

@@ -1,5 +1,6 @@
 //! Which rows changed since the last checkpoint.
 
+use super::Revision;
 use super::hold::HoldId;
 use super::request::RequestId;
 use super::resource::ResourceId;
@@ -23,6 +24,8 @@ pub(super) struct Changed {
     requests: Vec<RequestId>,
     /// Requests that were forgotten: among the new ones they would spoil the order of both. That is never taken back.
     forgotten: Vec<RequestId>,
+    /// Closed holds, new ones and forgotten ones by turns: as numbers they are sorted sooner.
+    closed: Vec<Revision>,
     others: Vec<RowKey>,
     /// Accounts of which nothing changed but what is counted there.
     counted: Vec<(ScopeId, ResourceId)>,
@@ -67,6 +70,7 @@ pub struct Changes {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Mark {
     holds: usize,
+    closed: usize,
     requests: usize,
     others: usize,
     counted: usize,
@@ -76,6 +80,7 @@ impl Changed {
     pub(super) fn note(&mut self, key: RowKey) {
         match key {
             RowKey::Hold(id) => self.holds.push(id),
+            RowKey::Closed(revision) => self.closed.push(revision),
             RowKey::Request(id) => self.requests.push(id),
             RowKey::Account(scope, resource) => {
                 self.recent.note(&mut self.others, scope, resource, key);
@@ -94,7 +99,12 @@ impl Changed {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.holds.len() + self.requests.len() + self.forgotten.len() + self.others.len() + self.counted.len()
+        self.holds.len()
+            + self.closed.len()
+            + self.requests.len()
+            + self.forgotten.len()
+            + self.others.len()
+            + self.counted.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -103,6 +113,7 @@ impl Changed {
 
     pub(super) fn clear(&mut self) {
         self.holds.clear();
+        self.closed.clear();
         self.requests.clear();
         self.forgotten.clear();
         self.others.clear();
@@ -112,6 +123,7 @@ impl Changed {
     pub(super) fn mark(&self) -> Mark {
         Mark {
             holds: self.holds.len(),
+            closed: self.closed.len(),
             requests: self.requests.len(),
             others: self.others.len(),
             counted: self.counted.len(),
@@ -121,6 +133,7 @@ impl Changed {
     /// Forgets what was noted since.
     pub(super) fn truncate(&mut self, mark: Mark) {
         self.holds.truncate(mark.holds);
+        self.closed.truncate(mark.closed);
         self.requests.truncate(mark.requests);
         self.others.truncate(mark.others);
         self.counted.truncate(mark.counted);
@@ -150,14 +163,10 @@ impl Changed {
     fn take_rows(&mut self) -> Vec<RowKey> {
         let mut keys = Vec::with_capacity(self.len());
         self.requests.splice(..0, std::mem::take(&mut self.forgotten));
-        let (holds, requests, others) =
-            (sorted(&mut self.holds), sorted(&mut self.requests), sorted(&mut self.others));
-        // That of a hold comes before some of the others.
-        let before = others.partition_point(|key| *key < RowKey::Hold(0));
-        keys.extend_from_slice(&others[..before]);
-        keys.extend(holds.into_iter().map(RowKey::Hold));
-        keys.extend_from_slice(&others[before..]);
-        keys.extend(requests.into_iter().map(RowKey::Request));
+        keys.extend(sorted(&mut self.others));
+        keys.extend(sorted(&mut self.holds).into_iter().map(RowKey::Hold));
+        keys.extend(sorted(&mut self.closed).into_iter().map(RowKey::Closed));
+        keys.extend(sorted(&mut self.requests).into_iter().map(RowKey::Request));
         keys
     }
 }

@@ -130,24 +130,24 @@ impl State {
 
     fn touch(&mut self, touched: &Touched) {
         let (scope, resource) = (touched.scope, touched.resource);
-        // Clocks are all else that changes here.
-        let is_only_counted = self.account(scope, resource).is_some_and(|account| {
-            account.quota.as_ref().is_none_or(|quota| quota.clocks() == touched.clocks)
-        });
-        if is_only_counted {
-            self.keep(RowKey::Account(scope, resource));
-            self.changed.note_counted(scope, resource);
-        } else {
-            self.mark(RowKey::Account(scope, resource));
-        }
-        self.change_marked_account(scope, resource, |account| {
+        let count = |account: &mut Account| {
             assert_eq!(touched.sequence, account.sequence + 1, "a sequence rises by one per event");
             account.used = touched.used;
             account.held = touched.held;
             account.sequence = touched.sequence;
-            if let Some(quota) = account.quota.as_mut()
-                && quota.clocks() != touched.clocks
-            {
+        };
+        self.keep(RowKey::Account(scope, resource));
+        // Clocks are all else that changes here, and deadlines follow from them.
+        if let Some(account) = self.scope_mut(scope).known_account_mut(resource)
+            && account.quota.as_ref().is_none_or(|quota| quota.clocks() == touched.clocks)
+        {
+            count(account);
+            return self.changed.note_counted(scope, resource);
+        }
+        self.changed.note(RowKey::Account(scope, resource));
+        self.change_marked_account(scope, resource, |account| {
+            count(account);
+            if let Some(quota) = account.quota.as_mut() {
                 quota.live_mut().clocks = touched.clocks;
                 quota.tidy();
             }
@@ -160,7 +160,7 @@ impl State {
         self.change_marked_account(scope, resource, change);
     }
 
-    /// The one way to change an account: keeps its deadline.
+    /// The one way to change more than its counters: keeps its deadline.
     fn change_marked_account(
         &mut self,
         scope: ScopeId,

@@ -192,22 +192,26 @@ pub struct Closing {
 /// The most recently closed holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct ClosedHolds {
-    by_hold: Rising<HoldId, Closing>,
+    by_hold: Rising<HoldId, Revision>,
     /// In the order of closing, to forget the oldest first.
-    by_revision: Rising<Revision, HoldId>,
+    by_revision: Rising<Revision, Closing>,
 }
 
 impl ClosedHolds {
     pub(super) fn get(&self, hold: HoldId) -> Option<&Closing> {
-        self.by_hold.get(hold)
+        self.at(*self.by_hold.get(hold)?)
     }
 
     pub(super) fn at(&self, revision: Revision) -> Option<&Closing> {
-        self.by_hold.get(*self.by_revision.get(revision)?)
+        self.by_revision.get(revision)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Closing> {
-        self.by_revision.iter().filter_map(|(_, hold)| self.by_hold.get(*hold))
+        self.iter_from(0)
+    }
+
+    pub(super) fn iter_from(&self, revision: Revision) -> impl Iterator<Item = &Closing> {
+        self.by_revision.iter_from(revision).map(|(_, closing)| closing)
     }
 
     /// The one that is forgotten next, if there is no room for another.
@@ -217,13 +221,13 @@ impl ClosedHolds {
     }
 
     pub(super) fn insert(&mut self, closing: Closing) {
-        self.by_hold.insert(closing.hold, closing);
-        self.by_revision.insert(closing.revision, closing.hold);
+        self.by_hold.insert(closing.hold, closing.revision);
+        self.by_revision.insert(closing.revision, closing);
     }
 
     pub(super) fn remove(&mut self, revision: Revision) {
-        if let Some(hold) = self.by_revision.remove(revision) {
-            self.by_hold.remove(hold);
+        if let Some(closing) = self.by_revision.remove(revision) {
+            self.by_hold.remove(closing.hold);
         }
     }
 }

@@ -4,9 +4,6 @@
 //! path itself is the scope's. It is only asked for one path at a time and never walked, so that
 //! the order of its slots is nowhere to be seen.
 
-use std::hash::DefaultHasher;
-use std::hash::Hasher;
-
 use super::name::Path;
 use super::scope::ScopeId;
 
@@ -39,7 +36,7 @@ impl PathIndex {
     /// The scope that is found under a path; `is_at` says whether a scope has it.
     #[inline]
     pub(super) fn get(&self, path: &Path, is_at: impl Fn(ScopeId) -> bool) -> Option<ScopeId> {
-        self.find(hash(path), is_at)
+        self.find(path.hash, is_at)
     }
 
     #[inline]
@@ -79,13 +76,13 @@ impl PathIndex {
         if (self.used + 1) * 4 > self.slots.len() * 3 {
             self.grow();
         }
-        self.put(Slot { hash: hash(path), id: id.0 });
+        self.put(Slot { hash: path.hash, id: id.0 });
         self.used += 1;
     }
 
     /// Removes a scope from under its path.
     pub(super) fn remove(&mut self, path: &Path, id: ScopeId) {
-        let hash = hash(path);
+        let hash = path.hash;
         let mut hole = self.home(hash);
         while self.slots[hole] != (Slot { hash, id: id.0 }) {
             assert!(self.slots[hole] != EMPTY, "what is removed is there");
@@ -137,15 +134,6 @@ impl PathIndex {
     fn after(&self, position: usize) -> usize {
         (position + 1) & (self.slots.len() - 1)
     }
-}
-
-/// The same in every process: which slots are taken decides nothing, but ways should be as long
-/// everywhere.
-pub(super) fn hash(path: &Path) -> u32 {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(path.as_str().as_bytes());
-    let [a, b, c, d, ..] = hasher.finish().to_le_bytes();
-    u32::from_le_bytes([a, b, c, d])
 }
 
 #[cfg(test)]

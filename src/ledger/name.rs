@@ -1,6 +1,8 @@
 //! Names of scopes and resources.
 
 use std::fmt;
+use std::hash::DefaultHasher;
+use std::hash::Hasher as _;
 use std::sync::Arc;
 
 /// Most segments of a path.
@@ -15,55 +17,74 @@ pub const MAX_NAME: usize = 63;
 pub struct NameError(String);
 
 /// The address of a scope: segments joined by '/', the first naming the tree.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Path(Arc<str>);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Path {
+    text: Arc<str>,
+    /// Of the text, to find its scope by: made once, however often that is looked for. The same in every process: it
+    /// decides nothing, but searches should be as long everywhere.
+    pub(super) hash: u32,
+}
 
 impl Path {
+    fn new(text: Arc<str>) -> Self {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(text.as_bytes());
+        let [a, b, c, d, ..] = hasher.finish().to_le_bytes();
+        Self { text, hash: u32::from_le_bytes([a, b, c, d]) }
+    }
+
     /// Checks a path: 1 to 16 segments of letters, digits, '.', '_' and '-', each beginning with
     /// a letter or digit and at most 63 characters long.
     pub fn parse(text: &str) -> Result<Self, NameError> {
-        if is_path(text.as_bytes()) { Ok(Self(text.into())) } else { Err(why_no_path(text)) }
+        if is_path(text.as_bytes()) { Ok(Self::new(text.into())) } else { Err(why_no_path(text)) }
     }
 
     /// A child of this path. The caller has checked the name.
     pub(crate) fn child(&self, name: &str) -> Self {
-        Self(format!("{}/{name}", self.0).into())
+        Self::new(format!("{}/{name}", self.text).into())
     }
 
     /// The segments from the root down.
     pub fn segments(&self) -> impl Iterator<Item = &str> {
-        self.0.split('/')
+        self.text.split('/')
     }
 
     /// The first segment: the tree.
     pub fn tree(&self) -> &str {
-        self.0.split('/').next().unwrap_or(&self.0)
+        self.text.split('/').next().unwrap_or(&self.text)
     }
 
     /// The last segment.
     pub fn name(&self) -> &str {
-        self.0.rsplit('/').next().unwrap_or(&self.0)
+        self.text.rsplit('/').next().unwrap_or(&self.text)
     }
 
     /// The path of the scope above; `None` at the root of a tree.
     pub fn parent(&self) -> Option<Path> {
-        self.0.rsplit_once('/').map(|(above, _)| Self(above.into()))
+        self.text.rsplit_once('/').map(|(above, _)| Self::new(above.into()))
     }
 
     /// Whether this path is `other` or lies below it.
     pub fn is_within(&self, other: &Path) -> bool {
-        self.0.strip_prefix(&*other.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        self.text.strip_prefix(&*other.text).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
     /// The path as text.
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.text
+    }
+}
+
+/// Without its hash, which may be another one in another build.
+impl fmt::Debug for Path {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Path").field(&self.text).finish()
     }
 }
 
 impl fmt::Display for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.text)
     }
 }
 

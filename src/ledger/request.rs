@@ -75,20 +75,23 @@ impl RequestId {
     }
 }
 
-const HEX: &[u8; 16] = b"0123456789abcdef";
+/// The two digits of each byte.
+static HEX: [[u8; 2]; 256] = {
+    let (digits, mut all, mut byte) = (b"0123456789abcdef", [[0; 2]; 256], 0);
+    while byte < all.len() {
+        all[byte] = [digits[byte >> 4], digits[byte & 15]];
+        byte += 1;
+    }
+    all
+};
 
 impl RequestId {
     /// The text of the UUID.
     pub fn text(self) -> [u8; 36] {
         let mut text = [b'-'; 36];
-        let mut at = 0;
-        for (position, byte) in self.0.to_be_bytes().into_iter().enumerate() {
-            if matches!(position, 4 | 6 | 8 | 10) {
-                at += 1;
-            }
-            text[at] = HEX[usize::from(byte >> 4)];
-            text[at + 1] = HEX[usize::from(byte & 15)];
-            at += 2;
+        let places = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+        for (at, byte) in places.into_iter().zip(self.0.to_be_bytes()) {
+            text[at..at + 2].copy_from_slice(&HEX[usize::from(byte)]);
         }
         text
     }

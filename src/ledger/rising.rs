@@ -183,6 +183,10 @@ impl<K: Copy + Ord, V, const MOST: usize> Rising<K, V, MOST> {
 
     /// Where a key is, or where it would be: before all that is greater.
     fn find(&self, key: K) -> Result<Place, Place> {
+        // What expires and what is forgotten is mostly the first.
+        if self.first().is_some_and(|(first, _)| first == key) {
+            return Ok(Place { chunk: 0, entry: 0 });
+        }
         let within = self.chunks_around(key);
         let (mut from, mut size) = (*within.start(), within.end() - within.start());
         while size > 0 {

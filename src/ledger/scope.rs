@@ -45,8 +45,22 @@ impl Scope {
     /// The use of a resource at and below this scope; `None` when it was never touched.
     #[inline]
     pub fn account(&self, resource: ResourceId) -> Option<&Account> {
-        let position = self.accounts.binary_search_by_key(&resource, |account| account.resource).ok()?;
-        self.accounts.get(position)
+        self.accounts.get(self.position(resource).ok()?)
+    }
+
+    /// Where an account is, or would be.
+    #[inline]
+    fn position(&self, resource: ResourceId) -> Result<usize, usize> {
+        match &self.accounts[..] {
+            [first, ..] if first.resource == resource => Ok(0),
+            accounts => accounts.binary_search_by_key(&resource, |account| account.resource),
+        }
+    }
+
+    #[inline]
+    pub(super) fn known_account_mut(&mut self, resource: ResourceId) -> Option<&mut Account> {
+        let position = self.position(resource).ok()?;
+        self.accounts.get_mut(position)
     }
 
     /// The quota on a resource, if one is set.
@@ -63,7 +77,7 @@ impl Scope {
 
     #[inline]
     pub(super) fn account_mut(&mut self, resource: ResourceId, decimals: u8) -> &mut Account {
-        let position = match self.accounts.binary_search_by_key(&resource, |account| account.resource) {
+        let position = match self.position(resource) {
             Ok(position) => position,
             Err(position) => {
                 // Room for what is needed, not for four: there may be a million scopes.

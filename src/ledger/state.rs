@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::ops::Bound;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::LogTime;
@@ -334,6 +335,13 @@ impl State {
     /// How a hold ended, if it did so not long ago.
     pub fn closing(&self, id: HoldId) -> Option<&Closing> {
         self.closed.get(id)
+    }
+
+    /// The remembered ends of holds among some events, ascending.
+    pub fn closings(&self, revisions: RangeInclusive<Revision>) -> impl Iterator<Item = &Closing> {
+        self.closed
+            .iter_from(*revisions.start())
+            .take_while(move |closing| closing.revision <= *revisions.end())
     }
 
     /// What was decided about a request, if it is remembered.

@@ -9,9 +9,9 @@
 
 use std::hint::black_box;
 
+use super::LogTime;
 use super::command::Command;
 use super::hold::Hold;
-use super::index::hash;
 use super::request::Request;
 use super::resource::ResourceId;
 use super::rows::RowKey;
@@ -25,31 +25,47 @@ pub const TOGETHER: usize = 32;
 
 /// Looks at the scopes that requests are about, with their accounts and quotas.
 pub(super) fn warm(state: &State, requests: &[Request]) {
-    let mut hashes = Vec::with_capacity(TOGETHER);
+    let mut lines = Vec::with_capacity(TOGETHER);
     let mut holds: Vec<&Hold> = Vec::with_capacity(TOGETHER);
     for request in requests {
         match &request.command {
-            Command::Reserve(reserve) => hashes.extend(reserve.lines().iter().map(|line| hash(&line.scope))),
+            Command::Reserve(reserve) => lines.extend(reserve.lines()),
             Command::Commit(commit) => holds.extend(state.hold(commit.hold)),
             Command::Release(release) => holds.extend(state.hold(release.hold)),
             _ => {}
         }
     }
     // Each step for all of them, and little of it: the processor sees only so far ahead.
-    for hash in &hashes {
-        black_box(state.paths.peek(*hash));
+    for line in &lines {
+        black_box((state.paths.peek(line.scope.hash), line.amount, line.if_sequence));
+        black_box((ends_of(line.scope.as_str()), ends_of(line.resource.as_str())));
     }
     let mut ids = Vec::with_capacity(TOGETHER);
-    ids.extend(hashes.iter().filter_map(|hash| state.paths.guess(*hash)));
-    for hold in &holds {
+    ids.extend(lines.iter().filter_map(|line| state.paths.guess(line.scope.hash)));
+    warm_scopes(state, ids, &holds);
+}
+
+/// The same of the holds that expire next.
+pub(super) fn warm_due(state: &State, now: LogTime) {
+    let due = state.hold_deadlines.iter().take(TOGETHER).take_while(|((time, _), ())| *time <= now);
+    let holds: Vec<&Hold> = due.filter_map(|((_, hold), ())| state.hold(hold)).collect();
+    warm_scopes(state, Vec::with_capacity(TOGETHER), &holds);
+}
+
+/// Of some scopes, and of those of some holds.
+fn warm_scopes(state: &State, mut ids: Vec<ScopeId>, holds: &[&Hold]) {
+    for hold in holds {
         black_box(hold.lines.len());
     }
     ids.extend(holds.iter().flat_map(|hold| hold.lines.iter().map(|line| line.scope)));
     // The text of a path, and the number of its owners in front of it.
     for scope in look_at(state, &ids) {
-        let path = scope.path.as_str().as_bytes();
-        black_box((path.first().copied(), path.last().copied()));
+        black_box(ends_of(scope.path.as_str()));
     }
+}
+
+fn ends_of(text: &str) -> (Option<u8>, Option<u8>) {
+    (text.bytes().next(), text.bytes().next_back())
 }
 
 /// Looks at what rows are made of, before they are written.

@@ -137,14 +137,16 @@ fn parent(path: &[u8]) -> Option<&[u8]> {
 
 /// Whether something changed at one place alone, the last: then the same is told of each scope above it, up to
 /// the root. It may be so without being seen here.
-fn is_one_change(touched: &[stored::Touched<'_>]) -> bool {
-    let digits = |at: &stored::Touched<'_>| (at.used_change.serialize(), at.held_change.serialize());
-    let is_below = |above: &stored::Touched<'_>, touched: &stored::Touched<'_>| {
-        let is_child = parent(touched.path) == Some(above.path);
-        is_child && touched.resource == above.resource && digits(touched) == digits(above)
+///
+/// Where all lines grow, a scope above two of them shows their sum: then equal changes mean one path.
+fn is_one_change(touched: &[stored::Touched<'_>], all_grow: bool) -> bool {
+    let change =
+        |at: &stored::Touched<'_>| (at.resource, at.used_change.serialize(), at.held_change.serialize());
+    let is_one_path = || {
+        touched.first().is_some_and(|first| parent(first.path).is_none())
+            && touched.windows(2).all(|pair| parent(pair[1].path) == Some(pair[0].path))
     };
-    touched.first().is_some_and(|first| parent(first.path).is_none())
-        && touched.windows(2).all(|pair| is_below(&pair[0], &pair[1]))
+    touched.windows(2).all(|pair| change(&pair[0]) == change(&pair[1])) && (all_grow || is_one_path())
 }
 
 /// How much somebody takes. It stays for a while after it was written.
@@ -210,11 +212,12 @@ impl Holders {
     fn take(
         &mut self,
         views: &Views<'_>,
-        touched: &[stored::Touched<'_>],
+        event: &Folded<'_>,
         holder: (u8, &[u8]),
     ) -> Result<(), ProjectionError> {
+        let (touched, all_grow) = (event.touched, matches!(event.happened, Happened::Reserved(_)));
         match touched.last() {
-            Some(last) if is_one_change(touched) => self.add(views, last, holder),
+            Some(last) if is_one_change(touched, all_grow) => self.add(views, last, holder),
             _ => self.add_each(views, touched, holder),
         }
     }
@@ -373,9 +376,11 @@ impl Projection for Holders {
     fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
         match &event.happened {
             Happened::ScopeMoved(body) => self.relocate(views, &body.from, &body.to),
-            Happened::Reserved(origin) => self.take(views, event.touched, holder_of(origin)),
-            Happened::Changed(..) if planted(Bug::HolderKeeps) => Ok(()),
-            Happened::Changed(_, origin) => self.take(views, event.touched, holder_of(origin)),
+            Happened::Reserved(origin) => self.take(views, event, holder_of(origin)),
+            Happened::Changed(..) | Happened::Closed(..) if planted(Bug::HolderKeeps) => Ok(()),
+            Happened::Changed(_, origin) | Happened::Closed(_, origin) => {
+                self.take(views, event, holder_of(origin))
+            }
             _ => Ok(()),
         }
     }

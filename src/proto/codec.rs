@@ -50,22 +50,35 @@ impl<T: Message + 'static, U: Message + Default + 'static> codec::Codec for Code
     }
 }
 
-/// Sends `T`, and receives the bytes of messages.
-#[derive(Default)]
-pub struct Undecoded<T>(PhantomData<T>);
+/// Sends and receives the bytes of messages.
+pub struct Undecoded;
 
-impl<T: Message + 'static> codec::Codec for Undecoded<T> {
-    type Encode = T;
+impl codec::Codec for Undecoded {
+    type Encode = Bytes;
     type Decode = Bytes;
-    type Encoder = Encoder<T>;
+    type Encoder = Self;
     type Decoder = Decoder<Bytes>;
 
-    fn encoder(&mut self) -> Encoder<T> {
-        Encoder(PhantomData)
+    fn encoder(&mut self) -> Self {
+        Self
     }
 
     fn decoder(&mut self) -> Decoder<Bytes> {
         Decoder(Ok)
+    }
+}
+
+impl codec::Encoder for Undecoded {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, message: Bytes, to: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        to.put_slice(&message);
+        Ok(())
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        settings()
     }
 }
 

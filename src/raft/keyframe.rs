@@ -38,8 +38,8 @@ const EVENTS_PER_ROW: u64 = 4;
 /// To copy a row takes a part of what it takes to load one.
 const COPIED_PER_STEP: usize = 4 * ROWS_PER_STEP;
 
-/// A record takes no more rows when it has so many bytes.
-const RECORD_BYTES: usize = 16 << 10;
+/// A record takes no more rows when it has so many bytes: of holds, about as many as are loaded in a step.
+const RECORD_BYTES: usize = 8 << 10;
 
 /// A complete keyframe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,7 +162,7 @@ fn join(joined: &mut Vec<(Vec<u8>, Vec<u8>)>, key: &[u8], record: &[u8]) -> Resu
         }
         _ => joined.push((key.to_vec(), record.to_vec())),
     }
-    Ok(rows::split(record)?.len())
+    rows::count(record)
 }
 
 /// The newest keyframe at or before a revision.

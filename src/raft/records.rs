@@ -6,6 +6,7 @@
 use crate::codec::keys;
 use crate::codec::rows;
 use crate::ledger::RequestId;
+use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::ledger::rows::RowKey;
 use crate::ledger::warm::TOGETHER;
@@ -55,16 +56,33 @@ pub(super) fn write(state: &State, changed: &[RowKey], batch: &mut Batch) {
     let mut last = None;
     for part in others.chunks(TOGETHER).chain(requests.chunks(TOGETHER)) {
         warm_rows(state, part);
-        for &key in part {
-            // Those of one record come one after the other.
-            if last.replace(key).is_some_and(|last| keys::are_together(last, key)) {
-                continue;
-            }
-            match rows::record_of(state, key) {
-                Some(record) => batch.put(space_of(key), keys::record(key), record),
-                None => batch.delete(space_of(key), keys::record(key)),
-            }
-        }
+        part.iter().for_each(|key| write_one(state, *key, &mut last, batch));
+    }
+}
+
+/// Adds to a batch all records that rows share, in the place of those under the keys of an earlier program.
+pub(super) fn write_anew(state: &State, batch: &mut Batch) {
+    tracing::info!("writing holds and requests of an earlier program anew, once; this may take some seconds");
+    for space in [Space::Holds, Space::Closed, Space::Requests] {
+        batch.delete_range(space, keys::ROWS.0, keys::ROWS.1);
+    }
+    let holds = state.holds_from(0).map(|hold| RowKey::Hold(hold.id));
+    let closed = state.closings(0..=Revision::MAX).map(|closing| RowKey::Closed(closing.revision));
+    let requests = state.decided_from(RequestId::default()).map(|(id, _)| RowKey::Request(id));
+    let mut last = None;
+    holds.chain(closed).chain(requests).for_each(|key| write_one(state, key, &mut last, batch));
+}
+
+/// The record with a row, unless it is that of the last one: those of one record come one after the other.
+#[inline]
+fn write_one(state: &State, key: RowKey, last: &mut Option<RowKey>, batch: &mut Batch) {
+    if last.is_some_and(|last| keys::are_together(last, key)) {
+        return;
+    }
+    *last = Some(key);
+    match rows::record_of(state, key) {
+        Some(record) => batch.put(space_of(key), keys::record(key), record),
+        None => batch.delete(space_of(key), keys::record(key)),
     }
 }
 

@@ -35,6 +35,8 @@ pub struct Recovered {
     pub state: State,
     /// Rows of it that are to follow.
     pub(super) behind: Behind,
+    /// Whether rows lie under the keys of an earlier program, until the next checkpoint.
+    pub(super) has_outdated_keys: bool,
     /// The last log entry that is in it.
     pub last_applied: Option<LogId>,
     /// The last membership that is in it.
@@ -56,14 +58,14 @@ pub enum RecoveryError {
 
 /// Loads the rows and folds the events after them.
 pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
-    let (mut state, behind) = load_rows(store)?;
+    let (mut state, behind, has_outdated_keys) = load_rows(store)?;
     fold_events(store, &mut state)?;
     let Some(bytes) = store.get(Space::Meta, keys::APPLIED)? else {
         if state.revision() != 0 {
             return Err(Corrupt::new("the state", "it has events but does not say how far it came").into());
         }
         let membership = StoredMembership::default();
-        return Ok(Recovered { state, behind, last_applied: None, membership, time: 0 });
+        return Ok(Recovered { state, behind, has_outdated_keys, last_applied: None, membership, time: 0 });
     };
     let applied: storage::Applied = local::message("the applied record", &bytes)?;
     if applied.revision != state.revision() {
@@ -75,6 +77,7 @@ pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
         time: applied.log_time_ms.max(state.time()),
         state,
         behind,
+        has_outdated_keys,
         last_applied: wire::decode_log_id(applied.log_id)?,
         membership: wire::decode_stored_membership(applied.membership)?,
     })
@@ -143,15 +146,16 @@ impl Rows {
     }
 }
 
-/// The rows of the last checkpoint; the empty ledger when there was none yet.
-fn load_rows(store: &dyn StateStore) -> Result<(State, Behind), RecoveryError> {
+/// The rows of the last checkpoint; the empty ledger when there was none yet. And whether any has an outdated key.
+fn load_rows(store: &dyn StateStore) -> Result<(State, Behind, bool), RecoveryError> {
     let Some(revision) = revision_of_rows(store)? else {
         return Ok(Default::default());
     };
     let (behind, counted) = Behind::read(store)?;
     let mut rows = Rows::new(counted);
-    let mut problem = None;
-    records::scan(store, records::WITH_REQUESTS, keys::ROWS.0, keys::ROWS.1, &mut |_, value| {
+    let (mut has_outdated_keys, mut problem) = (false, None);
+    records::scan(store, records::WITH_REQUESTS, keys::ROWS.0, keys::ROWS.1, &mut |key, value| {
+        has_outdated_keys |= keys::is_outdated(key);
         problem = rows.add(value).err();
         problem.is_none()
     })?;
@@ -159,7 +163,7 @@ fn load_rows(store: &dyn StateStore) -> Result<(State, Behind), RecoveryError> {
         return Err(corrupt.into());
     }
     let state = rows.finish_some(usize::MAX, revision)?;
-    Ok((state.expect("there are not so many scopes"), behind))
+    Ok((state.expect("there are not so many scopes"), behind, has_outdated_keys))
 }
 
 fn fold_events(store: &dyn StateStore, state: &mut State) -> Result<(), RecoveryError> {

@@ -47,6 +47,7 @@ use crate::codec::batch;
 use crate::codec::counted;
 use crate::codec::event;
 use crate::codec::event::abridged::AbridgedEntry;
+use crate::codec::familiar::Familiar;
 use crate::codec::keys;
 use crate::codec::local;
 use crate::codec::packed;
@@ -128,6 +129,8 @@ pub struct Applied {
     progress: watch::Sender<Progress>,
     /// The newest events, for whoever folds them.
     pub(super) fresh: FreshEvents,
+    /// Commands of earlier entries.
+    familiar: Mutex<Familiar<ledger::command::Reserve>>,
     /// The newest snapshot of this run.
     snapshot: Mutex<Option<(SnapshotMeta, SnapshotData)>>,
     /// Raised before a snapshot replaces everything, and after: odd in between.
@@ -161,6 +164,7 @@ impl Applied {
             current: RwLock::new(recovered),
             progress: watch::Sender::new(progress),
             fresh: FreshEvents::default(),
+            familiar: Mutex::default(),
             snapshot: Mutex::new(None),
             generation: AtomicU64::new(0),
             writing: RwLock::new(()),
@@ -286,7 +290,7 @@ impl Applied {
         let Ok(_unread) = self.rows.try_write() else {
             return Ok(false);
         };
-        let Recovered { state, behind, .. } = current;
+        let Recovered { state, behind, has_outdated_keys, .. } = current;
         let Changes { rows: mut changed, counted } = state.take_changes();
         let turn = behind.take_turn(state, counted);
         if !turn.rows.is_empty() {
@@ -297,7 +301,10 @@ impl Applied {
             first.dedup();
             changed.splice(..accounts, first);
         }
-        let mut batch = Batch { ops: Vec::with_capacity(changed.len() / 4) };
+        let mut batch = Batch { ops: Vec::with_capacity(changed.len() / 16) };
+        if std::mem::take(has_outdated_keys) {
+            records::write_anew(state, &mut batch);
+        }
         turn.outdated.into_iter().for_each(|revision| batch.delete(Space::Rows, keys::counted(revision)));
         if !turn.counted.is_empty() {
             let record = counted::encode(state, &turn.counted);
@@ -358,7 +365,8 @@ impl Applied {
             EntryPayload::Normal(payload) => Some(batch::unpack(&payload.0)?),
             EntryPayload::Blank | EntryPayload::Membership(_) => None,
         };
-        let decoded = payload.as_deref().map(batch::decode).transpose()?;
+        let decode = |payload| batch::decode_among(payload, &mut self.familiar.lock().expect(NO_PANIC));
+        let decoded = payload.as_deref().map(decode).transpose()?;
         let (_applying, writing) = (self.applying(), self.writing());
         let mut current = self.current_mut();
         // That none is left out is seen to where they are read (`Log::check_complete`).

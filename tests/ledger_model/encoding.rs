@@ -106,6 +106,7 @@ pub fn check_row(state: &State, row: &Row) -> Result<(), TestCaseError> {
         return Err(TestCaseError::fail(format!("the record of a row cannot be read: {decoded:?}")));
     };
     prop_assert!(together.contains(row), "a row is not in its record");
+    let record = record.map(|record| rows::in_full(&record).expect("it was read").into_owned());
     prop_assert_eq!(record, Some(rows::encode(&together)), "a record is written in two ways");
     for other in &together {
         prop_assert_eq!(

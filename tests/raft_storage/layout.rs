@@ -27,17 +27,17 @@ use crate::support::*;
 
 /// What is stored of one history, by the layout and the versions of the projections that store it.
 const LAYOUT: &str = "\
-quorate data 10
+quorate data 11
 Meta 9ed3237ce646ce13
 Entries f8aa8278a640062e
 Events 6410c2ef6dc337eb
 Rows 31a2e1f0d853980f
-Holds 63fb0936196edbb2
-Closed 7ef365f2bd258bc4
-Requests 6086c9a8d550e3a9
+Holds 1a23307594246b74
+Closed 4350d4df43cea325
+Requests f74ded88cb008af1
 proofs 1 b8a4a2141d5479e3
 usage 3 375102338308c550
-history 3 fe6ac1d32bb84a67
+history 3 9c322c073e615f1f
 holders 3 c40c30c2fca978b4
 denials 1 23fa932902edc09d
 ";

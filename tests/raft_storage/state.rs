@@ -11,6 +11,7 @@ use quorate::codec::digest::StateDigest;
 use quorate::codec::keys;
 use quorate::codec::local;
 use quorate::codec::packed;
+use quorate::codec::rows;
 use quorate::ledger::RequestId;
 use quorate::ledger::request::WINDOW_MS;
 use quorate::ledger::rows::RowKey;
@@ -33,6 +34,7 @@ on_both_stores! {
     a_large_entry_is_stored_compressed_and_leads_to_the_same,
     a_large_block_of_events_is_stored_abridged_and_read_as_it_was,
     blocks_of_earlier_programs_are_read_beside_abridged_ones,
+    rows_of_earlier_programs_get_their_new_keys_with_the_next_checkpoint,
     requests_that_are_forgotten_together_leave_no_row_and_take_no_other,
     an_empty_state_is_the_same_after_a_checkpoint_and_reopening,
     what_is_stored_after_each_checkpoint_is_the_state_and_nothing_else,
@@ -175,6 +177,50 @@ async fn blocks_of_earlier_programs_are_read_beside_abridged_ones(subject: Subje
         write(&*state, |batch| batch.put(Space::Events, key, forms[position % 3].clone()));
     }
     assert_eq!(summary(&Applied::open(state).unwrap()).await, summary_after(LENGTH).await);
+}
+
+async fn rows_of_earlier_programs_get_their_new_keys_with_the_next_checkpoint(subject: Subject) {
+    let earlier = |key| match key {
+        RowKey::Hold(id) => [&[7], &(id >> 3).to_be_bytes()[..]].concat(),
+        RowKey::Closed(revision) => [&[8], &revision.to_be_bytes()[..]].concat(),
+        RowKey::Request(id) => [&[9], &(u128::from_be_bytes(id.to_bytes()) >> 4).to_be_bytes()[..]].concat(),
+        key => keys::record(key),
+    };
+    let applied = subject.open_state();
+    let mut history = history(LENGTH);
+    let rest = history.split_off(55);
+    apply(&applied, history).await;
+    assert!(applied.checkpoint().unwrap(), "there was something to write");
+    let all: Vec<_> = applied.read().rows().collect();
+    for space in [Space::Holds, Space::Closed, Space::Requests] {
+        assert!(!keys_of(&**applied.store(), space).is_empty(), "nothing is tried of {space:?}");
+        write(&**applied.store(), |batch| batch.delete_range(space, keys::ROWS.0, keys::ROWS.1));
+    }
+    for together in all.chunk_by(|one, next| earlier(one.key()) == earlier(next.key())) {
+        let key = together[0].key();
+        write(&**applied.store(), |batch| {
+            batch.put(records::space_of(key), earlier(key), rows::encode(together));
+        });
+    }
+    applied.store().flush().await.unwrap();
+    drop(applied);
+
+    // The first time it is not flushed, and may be lost.
+    let applied = subject.open_state();
+    assert_eq!(applied.digest(0).await.unwrap().digest, StateDigest::of(&applied.read()));
+    apply(&applied, rest).await;
+    applied.store().flush().await.unwrap();
+    assert!(applied.checkpoint().unwrap(), "there was something to write");
+    drop(applied);
+
+    let applied = subject.open_state();
+    applied.checkpoint().unwrap();
+    let mut expected: Vec<_> = applied.read().rows().map(|row| keys::record(row.key())).collect();
+    expected.dedup();
+    assert_eq!(row_keys(&**applied.store()), expected);
+    applied.store().flush().await.unwrap();
+    drop(applied);
+    assert_eq!(summary(&subject.open_state()).await, summary_after(LENGTH).await);
 }
 
 async fn requests_that_are_forgotten_together_leave_no_row_and_take_no_other(subject: Subject) {

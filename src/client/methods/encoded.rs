@@ -3,7 +3,6 @@
 
 use std::marker::PhantomData;
 
-use bytes::BufMut as _;
 use bytes::Bytes;
 use prost::Message;
 use tonic::Request;
@@ -11,13 +10,12 @@ use tonic::Response;
 use tonic::Status;
 use tonic::client::Grpc;
 use tonic::codec::Codec;
-use tonic::codec::EncodeBuf;
-use tonic::codec::Encoder;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 
 use crate::client::DECODE_LIMIT_BYTES;
 use crate::proto::Decoder;
+use crate::proto::Undecoded;
 
 /// Sends an encoded message, as the stubs send theirs.
 pub(super) async fn unary<A: Message + Default + Send + 'static>(
@@ -36,27 +34,14 @@ struct Encoded<A>(PhantomData<A>);
 impl<A: Message + Default + Send + 'static> Codec for Encoded<A> {
     type Encode = Bytes;
     type Decode = A;
-    type Encoder = Plain;
+    type Encoder = Undecoded;
     type Decoder = Decoder<A>;
 
-    fn encoder(&mut self) -> Plain {
-        Plain
+    fn encoder(&mut self) -> Undecoded {
+        Undecoded
     }
 
     fn decoder(&mut self) -> Decoder<A> {
         Decoder::default()
-    }
-}
-
-struct Plain;
-
-impl Encoder for Plain {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        buffer.reserve(message.len());
-        buffer.put(message);
-        Ok(())
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
             if_sequence: line.if_sequence,
         })
     });
-    let lines = lines.collect::<Result<_, Malformed>>()?;
+    let lines = lines.collect::<Result<Vec<_>, Malformed>>()?;
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
     Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags).map(Command::Reserve)

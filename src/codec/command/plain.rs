@@ -69,25 +69,20 @@ pub(in crate::codec) fn read_plain_reserve(command: &[u8], resource: &mut Option
     if !fields.rest().is_empty() {
         return None;
     }
-    let (id, command) = read_reserve_request(message, resource)?;
-    id.is_empty().then_some(command)
+    read_reserve_request(message, resource)
 }
 
-/// The same from the bytes of a `ReserveRequest`, with what it has for a request id: that need not be text.
+/// The same from the bytes of a `ReserveRequest` without a request id.
 #[inline]
-pub(super) fn read_reserve_request<'a>(
-    message: &'a [u8],
-    resource: &mut Option<Name>,
-) -> Option<(&'a [u8], Command)> {
-    let mut id: &[u8] = &[];
-    let mut lines = Vec::with_capacity(1);
+pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) -> Option<Command> {
+    let (mut first, mut more) = (None, Vec::new());
     let (mut mode, mut commit, mut ttl_ms) = (Mode::Strict, false, None);
     let (mut job, mut consumer) = ("", "");
     let mut fields = Fields::new(WHAT, message);
     while let Some(field) = fields.next().ok()? {
         match field {
-            1 if id.is_empty() => id = fields.bytes().ok()?,
-            2 if lines.len() < MAX_LINES => lines.push(line(fields.bytes().ok()?, resource)?),
+            2 if first.is_none() => first = Some(line(fields.bytes().ok()?, resource)?),
+            2 if 1 + more.len() < MAX_LINES => more.push(line(fields.bytes().ok()?, resource)?),
             3 => mode = hold::mode(i32::try_from(fields.number().ok()?).ok()?).ok()?,
             4 => commit = fields.number().ok()? != 0,
             5 => ttl_ms = Some(fields.number().ok()?),
@@ -100,7 +95,8 @@ pub(super) fn read_reserve_request<'a>(
         ("", "") => None,
         (job, consumer) => Some(Arc::new(Tags::new(job, consumer, Labels::default()).ok()?)),
     };
-    Some((id, Command::Reserve(Reserve::with(lines, mode, commit, ttl_ms, tags).ok()?)))
+    let lines: Arc<[Line]> = first.into_iter().chain(more).collect();
+    Reserve::with(lines, mode, commit, ttl_ms, tags).ok().map(Command::Reserve)
 }
 
 fn line(message: &[u8], last: &mut Option<Name>) -> Option<Line> {

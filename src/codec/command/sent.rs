@@ -1,12 +1,17 @@
 //! Commands as clients send them by the thousand, in batches and streams: of a usual reservation no message is made.
 
+use std::sync::Arc;
+use std::sync::Mutex;
+
 use prost::DecodeError;
 use prost::Message as _;
 
 use super::plain::RESERVE;
 use super::plain::read_reserve_request;
+use crate::codec::batch::Canonical;
+use crate::codec::batch::Prepared;
+use crate::codec::familiar::Familiar;
 use crate::codec::fields::Fields;
-use crate::ledger::Command;
 use crate::ledger::Name;
 use crate::ledger::RequestId;
 use crate::ledger::command::MAX_BATCH;
@@ -18,29 +23,48 @@ const WHAT: &str = "a batch";
 const COMMANDS: u32 = 3;
 const TAG: u32 = 1;
 
+/// The first field of `ReserveRequest`.
+const REQUEST_ID: u32 = 1;
+
 /// A `BatchCommand` of a client.
 #[derive(Debug, PartialEq)]
+#[allow(clippy::large_enum_variant)] // Nearly all are the large one.
 pub enum Sent {
     /// A usual reservation, with which nothing is wrong.
     Plain {
         /// Comes back with its result.
         tag: u64,
-        /// Its retry identity.
-        id: RequestId,
         /// What its message would lead to.
-        command: Command,
+        request: Prepared,
     },
     /// Anything else, not checked yet.
     Message(Box<v1::BatchCommand>),
 }
 
-impl Sent {
-    /// From its bytes. `resource` is that of the line before: it mostly is the same.
-    pub fn read(bytes: &[u8], resource: &mut Option<Name>) -> Result<Self, DecodeError> {
-        Self::plain(bytes, resource).map_or_else(|| Box::decode(bytes).map(Self::Message), Ok)
+/// Reservations that came to a node before, by what follows their request ids.
+pub type SentBefore = Arc<Mutex<Familiar<Canonical>>>;
+
+/// Reads the commands of one caller.
+pub struct Reader {
+    before: SentBefore,
+    actor: Arc<str>,
+    reason: Arc<str>,
+    /// That of the line before: it mostly is the same.
+    resource: Option<Name>,
+}
+
+impl Reader {
+    /// Of somebody who asks for a reason.
+    pub fn new(before: SentBefore, actor: Arc<str>, reason: Arc<str>) -> Self {
+        Self { before, actor, reason, resource: None }
     }
 
-    fn plain(bytes: &[u8], resource: &mut Option<Name>) -> Option<Self> {
+    /// A command from its bytes.
+    pub fn read(&mut self, bytes: &[u8]) -> Result<Sent, DecodeError> {
+        self.plain(bytes).map_or_else(|| Box::decode(bytes).map(Sent::Message), Ok)
+    }
+
+    fn plain(&mut self, bytes: &[u8]) -> Option<Sent> {
         let (mut tag, mut reserve) = (0, None);
         let mut fields = Fields::new(WHAT, bytes);
         while let Some(field) = fields.next().ok()? {
@@ -50,9 +74,27 @@ impl Sent {
                 _ => return None,
             }
         }
-        let (id, command) = read_reserve_request(reserve?, resource)?;
-        let id = RequestId::from_bytes(uuid::Uuid::try_parse_ascii(id).ok()?.into_bytes()).ok()?;
-        Some(Self::Plain { tag, id, command })
+        let mut fields = Fields::new(WHAT, reserve?);
+        let Ok(Some(REQUEST_ID)) = fields.next() else { return None };
+        let id = uuid::Uuid::try_parse_ascii(fields.bytes().ok()?).ok()?;
+        let request = self.request(RequestId::from_bytes(id.into_bytes()).ok()?, fields.rest())?;
+        Some(Sent::Plain { tag, request })
+    }
+
+    #[inline]
+    fn request(&mut self, id: RequestId, asked: &[u8]) -> Option<Prepared> {
+        let (actor, reason) = (Arc::clone(&self.actor), Arc::clone(&self.reason));
+        // To read it takes less than to wait for another caller.
+        if let Ok(mut before) = self.before.try_lock()
+            && let Some(known) = before.get(asked)
+        {
+            return Some(known.under(id, actor, reason));
+        }
+        let prepared = Prepared::new(id, actor, reason, read_reserve_request(asked, &mut self.resource)?);
+        if let Ok(mut before) = self.before.try_lock() {
+            before.meet(asked, || Canonical::of(&prepared.request));
+        }
+        Some(prepared)
     }
 }
 
@@ -75,6 +117,8 @@ mod tests {
     use super::*;
     use crate::codec::command;
     use crate::codec::command::Message;
+    use crate::ledger::Command;
+    use crate::ledger::Request;
 
     fn reservation(tag: u64) -> v1::BatchCommand {
         let line = |scope: &str| v1::Line {
@@ -97,22 +141,36 @@ mod tests {
         let v1::BatchCommand { tag, command: message } = v1::BatchCommand::decode(bytes).ok()?;
         let mut message = message?;
         let id = command::request_id(&command::take_request_id(&mut message)).ok()?;
-        Some(Sent::Plain { tag, id, command: command::decode(message).ok()? })
+        let request = Prepared::new(id, "anna".into(), "why".into(), command::decode(message).ok()?);
+        Some(Sent::Plain { tag, request })
     }
 
     #[test]
     fn whatever_is_read_without_a_message_is_what_the_message_leads_to() {
         let mut read = 0;
+        // What somebody else has sent is familiar, and says nothing of him.
+        let before = SentBefore::default();
+        let mut other = Reader::new(Arc::clone(&before), "bert".into(), "".into());
+        (0..2).for_each(|_| drop(other.plain(&reservation(7).encode_to_vec())));
+        let mut reader = Reader::new(before, "anna".into(), "why".into());
+        let [one, again] = [1, 2].map(|tag| match reader.plain(&reservation(tag).encode_to_vec()) {
+            Some(Sent::Plain {
+                request: Prepared { request: Request { command: Command::Reserve(reserve), .. }, .. },
+                ..
+            }) => reserve,
+            other => panic!("{other:?}"),
+        });
+        assert!(std::ptr::eq(one.lines(), again.lines()), "it was read again");
         for tag in [0, 300] {
             let bytes = reservation(tag).encode_to_vec();
-            assert!(Sent::plain(&bytes, &mut None).is_some());
+            assert!(reader.plain(&bytes).is_some());
             // Messages put together what is said twice.
-            assert_eq!(Sent::plain(&bytes.repeat(2), &mut None), None);
+            assert_eq!(reader.plain(&bytes.repeat(2)), None);
             for (position, byte) in (0..bytes.len()).flat_map(|at| (0..=u8::MAX).map(move |byte| (at, byte)))
             {
                 let mut changed = bytes.clone();
                 changed[position] = byte;
-                if let Some(sent) = Sent::plain(&changed, &mut None) {
+                if let Some(sent) = reader.plain(&changed) {
                     read += 1;
                     assert_eq!(Some(sent), by_message(&changed), "{changed:?}");
                 }

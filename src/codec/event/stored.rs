@@ -157,7 +157,8 @@ impl<'a> Gist<'a> {
             18 => Happened::ScopeMoved(Box::decode(body).map_err(message)?),
             20 => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
             34 => Happened::Reserved(self.reserved(body)?),
-            35..=39 => changed(body)?,
+            35 | 38 | 39 => changed(body, false)?,
+            36 | 37 => changed(body, true)?,
             40 => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),
             41 => Happened::Rejected(Box::decode(body).map_err(message)?),
             _ => Happened::Other,
@@ -178,19 +179,20 @@ fn part(bytes: &[u8]) -> Result<Part, Corrupt> {
     Ok(part)
 }
 
-/// What became of a hold: the fields that all such bodies have alike.
-fn changed(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
-    let (mut hold, mut origin) = (0, None);
+/// What became of a hold: the fields that all such bodies have alike. What gives back closes it, unless it says what is left.
+fn changed(body: &[u8], gives_back: bool) -> Result<Happened<'_>, Corrupt> {
+    let (mut hold, mut origin, mut closes) = (0, None, gives_back);
     let mut fields = Fields::new(WHAT, body);
     while let Some(field) = fields.next()? {
         match field {
             1 => hold = fields.number()?,
+            2 => closes = false,
             4 => origin = Some(Origin::new(fields.bytes()?)?),
             _ => {}
         }
     }
     let origin = origin.ok_or_else(|| Corrupt::new(WHAT, "it does not say where its hold comes from"))?;
-    Ok(Happened::Changed(hold, origin))
+    Ok(if closes { Happened::Closed(hold, origin) } else { Happened::Changed(hold, origin) })
 }
 
 /// What was decided, as far as a fold asks for it.
@@ -202,8 +204,10 @@ pub enum Happened<'a> {
     ResourceRegistered(Box<v1::ResourceRegistered>),
     /// A hold was made.
     Reserved(Origin<'a>),
-    /// Something became of a hold: it was committed, renewed, resized, or given back.
+    /// Something became of a hold: it was committed, renewed, resized, or given back in part.
     Changed(HoldId, Origin<'a>),
+    /// Nothing is left of a hold: this is its last event.
+    Closed(HoldId, Origin<'a>),
     /// A leader's clock was not believed.
     TimeRefused(v1::TimeRefused),
     /// A command was not carried out.

@@ -33,7 +33,8 @@ pub enum Mode {
 /// Takes lines at every scope of their paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reserve {
-    lines: Vec<Line>,
+    /// Shared by all requests that ask for the same.
+    lines: Arc<[Line]>,
     /// How strictly it is meant.
     pub mode: Mode,
     /// Whether it is final at once: an allocation in one step.
@@ -68,12 +69,13 @@ impl Reserve {
     /// Checks a reservation: 1 to 64 lines of one tree, amounts in range, and that what is asked
     /// for makes sense together.
     pub fn with(
-        mut lines: Vec<Line>,
+        lines: impl Into<Arc<[Line]>>,
         mode: Mode,
         commit: bool,
         ttl_ms: Option<u64>,
         tags: Option<Arc<Tags>>,
     ) -> Result<Self, Malformed> {
+        let mut lines = lines.into();
         check_count(lines.len())?;
         for (position, line) in lines.iter().enumerate() {
             let field = |name: &str| format!("lines[{position}].{name}");
@@ -106,7 +108,7 @@ impl Reserve {
                 return Err(Malformed::new("ttl_ms", "is for holds; what is committed does not expire"));
             }
         }
-        for line in &mut lines {
+        for line in Arc::make_mut(&mut lines) {
             line.amount = line.amount.normalize();
             // A minimum that is the amount says nothing.
             line.minimum = line.minimum.map(|least| least.normalize()).filter(|least| *least != line.amount);

@@ -12,6 +12,7 @@ pub fn run(bytes: &[u8]) {
         Ok(rows) => rows,
         Err(corrupt) => return seen::note(seen::problem(&corrupt)),
     };
+    assert_eq!(rows::count(bytes), Ok(rows.len()), "a keyframe would count other rows than it has");
     let encoded = rows::encode(&rows);
     seen::understood("row", &encoded[1..]);
     let again = rows::decode(&encoded, &decimals).expect("what was encoded can be decoded");

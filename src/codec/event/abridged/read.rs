@@ -8,6 +8,7 @@ use super::BY_TIME;
 use super::Counters;
 use super::IN_FULL;
 use super::NEW;
+use super::write::USUAL;
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Gist;
 use crate::codec::event::stored::Stored;
@@ -28,6 +29,9 @@ const WHAT: &str = "an event block";
 
 /// No account has longer names. A few bytes repeat them, so those of a damaged block could fill the memory.
 const LONGEST_NAMES: usize = 2 * MAX_DEPTH * MAX_NAME;
+
+/// Room is made at once for so many at most.
+const USUAL_ACCOUNTS: usize = 4_096;
 
 /// Gives the events of a block, one after the other.
 pub struct Reader<'a> {
@@ -68,7 +72,8 @@ impl<'a> Reader<'a> {
         for (field, number) in [(2, time), (3, rest.varint()?), (4, rest.varint()?)] {
             Writer(&mut common).number(field, number);
         }
-        Ok(Some(Self { rest, revision, time, common, request: 0, accounts: Vec::new(), touched: Vec::new() }))
+        let accounts = Vec::with_capacity((block.len() / USUAL).min(USUAL_ACCOUNTS));
+        Ok(Some(Self { rest, revision, time, common, request: 0, accounts, touched: Vec::new() }))
     }
 
     /// Whether all events were read.

@@ -24,7 +24,7 @@ use crate::ledger::event::Touched;
 use crate::ledger::quota::Clocks;
 
 /// About so many bytes a reservation takes, at an account that is not known yet.
-const USUAL: usize = 128;
+pub(super) const USUAL: usize = 128;
 
 /// An entry without requests may have many events, too: holds expire.
 const LEAST_PLACES: usize = 256;

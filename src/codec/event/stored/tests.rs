@@ -60,10 +60,12 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
         (Happened::Changed(hold, seen), Body::Committed(body)) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
-        (Happened::Changed(hold, seen), Body::Released(body)) => {
+        (Happened::Changed(hold, seen), Body::Released(body @ v1::Released { after: Some(_), .. }))
+        | (Happened::Closed(hold, seen), Body::Released(body @ v1::Released { after: None, .. })) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
-        (Happened::Changed(hold, seen), Body::Expired(body)) => {
+        (Happened::Changed(hold, seen), Body::Expired(body @ v1::Expired { after: Some(_), .. }))
+        | (Happened::Closed(hold, seen), Body::Expired(body @ v1::Expired { after: None, .. })) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
         (Happened::Changed(hold, seen), Body::Renewed(body)) => {

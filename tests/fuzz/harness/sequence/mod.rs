@@ -82,8 +82,12 @@ impl Sequence {
         let together = rows.chunk_by(|one, next| keys::record(one.key()) == keys::record(next.key()));
         let record = |rows: &[Row]| {
             let record = rows::encode(rows);
-            let stored = rows::record_of(&self.state, rows[0].key());
-            assert_eq!(stored.as_ref(), Some(&record), "a record has other rows than those with its key");
+            let stored = rows::record_of(&self.state, rows[0].key()).expect("its rows are there");
+            assert_eq!(
+                rows::in_full(&stored).expect("a record"),
+                record,
+                "a record has other rows than those with its key"
+            );
             record
         };
         together.map(record).collect()

@@ -331,7 +331,7 @@ impl Asker<'_, '_> {
     fn reserve(&mut self) -> Option<Reserve> {
         let mode = self.source.pick(&[Mode::Strict, Mode::Strict, Mode::Strict, Mode::Partial, Mode::Force]);
         let count = self.source.pick(&[1, 1, 1, 2, 3]);
-        let lines = (0..count).map(|_| self.line(mode)).collect();
+        let lines: Vec<_> = (0..count).map(|_| self.line(mode)).collect();
         let commit = self.source.one_in(4);
         let ttl = if !commit && self.source.one_in(2) { Some(span(self.source)) } else { None };
         let tags = self.source.one_in(8).then(|| {

@@ -9,11 +9,15 @@
 //! | stretch, 4 bytes; 1; scope, 4 bytes; resource, 4 bytes; first revision, 8 bytes | `Revisions` |
 //! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`; the one that made it is its number |
 //! | stretch, 4 bytes; 3; job; 0; first revision, 8 bytes | `Revisions` |
+//! | stretch, 4 bytes; 4; holds, the first 7 bytes; first revision, 8 bytes | `Revisions` that closed them (`ends`); earlier programs put those under 2 |
+
+mod ends;
 
 use std::collections::BTreeMap;
 
 use prost::encoding::decode_varint;
 
+use self::ends::Ends;
 use super::About;
 use super::Folded;
 use super::Projection;
@@ -125,6 +129,7 @@ struct Stretch {
     quotas: ByAccount<Run>,
     holds: BTreeMap<HoldId, Run>,
     jobs: BTreeMap<Box<[u8]>, Run>,
+    ends: Ends,
 }
 
 impl Stretch {
@@ -157,6 +162,7 @@ impl Stretch {
         for (job, run) in std::mem::take(&mut self.jobs) {
             put(&job_prefix(&job), &run);
         }
+        std::mem::take(&mut self.ends).write(number, batch);
     }
 }
 
@@ -183,7 +189,9 @@ impl Projection for History {
     }
 
     fn records(&self) -> usize {
-        let of = |stretch: &Stretch| stretch.quotas.len() + stretch.holds.len() + stretch.jobs.len();
+        let of = |stretch: &Stretch| {
+            stretch.quotas.len() + stretch.holds.len() + stretch.jobs.len() + stretch.ends.len()
+        };
         self.stretches.values().map(of).sum()
     }
 
@@ -201,6 +209,10 @@ impl Projection for History {
             Happened::Reserved(origin) => now.note_job(origin.job, revision),
             Happened::Changed(hold, origin) => {
                 now.holds.entry(*hold).or_default().push(revision);
+                now.note_job(origin.job, revision);
+            }
+            Happened::Closed(hold, origin) => {
+                now.ends.push(*hold, revision);
                 now.note_job(origin.job, revision);
             }
             _ => {}
@@ -235,6 +247,11 @@ pub fn revisions(
     };
     // Nothing happened before it was made, and nothing has happened yet after the last event.
     let (first, last) = (stretch(made.unwrap_or(0)), stretch(views.revision()?.unwrap_or(0)));
+    // Before the others: when it is written, all of them are.
+    let end =
+        made.and_then(|hold| (first..=last).find_map(|number| ends::find(&views, number, hold).transpose()));
+    let end = end.transpose()?;
+    let last = end.map_or(last, stretch);
     let mut found = Vec::new();
     if newest_first {
         let before = from.unwrap_or(Revision::MAX);
@@ -258,13 +275,12 @@ pub fn revisions(
         }
     }
     // The event that made a hold is not kept: it is its number.
-    if let Some(made) = made {
-        match newest_first {
-            false if from.is_none_or(|from| from < made) => found.insert(0, made),
-            true if found.len() < limit && from.is_none_or(|from| from > made) => found.push(made),
-            _ => {}
-        }
-    }
+    let (before, behind) = if newest_first { (end, made) } else { (made, end) };
+    let is_asked = |revision: &Revision| {
+        from.is_none_or(|from| if newest_first { *revision < from } else { *revision > from })
+    };
+    found.splice(..0, before.filter(is_asked));
+    found.extend(behind.filter(is_asked));
     found.truncate(limit);
     Ok(found)
 }

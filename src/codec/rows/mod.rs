@@ -1,9 +1,13 @@
 //! Rows of the state, and the records in which they are stored: most are alone in theirs, holds and
-//! requests stand together (see `keys`).
+//! requests stand together (see `keys`), and are `abridged`.
+
+mod abridged;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+pub use self::abridged::count;
+pub use self::abridged::in_full;
 use super::Corrupt;
 use super::array;
 use super::command::decode_resource;
@@ -62,7 +66,8 @@ const REQUEST: u32 = 9;
 
 /// About so many bytes such a row has, and those that stand together.
 const USUAL: usize = 96;
-const TOGETHER: usize = 1 << 10;
+const USUAL_HOLDS: usize = 256;
+const USUAL_REQUESTS: usize = 1_280;
 
 /// The record with a row of a state as it is now; `None` when there is nothing in it.
 pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {
@@ -71,31 +76,36 @@ pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {
         RowKey::Hold(id) => {
             let beside = keys::holds_beside(id);
             let holds = state.holds_from(*beside.start()).take_while(|hold| hold.id <= *beside.end());
-            record(TOGETHER, holds, write_hold_row)
+            record(USUAL_HOLDS, |bytes| abridged::write_holds(bytes, holds))
         }
+        RowKey::Closed(revision) => record(USUAL_HOLDS, |bytes| {
+            for closing in state.closings(keys::holds_beside(revision)) {
+                bytes.message(ROWS, |bytes| write_row(bytes, &Row::Closed(*closing)));
+            }
+        }),
         RowKey::Request(id) => {
             let beside = keys::requests_beside(id);
             let requests = state.decided_from(*beside.start()).take_while(|(id, _)| id <= beside.end());
-            record(TOGETHER, requests, |bytes, (id, decided)| write_request_row(bytes, id, decided))
+            record(USUAL_REQUESTS, |bytes| abridged::write_requests(bytes, requests))
         }
         // Each reservation changes one at every scope of its path.
         RowKey::Account(scope, resource) => {
-            let account = state.account(scope, resource).into_iter();
-            record(USUAL, account, |bytes, account| write_account_row(bytes, scope, account))
+            let account = state.account(scope, resource)?;
+            record(USUAL, |bytes| bytes.message(ROWS, |bytes| write_account_row(bytes, scope, account)))
         }
         key => state.row(key).map(|row| encode([&row])),
     }
 }
 
-/// `room` is about as many bytes as they have.
-fn record<T>(
-    room: usize,
-    rows: impl Iterator<Item = T>,
-    write: impl Fn(&mut Writer<'_>, T) + Copy,
-) -> Option<Vec<u8>> {
+/// `room` is about as many bytes as are written.
+fn record(room: usize, write: impl FnOnce(&mut Writer<'_>)) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(room);
     bytes.push(FORMAT);
-    rows.for_each(|row| Writer(&mut bytes).message(ROWS, |bytes| write(bytes, row)));
+    write(&mut Writer(&mut bytes));
+    // Many are alone where there is room for more, and all wait in memory until they are written together.
+    if bytes.len() < room / 2 {
+        bytes.shrink_to_fit();
+    }
     (bytes.len() > 1).then_some(bytes)
 }
 
@@ -104,14 +114,17 @@ fn write_account_row(bytes: &mut Writer<'_>, scope: ScopeId, account: &Account) 
 }
 
 fn write_hold_row(bytes: &mut Writer<'_>, hold: &Hold) {
-    bytes.message(HOLD, |bytes| write_hold(bytes, hold));
+    bytes.message(HOLD, |bytes| {
+        write_hold_numbers(bytes, hold_numbers(hold), &hold.lines);
+        write_hold_texts(bytes, hold);
+    });
 }
 
 fn write_request_row(bytes: &mut Writer<'_>, id: RequestId, decided: &Decided) {
     bytes.message(REQUEST, |bytes| write_request(bytes, id, decided));
 }
 
-/// The record of rows that have one key.
+/// The record of rows that have one key, in full.
 pub fn encode<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Vec<u8> {
     let mut bytes = vec![FORMAT];
     rows.into_iter().for_each(|row| Writer(&mut bytes).message(ROWS, |bytes| write_row(bytes, row)));
@@ -170,8 +183,8 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
     bytes.fields(&storage::Row { row: Some(message) });
 }
 
-/// The rows of a record, each as its message, without looking into them; there is at least one.
-pub fn split(record: &[u8]) -> Result<Vec<&[u8]>, Corrupt> {
+/// The rows of a record in full, each as its message, without looking into them; there is at least one.
+pub(super) fn split(record: &[u8]) -> Result<Vec<&[u8]>, Corrupt> {
     let mut rows = Vec::new();
     let mut fields = Fields::new(WHAT, local::payload(WHAT, record)?);
     while let Some(field) = fields.next()? {
@@ -187,7 +200,7 @@ pub fn split(record: &[u8]) -> Result<Vec<&[u8]>, Corrupt> {
 
 /// The rows of a record; there is at least one.
 pub fn decode(bytes: &[u8], decimals: Decimals<'_>) -> Result<Vec<Row>, Corrupt> {
-    let record: storage::Record = local::message(WHAT, bytes)?;
+    let record: storage::Record = local::message(WHAT, &in_full(bytes)?)?;
     if record.rows.is_empty() {
         return Err(Corrupt::new(WHAT, EMPTY));
     }
@@ -333,9 +346,19 @@ fn write_request(bytes: &mut Writer<'_>, id: RequestId, decided: &Decided) {
     verdict::write(bytes, 4, &decided.verdict);
 }
 
-fn write_hold(bytes: &mut Writer<'_>, hold: &Hold) {
-    bytes.number(1, hold.id);
-    for line in &hold.lines {
+#[inline]
+fn hold_numbers(hold: &Hold) -> [u64; 4] {
+    [hold.id, hold.created_at, hold.expires_at.map_or(0, NonZeroU64::get), hold.revision]
+}
+
+/// The fields of a hold before its texts.
+fn write_hold_numbers(
+    bytes: &mut Writer<'_>,
+    [id, created_at, expires_at, revision]: [u64; 4],
+    lines: &[HoldLine],
+) {
+    bytes.number(1, id);
+    for line in lines {
         bytes.message(2, |bytes| {
             bytes.number(1, line.scope.0);
             bytes.number(2, line.resource.0);
@@ -343,9 +366,12 @@ fn write_hold(bytes: &mut Writer<'_>, hold: &Hold) {
             bytes.amount(4, line.used);
         });
     }
-    bytes.number(3, hold.created_at);
-    bytes.number(4, hold.expires_at.map_or(0, NonZeroU64::get));
-    bytes.number(5, hold.revision);
+    bytes.number(3, created_at);
+    bytes.number(4, expires_at);
+    bytes.number(5, revision);
+}
+
+fn write_hold_texts(bytes: &mut Writer<'_>, hold: &Hold) {
     bytes.text(6, &hold.actor);
     write_tags(bytes, 7, hold.tags.as_deref());
 }
