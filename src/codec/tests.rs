@@ -863,6 +863,7 @@ fn rows_come_back_as_they_were() {
     }
     let empty = rows::encode([]);
     assert!(rows::decode(&empty, &decimals).is_err() && rows::split(&empty).is_err());
+    assert!(rows::count(&empty).is_err());
 }
 
 #[test]

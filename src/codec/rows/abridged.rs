@@ -17,6 +17,7 @@ use std::iter::Peekable;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use super::EMPTY;
 use super::HOLD;
 use super::ROWS;
 use super::WHAT;
@@ -155,7 +156,7 @@ fn hold_made(decided: &Decided) -> Option<[u64; 2]> {
     (hold == decided.revision).then(|| [hold, expires_at.map_or(0, NonZeroU64::get)])
 }
 
-/// How many rows a record has, without looking into them.
+/// How many rows a record has, without looking into them; there is at least one.
 pub fn count(record: &[u8]) -> Result<usize, Corrupt> {
     let (mut fields, mut rows) = (Fields::new(WHAT, local::payload(WHAT, record)?), 0);
     while let Some(field) = fields.next()? {
@@ -165,7 +166,7 @@ pub fn count(record: &[u8]) -> Result<usize, Corrupt> {
             _ => {}
         }
     }
-    Ok(rows)
+    if rows == 0 { Err(Corrupt::new(WHAT, EMPTY)) } else { Ok(rows) }
 }
 
 /// A record with rows in the place of its runs.
