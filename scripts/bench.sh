@@ -50,7 +50,7 @@ fi
 commands=() last=""
 # Measures, and keeps the JSON in $last.
 measure() { # WORDS…
-    commands+=("quorate bench $*")
+    [[ " ${commands[*]:-} quorate" == *" quorate bench $* quorate"* ]] || commands+=("quorate bench $*")
     echo "quorate bench $*" >&2
     last=$("$QUORATE_BIN" bench "$@" ${place[@]+"${place[@]}"} --output json) ||
         die "this failed: quorate bench $*"
@@ -182,10 +182,15 @@ row "memory of 10,000 quotas over an empty node" "–" "$megabytes MB" "–" "10
     "$(verdict less "$megabytes" 10 5)"
 
 measure_peers tigerbeetle_8192_many tigerbeetle_8192
-measure batch --size 8192 --clients 2 --scopes 1000 --spawn 3 --duration "$duration"
-few=$(number throughput_per_second)
-measure batch --size 8192 --clients 2 --scopes "$many" --spawn 3 --duration "$duration"
-share=$(calculate "printf \"%.2f\", $(number throughput_per_second) / ($few > 0 ? $few : 1)")
+# By turns, three times: a shared machine may change more from one minute to the next than the two differ.
+small=0 large=0
+for _ in 1 2 3; do
+    measure batch --size 8192 --clients 2 --scopes 1000 --spawn 3 --duration "$duration"
+    small=$(calculate "print $small + $(number throughput_per_second)")
+    measure batch --size 8192 --clients 2 --scopes "$many" --spawn 3 --duration "$duration"
+    large=$(calculate "print $large + $(number throughput_per_second)")
+done
+share=$(calculate "printf \"%.2f\", $large / ($small > 0 ? $small : 1)")
 row "$(whole "$many") scopes against 1,000, batch throughput" "$(share_of_peer)" "$share×" "–" "0.7×" "0.9×" \
     "$(verdict more "$share" 0.7 0.9)"
 

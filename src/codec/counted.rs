@@ -9,7 +9,10 @@
 //! it says which of two is the newer one.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+
+use indexmap::IndexMap;
+use rustc_hash::FxBuildHasher;
+use smallvec::SmallVec;
 
 use super::Corrupt;
 use super::fields::Fields;
@@ -22,9 +25,7 @@ use super::rows::split;
 use super::rows::write_counted;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::warm::TOGETHER;
-use crate::ledger::warm::warm_accounts;
+use crate::ledger::rows::Count;
 
 const WHAT: &str = "what is counted at an account";
 
@@ -34,31 +35,24 @@ const USUAL: usize = 28;
 /// The last field that is counted: the sequence.
 const LAST: u32 = 5;
 
-/// The record of what is counted at some accounts, each of which must be there.
-pub fn encode(state: &State, accounts: &[(ScopeId, ResourceId)]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(1 + accounts.len() * USUAL);
+/// The record of what is counted at some accounts.
+pub fn encode(counts: &[Count]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(1 + counts.len() * USUAL);
     bytes.push(FORMAT);
-    for part in accounts.chunks(TOGETHER) {
-        warm_accounts(state, part);
-        for (scope, resource) in part {
-            let account =
-                state.account(*scope, *resource).expect("an account that was only counted is there");
-            Writer(&mut bytes).message(ROWS, |bytes| {
-                bytes.message(ACCOUNT, |bytes| write_counted(bytes, *scope, account));
-            });
-        }
+    for count in counts {
+        Writer(&mut bytes).message(ROWS, |bytes| bytes.message(ACCOUNT, |bytes| write_counted(bytes, count)));
     }
     bytes
 }
 
 /// What is newest of such records.
 #[derive(Debug, Default)]
-pub struct Counted(BTreeMap<(ScopeId, ResourceId), Newest>);
+pub struct Counted(IndexMap<(ScopeId, ResourceId), Newest, FxBuildHasher>);
 
 #[derive(Debug, Default)]
 struct Newest {
     sequence: u64,
-    fields: Box<[u8]>,
+    fields: SmallVec<[u8; 24]>,
 }
 
 impl Counted {
@@ -72,13 +66,13 @@ impl Counted {
             }
             let newest = self.0.entry(key).or_default();
             if newest.sequence < sequence {
-                *newest = Newest { sequence, fields: counted.into() };
+                *newest = Newest { sequence, fields: SmallVec::from_slice(counted) };
             }
         }
         Ok(())
     }
 
-    /// The scopes of the accounts, ascending.
+    /// The scopes of the accounts.
     pub fn scopes(&self) -> impl Iterator<Item = ScopeId> {
         self.0.keys().map(|(scope, _)| *scope)
     }
@@ -98,7 +92,7 @@ impl Counted {
             Some(newest) if newest.sequence > sequence => {
                 let mut bytes = Vec::with_capacity(record.len() + newest.fields.len());
                 bytes.push(FORMAT);
-                let account = [&newest.fields, rest].concat();
+                let account = [&newest.fields[..], rest].concat();
                 Writer(&mut bytes).message(ROWS, |bytes| bytes.encoded(ACCOUNT, &account));
                 Ok(Cow::Owned(bytes))
             }

@@ -18,6 +18,7 @@ use rust_decimal::Decimal;
 use super::Corrupt;
 use super::number;
 use crate::ledger::Amount;
+use crate::ledger::amount::number_of;
 
 /// The fields of a message, in the order in which they stand there.
 ///
@@ -40,6 +41,9 @@ const FOUR_BYTES: u8 = WireType::ThirtyTwoBit as u8;
 
 /// No wire type: they have three bits.
 const READ: u8 = 8;
+
+/// In the place of the decimals of a compact number: it has too many digits to be one.
+const NOT_COMPACT: u64 = 31;
 
 impl<'a> Fields<'a> {
     /// Those of an encoded message; `what` names it in the error.
@@ -92,7 +96,7 @@ impl<'a> Fields<'a> {
 
     /// Bytes behind their length, of no field.
     #[inline(always)]
-    pub(super) fn counted(&mut self) -> Result<&'a [u8], Corrupt> {
+    pub(crate) fn counted(&mut self) -> Result<&'a [u8], Corrupt> {
         let length = self.varint()?;
         self.take(length)
     }
@@ -102,6 +106,25 @@ impl<'a> Fields<'a> {
     pub(super) fn signed(&mut self) -> Result<i64, Corrupt> {
         let number = self.varint()?;
         Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed())
+    }
+
+    /// So many bytes, of no field.
+    #[inline(always)]
+    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], Corrupt> {
+        Ok(self.take(N as u64)?.try_into().expect("so many were taken"))
+    }
+
+    /// What [`Writer::compact`] wrote.
+    #[inline(always)]
+    pub(crate) fn compact(&mut self) -> Result<Decimal, Corrupt> {
+        let number = self.varint()?;
+        let (digits, scale) = match number {
+            NOT_COMPACT => (i128::from_le_bytes(self.array()?), u8::from_le_bytes(self.array()?)),
+            _ if number & 32 == 0 => (i128::from(number >> 6), (number & 31) as u8),
+            _ => (-i128::from(number >> 6), (number & 31) as u8),
+        };
+        let number = if u32::from(scale) <= Decimal::MAX_SCALE { number_of(digits, scale) } else { None };
+        number.ok_or_else(|| self.corrupt("no number has so many digits"))
     }
 
     /// The text that the field has.
@@ -136,7 +159,7 @@ impl<'a> Fields<'a> {
     }
 
     /// What is left to be read.
-    pub(super) fn rest(&self) -> &'a [u8] {
+    pub(crate) fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
@@ -154,7 +177,7 @@ impl<'a> Fields<'a> {
 
     /// A number of as many bytes as it needs: mostly one, and of lengths and the last fields two.
     #[inline(always)]
-    pub(super) fn varint(&mut self) -> Result<u64, Corrupt> {
+    pub(crate) fn varint(&mut self) -> Result<u64, Corrupt> {
         match *self.rest {
             [byte, ref rest @ ..] if byte < 0x80 => {
                 self.rest = rest;
@@ -252,11 +275,26 @@ impl Writer<'_> {
 
     /// Bytes behind their length, of no field.
     #[inline]
-    pub(super) fn counted(&mut self, bytes: &[u8]) {
+    pub(crate) fn counted(&mut self, bytes: &[u8]) {
         self.varint(bytes.len() as u64);
         // To copy nothing is a call all the same.
         if !bytes.is_empty() {
             self.0.extend_from_slice(bytes);
+        }
+    }
+
+    /// A decimal number, of no field: a varint of its digits, its sign (1 bit) and how many of them are decimals (5 bits).
+    /// When they do not fit: 31, the digits with their sign in 16 bytes, the lowest first, and the decimals in one.
+    #[inline(always)]
+    pub(crate) fn compact(&mut self, number: Decimal) {
+        let digits = number.mantissa();
+        match u64::try_from(digits.unsigned_abs() << 6) {
+            Ok(few) => self.varint(few | u64::from(digits < 0) << 5 | u64::from(number.scale())),
+            Err(_) => {
+                self.varint(NOT_COMPACT);
+                self.0.extend_from_slice(&digits.to_le_bytes());
+                self.varint(number.scale().into());
+            }
         }
     }
 
@@ -403,6 +441,20 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn compact_numbers_are_read_as_they_were_written() {
+        let read = |bytes: &[u8]| Fields::new("a number", bytes).compact();
+        for digits in (0..=96).flat_map(|bits| [(1 << bits) - 1, 1 - (1 << bits)]) {
+            for scale in [0, 1, 28] {
+                let (number, mut bytes) = (Decimal::from_i128_with_scale(digits, scale), Vec::new());
+                Writer(&mut bytes).compact(number);
+                assert_eq!(read(&bytes), Ok(number));
+                assert!(read(&bytes[..bytes.len() - 1]).is_err());
+            }
+        }
+        assert!(read(&[29]).is_err() && read(&[[31; 17].as_slice(), &[0]].concat()).is_err());
     }
 
     /// All fields with what they have, read as what it is.

@@ -1,10 +1,12 @@
 //! Which rows changed since the last checkpoint.
 
 use super::Revision;
+use super::amount::Amount;
 use super::hold::HoldId;
 use super::request::RequestId;
 use super::resource::ResourceId;
 use super::rows::RowKey;
+use super::scope::Account;
 use super::scope::ScopeId;
 
 /// Room is made at once for so many changes at most.
@@ -29,6 +31,9 @@ pub(super) struct Changed {
     others: Vec<RowKey>,
     /// Accounts of which nothing changed but what is counted there.
     counted: Vec<(ScopeId, ResourceId)>,
+    /// What that is, of each of them, unless it may have been taken back since: among a million accounts it would take
+    /// longer to look at them again than to write it.
+    counts: Vec<Option<Count>>,
     /// Where some of each stand.
     recent: Recent,
     recently_counted: Recent,
@@ -45,25 +50,57 @@ impl Default for Recent {
 }
 
 impl Recent {
-    /// Adds an account to the list, unless it is known to be there.
-    fn note<T: PartialEq>(&mut self, list: &mut Vec<T>, scope: ScopeId, resource: ResourceId, noted: T) {
-        let place = &mut self.0[(scope.0 ^ resource.0) as usize % RECENT];
+    /// Adds an account to the list, unless it is known to be there. Returns where it stands.
+    fn note<T: PartialEq>(
+        &mut self,
+        list: &mut Vec<T>,
+        scope: ScopeId,
+        resource: ResourceId,
+        noted: T,
+    ) -> usize {
+        let place = &mut self.0[(scope.0 ^ resource.0.wrapping_mul(0x9E37_79B1)) as usize % RECENT];
         if list.get(*place as usize) == Some(&noted) {
-            return;
+            return *place as usize;
         }
         // What stands too far behind to be told is noted again, that is all.
         *place = u32::try_from(list.len()).unwrap_or(u32::MAX);
         list.push(noted);
+        list.len() - 1
     }
 }
 
-/// What changed, ascending, each once.
+/// What is counted at an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Count {
+    /// Where.
+    pub scope: ScopeId,
+    /// Of what.
+    pub resource: ResourceId,
+    /// Committed use.
+    pub used: Amount,
+    /// Reserved and not yet committed.
+    pub held: Amount,
+    /// Of two counts of an account the newer has the higher one.
+    pub sequence: u64,
+}
+
+impl Count {
+    /// As it is now.
+    #[inline]
+    pub fn of(scope: ScopeId, account: &Account) -> Self {
+        let Account { resource, used, held, sequence, .. } = *account;
+        Self { scope, resource, used, held, sequence }
+    }
+}
+
+/// What changed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// The rows.
+    /// The rows, ascending, each once.
     pub rows: Vec<RowKey>,
-    /// The other accounts of which nothing changed but what is counted there: `used`, `held` and `sequence`.
-    pub counted: Vec<(ScopeId, ResourceId)>,
+    /// The other accounts of which nothing changed but what is counted there, in no order. Earlier
+    /// counts of one may come before its last.
+    pub counted: Vec<Count>,
 }
 
 /// How many were noted at some time.
@@ -94,8 +131,14 @@ impl Changed {
     }
 
     /// An account of which nothing else changes.
-    pub(super) fn note_counted(&mut self, scope: ScopeId, resource: ResourceId) {
-        self.recently_counted.note(&mut self.counted, scope, resource, (scope, resource));
+    #[inline]
+    pub(super) fn note_counted(&mut self, count: Count, is_final: bool) {
+        let Count { scope, resource, .. } = count;
+        let at = self.recently_counted.note(&mut self.counted, scope, resource, (scope, resource));
+        match self.counts.get_mut(at) {
+            Some(before) => *before = is_final.then_some(count),
+            None => self.counts.push(is_final.then_some(count)),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -118,6 +161,7 @@ impl Changed {
         self.forgotten.clear();
         self.others.clear();
         self.counted.clear();
+        self.counts.clear();
     }
 
     pub(super) fn mark(&self) -> Mark {
@@ -137,26 +181,30 @@ impl Changed {
         self.requests.truncate(mark.requests);
         self.others.truncate(mark.others);
         self.counted.truncate(mark.counted);
+        self.counts.truncate(mark.counted);
     }
 
     /// All of them, ascending, each once.
     pub(super) fn take(&mut self) -> Vec<RowKey> {
+        self.counts.clear();
         let counted = self.counted.drain(..);
         self.others.extend(counted.map(|(scope, resource)| RowKey::Account(scope, resource)));
         self.take_rows()
     }
 
-    /// All of them, with accounts apart that were only counted.
-    pub(super) fn take_apart(&mut self) -> Changes {
+    /// All of them, with accounts apart that were only counted; `count_at` looks at one of them.
+    pub(super) fn take_apart(&mut self, count_at: impl Fn(ScopeId, ResourceId) -> Count) -> Changes {
         let rows = self.take_rows();
-        let mut counted = sorted(&mut self.counted);
-        let accounts = rows.partition_point(|key| *key < RowKey::Account(ScopeId(0), ResourceId(0)));
-        let accounts = &rows[accounts..];
-        if matches!(accounts.first(), Some(RowKey::Account(..))) {
-            counted.retain(|(scope, resource)| {
-                accounts.binary_search(&RowKey::Account(*scope, *resource)).is_err()
-            });
+        let before = |first| rows.partition_point(|key| *key < first);
+        let accounts = &rows[before(RowKey::Account(ScopeId(0), ResourceId(0)))..before(RowKey::Transfer(0))];
+        let mut counted = Vec::with_capacity(self.counted.len());
+        for ((scope, resource), count) in self.counted.drain(..).zip(self.counts.drain(..)) {
+            if accounts.binary_search(&RowKey::Account(scope, resource)).is_err() {
+                counted.push(count.unwrap_or_else(|| count_at(scope, resource)));
+            }
         }
+        self.counted.shrink_to((2 * counted.capacity()).min(EXPECTED));
+        self.counts.shrink_to((2 * counted.capacity()).min(EXPECTED));
         Changes { rows, counted }
     }
 
@@ -219,9 +267,11 @@ mod tests {
         let [one, other, more] = [1, 2, 3].map(|scope| (ScopeId(scope), ResourceId(0)));
         let row = |(scope, resource)| RowKey::Account(scope, resource);
         let mut changed = Changed::default();
+        let count =
+            |(scope, resource), sequence| Count { sequence, ..Count::of(scope, &Account::new(resource, 0)) };
         let note = |changed: &mut Changed| {
-            for (scope, resource) in [other, more, one, other] {
-                changed.note_counted(scope, resource);
+            for (account, sequence) in [(other, 1), (more, 1), (one, 1), (other, 2)] {
+                changed.note_counted(count(account, sequence), true);
             }
             changed.note(row(more));
             changed.note(RowKey::Hold(9));
@@ -229,10 +279,12 @@ mod tests {
         note(&mut changed);
         assert_eq!(changed.len(), 5);
         let mark = changed.mark();
-        changed.note_counted(ScopeId(4), ResourceId(0));
+        changed.note_counted(count((ScopeId(4), ResourceId(0)), 1), false);
+        changed.note_counted(count(one, 2), false);
         changed.truncate(mark);
-        let changes = Changes { rows: vec![row(more), RowKey::Hold(9)], counted: vec![one, other] };
-        assert_eq!(changed.take_apart(), changes);
+        let changes =
+            Changes { rows: vec![row(more), RowKey::Hold(9)], counted: vec![count(other, 2), count(one, 1)] };
+        assert_eq!(changed.take_apart(|scope, resource| count((scope, resource), 1)), changes);
         assert!(changed.is_empty());
         note(&mut changed);
         assert_eq!(changed.take(), [row(one), row(other), row(more), RowKey::Hold(9)]);

@@ -40,6 +40,7 @@ use super::request::Decided;
 use super::request::Fingerprint;
 use super::request::RequestId;
 use super::resource::ResourceId;
+use super::rows::Count;
 use super::rows::RowKey;
 use super::scope::Account;
 use super::scope::Scope;
@@ -142,7 +143,8 @@ impl State {
             && account.quota.as_ref().is_none_or(|quota| quota.clocks() == touched.clocks)
         {
             count(account);
-            return self.changed.note_counted(scope, resource);
+            let count = Count::of(scope, account);
+            return self.changed.note_counted(count, self.undo.is_none());
         }
         self.changed.note(RowKey::Account(scope, resource));
         self.change_marked_account(scope, resource, |account| {

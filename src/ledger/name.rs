@@ -122,36 +122,26 @@ impl fmt::Display for Name {
     }
 }
 
-/// What a byte is in a path. A sign cannot begin a segment.
-const SLASH: u8 = 1;
-const SIGN: u8 = 2;
-const FORBIDDEN: u8 = 4;
-
-const KINDS: [u8; 256] = {
-    let (mut kinds, mut byte) = ([FORBIDDEN; 256], 0u8);
-    while byte.is_ascii() {
-        kinds[byte as usize] = match byte {
-            b'/' => SLASH,
-            b'.' | b'_' | b'-' => SIGN,
-            _ if byte.is_ascii_alphanumeric() => 0,
-            _ => FORBIDDEN,
-        };
-        byte += 1;
-    }
-    kinds
-};
-
-/// The rule, in one pass in which the processor has nothing to guess: every node reads every path of the log.
+/// The rule, in a form that the processor applies to many bytes at once: every node reads every path of the log.
 fn is_path(text: &[u8]) -> bool {
-    let (mut slashes, mut begins, mut wrong) = (0, true, 0);
-    for byte in text {
-        let kind = KINDS[usize::from(*byte)];
-        wrong |= if begins { kind } else { kind & FORBIDDEN };
-        begins = kind == SLASH;
-        slashes += usize::from(begins);
+    const AT_ONCE: usize = 64;
+    let (mut slashes, mut last, mut wrong) = (0, b'/', false);
+    for part in text.chunks(AT_ONCE) {
+        // Behind the byte before them, and before letters, which are never wrong.
+        let mut bytes = [b'a'; 1 + AT_ONCE];
+        bytes[0] = last;
+        bytes[1..=part.len()].copy_from_slice(part);
+        last = bytes[part.len()];
+        let mut found = 0u8;
+        for (&before, &byte) in bytes.iter().zip(&bytes[1..]) {
+            let is_sign = matches!(byte, b'-'..=b'/') | (byte == b'_');
+            wrong |= !(byte.is_ascii_alphanumeric() | (is_sign & (before != b'/')));
+            found = found.wrapping_add(u8::from(byte == b'/'));
+        }
+        slashes += usize::from(found);
     }
     let are_short = || text.split(|byte| *byte == b'/').all(|segment| segment.len() <= MAX_NAME);
-    wrong == 0 && !begins && slashes < MAX_DEPTH && (text.len() <= MAX_NAME || are_short())
+    !wrong && last != b'/' && slashes < MAX_DEPTH && (text.len() <= MAX_NAME || are_short())
 }
 
 /// What is wrong with a text that is no path: its first segment that is wrong, or that it has too many.
@@ -216,6 +206,19 @@ mod tests {
         }
         for good in ["a", "A.b_c-1/2", &"a".repeat(MAX_NAME), &["a"; MAX_DEPTH].join("/")] {
             assert!(Path::parse(good).is_ok(), "{good:?} was refused");
+        }
+    }
+
+    #[test]
+    fn every_character_is_judged_alike_wherever_it_stands() {
+        for length in 1..140 {
+            let good: String = "abcdefg/".chars().cycle().take(length).collect();
+            for (at, byte) in (0..length).flat_map(|at| (0..128u8).map(move |byte| (at, byte))) {
+                let text = format!("{}{}{}", &good[..at], char::from(byte), &good[at + 1..]);
+                let is_good = text.split('/').count() <= MAX_DEPTH
+                    && text.split('/').find_map(why_no_segment).is_none();
+                assert_eq!(is_path(text.as_bytes()), is_good, "{text:?}");
+            }
         }
     }
 

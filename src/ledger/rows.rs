@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::LogTime;
 use super::Revision;
 pub use super::changed::Changes;
+pub use super::changed::Count;
 use super::evolve::deadline_of;
 use super::hold::Closing;
 use super::hold::Hold;
@@ -138,7 +139,10 @@ impl State {
 
     /// As [`State::take_changed`], with accounts apart of which nothing changed but what is counted there.
     pub fn take_changes(&mut self) -> Changes {
-        self.changed.take_apart()
+        self.changed.take_apart(|scope, resource| {
+            let account = self.scopes[scope.0 as usize].as_ref().and_then(|scope| scope.account(resource));
+            Count::of(scope, account.expect("an account that was only counted is there"))
+        })
     }
 
     /// How many changes wait to be taken; an upper bound of the rows.

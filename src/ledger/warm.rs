@@ -13,7 +13,6 @@ use super::LogTime;
 use super::command::Command;
 use super::hold::Hold;
 use super::request::Request;
-use super::resource::ResourceId;
 use super::rows::RowKey;
 use super::scope::Scope;
 use super::scope::ScopeId;
@@ -74,12 +73,6 @@ pub fn warm_rows(state: &State, rows: &[RowKey]) {
         .iter()
         .filter_map(|row| if let RowKey::Account(scope, _) = row { Some(*scope) } else { None })
         .collect();
-    look_at(state, &ids);
-}
-
-/// Looks at accounts, before what is counted there is written.
-pub fn warm_accounts(state: &State, accounts: &[(ScopeId, ResourceId)]) {
-    let ids: Vec<ScopeId> = accounts.iter().map(|(scope, _)| *scope).collect();
     look_at(state, &ids);
 }
 

@@ -73,7 +73,7 @@ impl Journal for Stored {
     }
 
     fn blocks(&self, from: Revision, visit: &mut dyn FnMut(&[u8]) -> bool) -> Result<(), StoreError> {
-        self.0.blocks(from, visit)
+        self.0.stored_blocks(from, visit)
     }
 
     fn fresh(&self, from: Revision, bytes: usize) -> Vec<Bytes> {

@@ -1,6 +1,6 @@
 //! Read models: what is made of the event stream besides the state itself.
 //!
-//! Each projection is one file: what it keeps, how it folds an event, and how it answers. It has a
+//! Each projection is one module: what it keeps, how it folds an event, and how it answers. It has a
 //! revision of its own up to which it is written, and fills itself from old events; one whose form has
 //! changed is made anew. What they keep lies in the state store, so a snapshot brings it along.
 //!
@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `runner` | folds events into all projections, and writes what they made of them |
 //! | `views` | what a projection reads and writes |
-//! | `by_account` | how it finds what it has of an account |
+//! | `backlog` | what happened to accounts and is not yet in their own records |
 //! | `proofs` | the Merkle tree over the events |
 //! | `usage` | what was taken over time |
 //! | `history` | the events of a quota, a hold, a job |
@@ -18,7 +18,7 @@
 //! The ledger waits for nothing here: events are folded after they were written. It knows nothing of Raft,
 //! threads, or who asks.
 
-mod by_account;
+mod backlog;
 pub mod denials;
 pub mod history;
 pub mod holders;
@@ -102,7 +102,7 @@ pub trait Projection: Send {
     /// not for each event. Changes nothing.
     fn warm(&self, _events: &[Folded<'_>]) {}
 
-    /// How many records it has in memory, about: those that are not written yet, and the few that stay.
+    /// How many records it has in memory, about, that are not written yet.
     fn records(&self) -> usize;
 
     /// Folds the next event.
@@ -137,12 +137,20 @@ pub fn all() -> Vec<Box<dyn Projection>> {
     ]
 }
 
-/// So many records stay in memory after they were written: mostly the same ones are touched again, and need
-/// not be read then. In tests it is sometimes too few.
-const KEPT: usize = if cfg!(test) { 12 } else { 4_096 };
-
 /// A scope and a resource, by their numbers.
 type Account = (u32, u32);
+
+/// Of each event, the account that it touched last: the deepest, and there are more of them the deeper they lie. Those
+/// above are touched all the time.
+fn deepest(events: &[Folded<'_>]) -> impl Iterator<Item = Account> {
+    events.iter().filter_map(|event| event.touched.last()).map(|touched| (touched.scope, touched.resource))
+}
+
+/// One of so many places for a number of which there are many in a row, and a resource.
+#[inline]
+fn place_among(places: usize, (number, resource): (u32, u32)) -> usize {
+    (number ^ resource.wrapping_mul(0x9E37_79B1)) as usize % places
+}
 
 /// Where events come from and views go.
 pub trait Journal: Send + Sync + 'static {
@@ -161,7 +169,7 @@ pub trait Journal: Send + Sync + 'static {
     /// Events up to here are not stored any more.
     fn horizon(&self) -> Result<Revision, StoreError>;
 
-    /// Visits the event blocks from the one with an event on until `visit` returns false.
+    /// Visits the event blocks from the one with an event on until `visit` returns false. They come as they are stored.
     fn blocks(&self, from: Revision, visit: &mut dyn FnMut(&[u8]) -> bool) -> Result<(), StoreError>;
 
     /// The blocks of some of the newest events from a revision on, until they have so many bytes, if they

@@ -27,25 +27,22 @@ use crate::codec::event::stored::Touched;
 use crate::ledger::Revision;
 use crate::store::Batch;
 
-/// A page ends with the block with which it has so many bytes…
-const PAGE_BYTES: usize = 256 << 10;
-
-/// … of which about so many are left when they are abridged…
-const ABRIDGED_PAGE_BYTES: usize = PAGE_BYTES / 4;
+/// A page ends with the block with which it has so many bytes, abridged…
+const PAGE_BYTES: usize = 64 << 10;
 
 /// … or so many blocks.
 const PAGE_BLOCKS: usize = 512;
 
 /// What was folded is written at the latest when it is so many events. The more of them, the more touch the same
 /// records, or neighbours, which are then read and written together; but until then they are in memory.
-const MOST_UNWRITTEN: usize = if cfg!(test) { 1_000 } else { 65_536 };
+const MOST_UNWRITTEN: usize = if cfg!(test) { 1_000 } else { 131_072 };
 
 /// Among so many events few are neighbours in a large ledger: there one event may wait for so many scopes, which take
 /// more memory than what waits…
 const SCOPES_PER_UNWRITTEN: usize = 2;
 
 /// … but not more than these: commands wait while they are written.
-const MOST_EVER_UNWRITTEN: usize = 8 * MOST_UNWRITTEN;
+const MOST_EVER_UNWRITTEN: usize = 4 * MOST_UNWRITTEN;
 
 /// Most events touch a record or two that no other did. Those of many lines touch more, and are written sooner.
 const RECORDS_PER_EVENT: usize = 2;
@@ -283,7 +280,7 @@ impl Runner {
         if here.is_empty() {
             return Ok(());
         }
-        let fresh = journal.fresh(from + 1, ABRIDGED_PAGE_BYTES);
+        let fresh = journal.fresh(from + 1, PAGE_BYTES);
         if !fresh.is_empty() {
             return fresh.iter().try_for_each(|block| fold_block(&mut here, block));
         }
@@ -347,6 +344,7 @@ impl Runner {
 }
 
 fn fold_block(slots: &mut [(Views<'_>, &mut Slot)], block: &[u8]) -> Result<(), ProjectionError> {
+    let in_full;
     let mut some = Events::default();
     if let Some(mut reader) = Reader::of(block)? {
         while !reader.is_done() {
@@ -354,7 +352,8 @@ fn fold_block(slots: &mut [(Views<'_>, &mut Slot)], block: &[u8]) -> Result<(), 
             some.end(gist, slots)?;
         }
     } else {
-        for event in block::events(block)? {
+        in_full = block::in_full(block)?;
+        for event in block::events(&in_full)? {
             some.bytes.extend_from_slice(event);
             let gist = Stored::new(event)?.gist(&mut some.touched)?;
             some.end(gist, slots)?;

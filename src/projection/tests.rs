@@ -576,6 +576,37 @@ fn projections_show_what_happened_whenever_they_were_written_or_restarted() {
 }
 
 #[test]
+fn what_is_not_settled_yet_is_shown_too() {
+    let source = Source::new();
+    let mut story = Story::begin(&source, 9);
+    let mut waiting = [0, 0];
+    for _ in 0..150 {
+        story.go_on(&source);
+        run(&mut runner(&source));
+        check_usage(&source);
+        check_history(&source);
+        check_holders(&source);
+        for (times, about) in waiting.iter_mut().zip([usage::ABOUT, history::ABOUT]) {
+            let notes =
+                Views::new(&*source.store, about).last(&[0xFF; 5], &[0xFF; 6]).expect("it can be read");
+            *times += usize::from(notes.is_some());
+        }
+    }
+    assert!(waiting.iter().all(|times| *times > 50), "notes were there {waiting:?} times");
+}
+
+#[test]
+fn usage_of_an_earlier_program_has_used_and_held_apart() {
+    let (source, mut batch) = (Source::new(), Batch::default());
+    let head = storage::UsageHead { at_ms: NOW, taken: "2".into(), held: "3".into(), ..Default::default() };
+    ViewBatch::new(&mut batch, usage::ABOUT).put_message(&[0; 9], &head);
+    source.store.write(batch).expect("written");
+    let account = (ledger::ScopeId(0), ledger::ResourceId(0));
+    let series = usage::series(&*source.store, account, Period::Hour, (NOW, NOW + 1), NOW).expect("a series");
+    assert_eq!(series[0].last, 5.into());
+}
+
+#[test]
 fn what_changes_in_a_hold_need_not_change_its_scopes() {
     let source = Source::new();
     Story::begin(&source, 1);
@@ -677,7 +708,7 @@ fn few_events_that_touch_many_records_are_written_too() {
         ..Default::default()
     };
     let leaves: Vec<usize> = (0..LEAVES).collect();
-    for leaves in leaves.chunks(50) {
+    for leaves in leaves.repeat(4).chunks(50) {
         let lines = leaves.iter().map(line).collect();
         source.entry(vec![("", Message::Reserve(v1::ReserveRequest { lines, ..Default::default() }))]);
     }
@@ -863,6 +894,7 @@ fn records_are_what_their_messages_say() {
     for (key, value) in records {
         match kind(&key) {
             (0x11, Some(0)) => same::<storage::UsageHead>(&value),
+            (0x11, Some(0xFF)) => {}
             (0x11, Some(_)) => same::<storage::UsagePeriod>(&value),
             (0x14, Some(_)) => same::<storage::HolderAmounts>(&value),
             _ => {}
@@ -903,22 +935,6 @@ fn a_scope_with_the_path_of_one_that_was_deleted_goes_on_with_its_holders() {
     assert!(matches!(made[made.len() - 1].body, Some(Body::Reserved(_))), "{made:?}");
     run(&mut runner(&source));
     check(&source);
-}
-
-#[test]
-fn what_was_touched_lately_stays_in_memory_unless_it_is_much() {
-    let left = |touched: usize, others: usize| {
-        let mut records = by_account::ByAccount::default();
-        for at in 0..touched + others {
-            records.add((at as u32, 0), at < touched);
-        }
-        records.forget(std::mem::take);
-        let left = records.len();
-        records.forget(std::mem::take);
-        assert_eq!(records.len(), 0, "it was touched once");
-        left
-    };
-    assert_eq!([left(KEPT, KEPT), left(KEPT + 1, 0), left(0, 3)], [KEPT, 0, 0]);
 }
 
 #[test]

@@ -21,9 +21,6 @@ const HEADER: &str = "the revision of a projection";
 /// Where that stands, wherever the records are: it changes with each write.
 const HEADERS: Space = Space::Views;
 
-/// So many records are read at a time: all that a projection wants of them would take much room.
-pub const READ_TOGETHER: usize = 1_024;
-
 /// The records of one projection.
 pub struct Views<'a> {
     store: &'a dyn StateStore,
@@ -53,7 +50,7 @@ impl<'a> Views<'a> {
         Ok(Some(local::message(self.about.name, &bytes)?))
     }
 
-    /// The records at some ascending keys: not more of them than [`READ_TOGETHER`].
+    /// The records at some ascending keys.
     pub fn get_all<'k>(
         &self,
         keys: impl Iterator<Item = &'k [u8]>,
@@ -73,6 +70,21 @@ impl<'a> Views<'a> {
         self.store.scan(self.about.space, &self.key(from), &self.key(to), &mut |key, value| {
             visit(&key[skipped..], value)
         })
+    }
+
+    /// The same for who may find one damaged.
+    pub(super) fn try_scan(
+        &self,
+        from: &[u8],
+        to: &[u8],
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<bool, Corrupt>,
+    ) -> Result<(), ProjectionError> {
+        let mut result = Ok(true);
+        self.scan(from, to, &mut |key, record| {
+            result = visit(key, record);
+            result == Ok(true)
+        })?;
+        Ok(result.map(drop)?)
     }
 
     /// The last record of `from..to`.

@@ -11,10 +11,10 @@ use super::recovery::RecoveryError;
 use crate::codec::Corrupt;
 use crate::codec::counted::Counted;
 use crate::codec::keys;
-use crate::ledger::ResourceId;
 use crate::ledger::Revision;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::rows::Count;
 use crate::ledger::rows::RowKey;
 use crate::store::Space;
 use crate::store::StateStore;
@@ -25,12 +25,14 @@ const CHANGED_PER_ROW: usize = 8;
 /// So many scopes have their turn at least: all of a small ledger.
 const LEAST: usize = 64;
 
-/// All have had theirs after so many checkpoints, however few accounts change, unless they have many rows each. A
-/// record is needed until the end of the next round.
+/// All have had theirs after so many checkpoints, however few accounts change, unless they have many rows each…
 const ROUND: usize = 128;
 
-/// More records than these are left by a node that was restarted again and again, and began a round anew each time:
-/// then it hurries.
+/// … or that would be more than these at a time: among a million scopes nearly a row for each that changed.
+const SHARE: usize = 1_024;
+
+/// More records than these are left of a very large ledger, or by a node that was restarted again and again and began a
+/// round anew each time: then it hurries.
 const MANY: usize = 4 * ROUND;
 
 /// The rows that are behind those of the last checkpoint.
@@ -42,10 +44,11 @@ pub(super) struct Behind {
     /// turn in the next one.
     next: usize,
     end: usize,
-    /// The newest record that was there when this round began: nobody needs it when the round has ended.
-    begun: Option<Revision>,
-    /// The checkpoints of which there are records, the oldest first.
-    records: VecDeque<Revision>,
+    /// How many rounds have begun.
+    round: u64,
+    /// The checkpoints of which there are records, the oldest first; each with the `round` and the `next` at which all
+    /// of its scopes have had their turn.
+    records: VecDeque<(Revision, (u64, usize))>,
 }
 
 /// What is to be written at a checkpoint.
@@ -54,7 +57,7 @@ pub(super) struct Turn {
     /// Rows that were behind, or would be, ascending.
     pub(super) rows: Vec<RowKey>,
     /// The accounts whose rows stay behind: what is counted there belongs into a record.
-    pub(super) counted: Vec<(ScopeId, ResourceId)>,
+    pub(super) counted: Vec<Count>,
     /// The checkpoints whose records nobody needs any more.
     pub(super) outdated: Vec<Revision>,
 }
@@ -65,7 +68,7 @@ impl Behind {
         let (mut behind, mut counted, mut problem) = (Self::default(), Counted::default(), None);
         store.scan(Space::Rows, keys::COUNTED.0, keys::COUNTED.1, &mut |key, record| {
             match keys::number(&key[1..]) {
-                Some(revision) => behind.records.push_back(revision),
+                Some(revision) => behind.records.push_back((revision, (0, 0))),
                 None => problem = Some(Corrupt::new("what is counted at accounts", "it has no revision")),
             }
             problem = problem.take().or_else(|| counted.add(record).err());
@@ -75,16 +78,17 @@ impl Behind {
             return Err(corrupt.into());
         }
         counted.scopes().for_each(|scope| behind.note(scope));
+        behind.records.iter_mut().for_each(|(_, until)| *until = (1, behind.scopes.len()));
         Ok((behind, counted))
     }
 
     /// The next turn, at a checkpoint of a state since the last of which so many accounts were only counted.
-    pub(super) fn take_turn(&mut self, state: &State, mut counted: Vec<(ScopeId, ResourceId)>) -> Turn {
-        counted.iter().for_each(|(scope, _)| self.note(*scope));
+    pub(super) fn take_turn(&mut self, state: &State, mut counted: Vec<Count>) -> Turn {
+        counted.iter().for_each(|count| self.note(count.scope));
         if self.next == self.end {
-            (self.next, self.end, self.begun) = (0, self.scopes.len(), self.records.back().copied());
+            (self.next, self.end, self.round) = (0, self.scopes.len(), self.round + 1);
         }
-        let share = self.scopes.len().div_ceil(ROUND) * (1 + self.records.len() / MANY);
+        let share = self.scopes.len().div_ceil(ROUND).min(SHARE) * (1 + self.records.len() / MANY);
         let most = (counted.len() / CHANGED_PER_ROW).max(LEAST).max(share);
         let first = self.next;
         let mut turn = Turn::default();
@@ -97,17 +101,17 @@ impl Behind {
             }
             self.next += 1;
         }
-        counted.retain(|(scope, _)| !(first..self.next).contains(&(scope.0 as usize)));
+        counted.retain(|count| !(first..self.next).contains(&(count.scope.0 as usize)));
         turn.counted = counted;
-        if !turn.counted.is_empty() {
+        if let Some(last) = turn.counted.iter().map(|count| count.scope.0 as usize).max() {
             // One more of the same would replace it.
-            assert!(self.records.back() < Some(&state.revision()), "nothing changes without an event");
-            self.records.push_back(state.revision());
+            let is_new = self.records.back().is_none_or(|(revision, _)| *revision < state.revision());
+            assert!(is_new, "nothing changes without an event");
+            let until = if last < self.end { first } else { last + 1 };
+            self.records.push_back((state.revision(), (self.round + 1, until)));
         }
-        if self.next == self.end {
-            let outdated = self.records.partition_point(|revision| Some(*revision) <= self.begun);
-            turn.outdated.extend(self.records.drain(..outdated));
-        }
+        let outdated = self.records.iter().take_while(|(_, until)| *until <= (self.round, self.next)).count();
+        turn.outdated.extend(self.records.drain(..outdated).map(|(revision, _)| revision));
         turn
     }
 

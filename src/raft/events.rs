@@ -60,6 +60,15 @@ impl Applied {
         Ok(blocks)
     }
 
+    /// As [`Applied::blocks`], as they are stored: abridged, or packed by an earlier program.
+    pub fn stored_blocks(
+        &self,
+        from: Revision,
+        visit: &mut dyn FnMut(&[u8]) -> bool,
+    ) -> Result<(), StoreError> {
+        visit_stored(&**self.store(), from, visit)
+    }
+
     /// Takes some of the newest log entries from the one whose events begin with a revision on, until they
     /// have so many bytes: nothing when they were taken before, or are too many to be kept. They are in
     /// the store, too.
@@ -89,17 +98,26 @@ pub(super) fn visit_blocks(
     from: Revision,
     visit: &mut dyn FnMut(&[u8]) -> bool,
 ) -> Result<(), StoreError> {
+    in_full(|stored| visit_stored(store, from, stored), &mut |block| visit(&block))
+}
+
+/// The same as they are stored.
+fn visit_stored(
+    store: &dyn StateStore,
+    from: Revision,
+    visit: &mut dyn FnMut(&[u8]) -> bool,
+) -> Result<(), StoreError> {
     // The block that contains `from` may begin before it. It is large, and read once.
     let first = store.last(Space::Events, &keys::block(0), &keys::block(from.saturating_add(1)))?;
     let mut next = keys::block(0).to_vec();
     if let Some((key, stored)) = first {
-        if !visit(&in_full(&stored)?) {
+        if !visit(&stored) {
             return Ok(());
         }
         next = key.to_vec();
         next.push(0);
     }
-    visit_from(store, &next, &mut |block| visit(&block))
+    store.scan(Space::Events, &next, &keys::block(Revision::MAX), &mut |_, stored| visit(stored))
 }
 
 /// Visits the event blocks from a key on, in order, until `visit` returns false.
@@ -108,19 +126,21 @@ pub(super) fn visit_from(
     key: &[u8],
     visit: &mut dyn FnMut(Cow<'_, [u8]>) -> bool,
 ) -> Result<(), StoreError> {
-    let mut problem = None;
-    store.scan(Space::Events, key, &keys::block(Revision::MAX), &mut |_, stored| match in_full(stored) {
-        Ok(block) => visit(block),
-        Err(damaged) => {
-            problem = Some(damaged);
-            false
-        }
-    })?;
-    problem.map_or(Ok(()), Err)
+    let end = keys::block(Revision::MAX);
+    in_full(|stored| store.scan(Space::Events, key, &end, &mut |_, block| stored(block)), visit)
 }
 
-fn in_full(stored: &[u8]) -> Result<Cow<'_, [u8]>, StoreError> {
-    block::in_full(stored).map_err(damaged)
+/// Visits in full the blocks that `scan` shows as they are stored.
+fn in_full(
+    scan: impl FnOnce(&mut dyn FnMut(&[u8]) -> bool) -> Result<(), StoreError>,
+    visit: &mut dyn FnMut(Cow<'_, [u8]>) -> bool,
+) -> Result<(), StoreError> {
+    let mut result = Ok(true);
+    scan(&mut |stored| {
+        result = block::in_full(stored).map(&mut *visit);
+        result == Ok(true)
+    })?;
+    result.map(drop).map_err(damaged)
 }
 
 fn damaged(corrupt: Corrupt) -> StoreError {

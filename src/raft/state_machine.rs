@@ -307,7 +307,7 @@ impl Applied {
         }
         turn.outdated.into_iter().for_each(|revision| batch.delete(Space::Rows, keys::counted(revision)));
         if !turn.counted.is_empty() {
-            let record = counted::encode(state, &turn.counted);
+            let record = counted::encode(&turn.counted);
             batch.put(Space::Rows, keys::counted(state.revision()), record);
         }
         records::write(state, &changed, &mut batch);

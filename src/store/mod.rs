@@ -21,10 +21,10 @@ use bytes::Bytes;
 /// The number of how things are stored and sent, and of the rules by which they were decided. It is raised when an older
 /// program would take something for what it is not, or would decide in another way. Nodes with different numbers do not
 /// talk to each other.
-pub const FORMAT: u32 = 11;
+pub const FORMAT: u32 = 12;
 
 /// What has one of these numbers is read, too: it lacks only what is written since.
-const FORMATS_BEFORE: [u32; 4] = [7, 8, 9, 10];
+const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
 
 /// A future that a store completes when the disk is done.
 pub type StoreFuture<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;

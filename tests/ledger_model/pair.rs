@@ -17,6 +17,7 @@ use quorate::ledger::apply::RefusedClock;
 use quorate::ledger::command::Command;
 use quorate::ledger::preview;
 use quorate::ledger::rows::Changes;
+use quorate::ledger::rows::Count;
 use quorate::ledger::rows::Row;
 use quorate::ledger::rows::RowKey;
 use quorate::ledger::tree::ChildPolicy;
@@ -377,7 +378,11 @@ impl Pair {
             check_same(&loaded, &self.ledger, rows, "the rows alone make another state")?;
         }
         let Changes { rows: mut changed, counted } = self.ledger.take_changes();
-        for (scope, resource) in counted {
+        let last: BTreeMap<_, _> =
+            counted.iter().map(|count| ((count.scope, count.resource), *count)).collect();
+        for ((scope, resource), count) in last {
+            let now = self.ledger.account(scope, resource).map(|account| Count::of(scope, account));
+            prop_assert_eq!(Some(count), now);
             let key = RowKey::Account(scope, resource);
             self.check_only_counted(key)?;
             changed.push(key);

@@ -106,7 +106,7 @@ async fn what_is_counted_is_there_while_rows_are_behind(mut subject: Subject) {
             assert_eq!(StateDigest::of(&applied.read()), before, "at {index}");
         }
     }
-    // Each scope has its turn within seven checkpoints, a record is needed for two rounds at most, and a restart begins
+    // Each scope has its turn within seven checkpoints, a record is needed for a round, and a restart begins
     // a round anew.
     assert!((5..=30).contains(&most), "there were {most} records");
 }
@@ -148,6 +148,11 @@ async fn a_ledger_that_grows_has_no_more_records(subject: Subject) {
         }
         apply(&applied, vec![entry_of(index, commands)]).await;
         applied.checkpoint().unwrap();
+        // None goes before the scopes have had their turn that came during its round.
+        if index < 60 {
+            let stored = applied.digest(0).await.unwrap();
+            assert_eq!(stored.digest, StateDigest::of(&applied.read()), "at {index}");
+        }
     }
     let records = records(&**applied.store());
     assert!((1..=260).contains(&records), "there are {records} records");

@@ -27,7 +27,7 @@ use crate::support::*;
 
 /// What is stored of one history, by the layout and the versions of the projections that store it.
 const LAYOUT: &str = "\
-quorate data 11
+quorate data 12
 Meta 9ed3237ce646ce13
 Entries f8aa8278a640062e
 Events 6410c2ef6dc337eb
@@ -36,9 +36,9 @@ Holds 1a23307594246b74
 Closed 4350d4df43cea325
 Requests f74ded88cb008af1
 proofs 1 b8a4a2141d5479e3
-usage 3 375102338308c550
+usage 3 9e19ada6489d14c6
 history 3 9c322c073e615f1f
-holders 3 c40c30c2fca978b4
+holders 3 991209bbf4ed2777
 denials 1 23fa932902edc09d
 ";
 
@@ -84,7 +84,7 @@ async fn what_is_stored_changes_only_with_the_number_of_its_layout() {
 }
 
 /// Of records with their keys.
-fn digest<V: AsRef<[u8]>>(records: impl Iterator<Item = (Vec<u8>, V)>) -> String {
+pub fn digest<V: AsRef<[u8]>>(records: impl Iterator<Item = (Vec<u8>, V)>) -> String {
     let mut digest = Sha256::new();
     let mut count = 0;
     for (key, value) in records {

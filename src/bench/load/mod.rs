@@ -68,6 +68,8 @@ pub(super) async fn run(
         Work::Batch { size } => batch::templates(size, &tree, &draw, plan.seed),
         _ => Arc::default(),
     };
+    let everyone = site.clients(Target::All, 1, &plan.client)?;
+    let mut notes = Vec::from_iter(projected(&everyone, "before").await.err());
     let begun = Arc::new(Begun::default());
     let course = Arc::new(Course::new(plan.warm_up, plan.duration, plan.count, plan.rate));
     let interval = (plan.duration / PARTS).clamp(SHORTEST, Duration::from_secs(10));
@@ -117,6 +119,11 @@ pub(super) async fn run(
     }
     let (before, after) = followed;
     let measured = meter.finish(plan.count.is_some());
+    let mut figures = over_time(&measured.intervals);
+    match projected(&everyone, "after").await {
+        Ok(figure) => figures.push(figure),
+        Err(note) => notes.push(note),
+    }
     let nodes = after.nodes.into_iter().zip(before.nodes).map(|(after, before)| NodeUse {
         usage: after.usage.zip(before.usage).map(|(after, before)| after.since(before)),
         ..after
@@ -147,13 +154,27 @@ pub(super) async fn run(
         calls: measured.calls,
         latency_of,
         latency: measured.latency,
-        figures: over_time(&measured.intervals),
+        figures,
         intervals: measured.intervals,
         nodes: nodes.collect(),
         generator: after.generator.since(before.generator),
         problem: measured.problem,
-        notes: Vec::new(),
+        notes,
     })
+}
+
+/// Waits until the projections of all nodes show everything, and tells how long that took. No command waits for them: work
+/// that is left from before would count against a measurement, and work that is put off in its favour.
+async fn projected(everyone: &[Client], when: &str) -> Result<Figure, String> {
+    let begin = tokio::time::Instant::now();
+    // Of all projections this one is written last.
+    let asked = everyone.iter().map(|node| node.get_denials(Default::default()));
+    match futures_util::future::try_join_all(asked).await {
+        Ok(_) => {
+            Ok(Figure { name: "projections caught up in", value: begin.elapsed().as_secs_f64(), unit: "s" })
+        }
+        Err(error) => Err(format!("projections did not catch up {when} the measurement: {error}")),
+    }
 }
 
 /// Whether it went on as it began: of what takes minutes, what was done per second in the first and in

@@ -256,8 +256,6 @@ pub struct Touched<'a> {
     pub used: Decimal,
     /// Reserved use after the event.
     pub held: Decimal,
-    /// Which event it was that touched it, counted from 1.
-    pub sequence: u64,
     /// By how much `used` changed.
     pub used_change: Decimal,
     /// By how much `held` changed.
@@ -276,7 +274,6 @@ impl<'a> Touched<'a> {
                 3 => touched.resource = fields.small()?,
                 5 => touched.used = fields.decimal()?,
                 6 => touched.held = fields.decimal()?,
-                7 => touched.sequence = fields.number()?,
                 8 => touched.used_change = fields.decimal()?,
                 9 => touched.held_change = fields.decimal()?,
                 _ => {}

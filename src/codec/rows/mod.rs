@@ -44,6 +44,7 @@ use crate::ledger::hold::HoldLine;
 use crate::ledger::quota::Clocks;
 use crate::ledger::quota::Live;
 use crate::ledger::request::Decided;
+use crate::ledger::rows::Count;
 use crate::ledger::rows::Row;
 use crate::ledger::rows::RowKey;
 use crate::ledger::rows::TemplateId;
@@ -277,7 +278,7 @@ fn decode_scope(row: storage::ScopeRow) -> Result<Row, Corrupt> {
 }
 
 fn write_account(bytes: &mut Writer<'_>, scope: ScopeId, account: &Account) {
-    write_counted(bytes, scope, account);
+    write_counted(bytes, &Count::of(scope, account));
     bytes.number(6, account.version);
     if let Some(quota) = &account.quota {
         bytes.message(7, |bytes| write_quota(bytes, quota));
@@ -285,12 +286,12 @@ fn write_account(bytes: &mut Writer<'_>, scope: ScopeId, account: &Account) {
 }
 
 /// The fields that change with every reservation, and say whose they are: the first ones.
-pub(super) fn write_counted(bytes: &mut Writer<'_>, scope: ScopeId, account: &Account) {
-    bytes.number(1, scope.0);
-    bytes.number(2, account.resource.0);
-    bytes.amount(3, account.used);
-    bytes.amount(4, account.held);
-    bytes.number(5, account.sequence);
+pub(super) fn write_counted(bytes: &mut Writer<'_>, count: &Count) {
+    bytes.number(1, count.scope.0);
+    bytes.number(2, count.resource.0);
+    bytes.amount(3, count.used);
+    bytes.amount(4, count.held);
+    bytes.number(5, count.sequence);
 }
 
 fn decode_account(row: storage::AccountRow, decimals: Decimals<'_>) -> Result<Account, Corrupt> {

@@ -1,8 +1,8 @@
 //! History: which events touched a quota, a hold, or the holds of a job.
 //!
 //! Revisions lie in runs: what came together between two writes is one record. All runs of one stretch of the
-//! ledger lie together: so there is only ever something new at the end, and the rest stays as it is. Whoever looks
-//! for a subject looks into each stretch.
+//! ledger lie together: so what is new comes into the last few, and the rest stays as it is. Whoever looks
+//! for a subject looks into each stretch. Those of quotas may wait in the `backlog` before they are a run.
 //!
 //! | key | value |
 //! |---|---|
@@ -16,17 +16,21 @@ mod ends;
 use std::collections::BTreeMap;
 
 use prost::encoding::decode_varint;
+use smallvec::SmallVec;
 
 use self::ends::Ends;
 use super::About;
 use super::Folded;
 use super::Projection;
 use super::ProjectionError;
-use super::by_account::ByAccount;
+use super::backlog;
+use super::backlog::Backlog;
+use super::backlog::Tally;
 use super::views::ViewBatch;
 use super::views::Views;
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Happened;
+use crate::codec::fields::Fields;
 use crate::codec::fields::Writer;
 use crate::codec::local;
 use crate::ledger::HoldId;
@@ -113,6 +117,11 @@ impl Run {
         self.last = revision;
     }
 
+    fn write(&self, prefix: &[u8], batch: &mut ViewBatch<'_>) {
+        let key = [&stretch(self.first).to_be_bytes(), prefix, &self.first.to_be_bytes()].concat();
+        batch.put_fields(&key, |fields| fields.bytes(1, &self.steps));
+    }
+
     /// Without the first, if there are others.
     fn without_first(mut self) -> Self {
         let mut rest = self.steps.as_slice();
@@ -123,10 +132,44 @@ impl Run {
     }
 }
 
-/// What is not written yet of a stretch.
+/// The events of a quota, by stretch.
+#[derive(Debug, Default)]
+struct Runs(SmallVec<[Run; 1]>);
+
+impl Runs {
+    fn revisions(&self) -> Vec<Revision> {
+        let mut all = Vec::new();
+        for run in &self.0 {
+            let mut steps = run.steps.as_slice();
+            all.extend(std::iter::successors(Some(run.first), |last| {
+                Some(last + decode_varint(&mut steps).ok()?)
+            }));
+        }
+        all
+    }
+}
+
+impl Tally for Runs {
+    type Note = ();
+
+    fn write(_: &mut Writer<'_>, (): ()) {}
+
+    fn read(_: &mut Fields<'_>) -> Result<(), Corrupt> {
+        Ok(())
+    }
+
+    #[inline]
+    fn add(&mut self, revision: Revision, (): ()) {
+        match self.0.last_mut() {
+            Some(run) if stretch(run.last) == stretch(revision) => run.push(revision),
+            _ => self.0.push(Run { first: revision, last: revision, steps: Vec::with_capacity(128) }),
+        }
+    }
+}
+
+/// What is not written yet of holds and jobs in a stretch.
 #[derive(Debug, Default)]
 struct Stretch {
-    quotas: ByAccount<Run>,
     holds: BTreeMap<HoldId, Run>,
     jobs: BTreeMap<Box<[u8]>, Run>,
     ends: Ends,
@@ -144,31 +187,17 @@ impl Stretch {
         }
     }
 
-    fn write(&mut self, number: u32, batch: &mut ViewBatch<'_>) {
-        let mut put = |prefix: &[u8], run: &Run| {
-            let key = key_at(&within(number, prefix), run.first);
-            batch.put_fields(&key, |fields| fields.bytes(1, &run.steps));
-        };
-        // Neighbours lie together where they are written.
-        let mut quotas = self.quotas.take();
-        quotas.sort_unstable_by_key(|(account, _)| *account);
-        for ((scope, resource), run) in quotas {
-            let run = if planted(Bug::HistoryBeginsLate) { run.without_first() } else { run };
-            put(&quota_prefix(scope, resource), &run);
-        }
-        for (hold, run) in std::mem::take(&mut self.holds) {
-            put(&hold_prefix(hold), &run);
-        }
-        for (job, run) in std::mem::take(&mut self.jobs) {
-            put(&job_prefix(&job), &run);
-        }
-        std::mem::take(&mut self.ends).write(number, batch);
+    fn write(self, number: u32, batch: &mut ViewBatch<'_>) {
+        self.holds.iter().for_each(|(hold, run)| run.write(&hold_prefix(*hold), batch));
+        self.jobs.iter().for_each(|(job, run)| run.write(&job_prefix(job), batch));
+        self.ends.write(number, batch);
     }
 }
 
 /// The fold: what is not written yet, mostly of the last stretch alone.
 #[derive(Debug, Default)]
 pub struct History {
+    quotas: Backlog<Runs>,
     stretches: BTreeMap<u32, Stretch>,
 }
 
@@ -177,33 +206,25 @@ impl Projection for History {
         ABOUT
     }
 
-    fn load(&mut self, _: &Views<'_>) -> Result<(), ProjectionError> {
-        *self = Self::default();
+    fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
+        *self = Self { quotas: Backlog::load(views)?, ..Self::default() };
         Ok(())
     }
 
     fn warm(&self, events: &[Folded<'_>]) {
-        if let Some((_, now)) = self.stretches.last_key_value() {
-            now.quotas.look_at(events, |run| run.steps.last().copied());
-        }
+        self.quotas.warm(events);
     }
 
     fn records(&self) -> usize {
-        let of = |stretch: &Stretch| {
-            stretch.quotas.len() + stretch.holds.len() + stretch.jobs.len() + stretch.ends.len()
-        };
-        self.stretches.values().map(of).sum()
+        let of = |stretch: &Stretch| stretch.holds.len() + stretch.jobs.len() + stretch.ends.len();
+        self.quotas.records() + self.stretches.values().map(of).sum::<usize>()
     }
 
     fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
         let revision = event.revision;
         let now = self.stretches.entry(stretch(revision)).or_default();
         for touched in event.touched {
-            let account = (touched.scope, touched.resource);
-            match now.quotas.get_mut(account) {
-                Some(run) => run.push(revision),
-                None => now.quotas.add(account, Run::default()).push(revision),
-            }
+            self.quotas.note((touched.scope, touched.resource), revision, ());
         }
         match &event.happened {
             Happened::Reserved(origin) => now.note_job(origin.job, revision),
@@ -220,13 +241,19 @@ impl Projection for History {
         Ok(())
     }
 
-    fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
-        for (number, stretch) in &mut self.stretches {
-            stretch.write(*number, batch);
+    fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
+        for (number, stretch) in std::mem::take(&mut self.stretches) {
+            stretch.write(number, batch);
         }
-        // The last one goes on.
-        self.stretches = self.stretches.pop_last().into_iter().collect();
-        Ok(())
+        self.quotas.write(views, batch, |batch, quotas| {
+            for ((scope, resource), Runs(runs)) in quotas {
+                for run in runs {
+                    let run = if planted(Bug::HistoryBeginsLate) { run.without_first() } else { run };
+                    run.write(&quota_prefix(scope, resource), batch);
+                }
+            }
+            Ok(())
+        })
     }
 }
 
@@ -252,7 +279,21 @@ pub fn revisions(
         made.and_then(|hold| (first..=last).find_map(|number| ends::find(&views, number, hold).transpose()));
     let end = end.transpose()?;
     let last = end.map_or(last, stretch);
-    let mut found = Vec::new();
+    // Behind those that are in its runs.
+    let mut latest = match subject {
+        Subject::Quota(scope, resource) => {
+            backlog::unsettled::<Runs>(&views, (scope.0, resource.0))?.revisions()
+        }
+        Subject::Hold(_) | Subject::Job(_) => Vec::from_iter(end),
+    };
+    let is_asked = |revision: &Revision| {
+        from.is_none_or(|from| if newest_first { *revision < from } else { *revision > from })
+    };
+    latest.retain(is_asked);
+    // The event that made a hold is not kept: it is its number.
+    let made = Vec::from_iter(made.filter(is_asked));
+    let (mut found, behind) =
+        if newest_first { (latest.into_iter().rev().collect(), made) } else { (made, latest) };
     if newest_first {
         let before = from.unwrap_or(Revision::MAX);
         for number in (first..=last.min(stretch(before))).rev() {
@@ -274,13 +315,7 @@ pub fn revisions(
             ascending(&views, &prefix, &start, after, limit, &mut found)?;
         }
     }
-    // The event that made a hold is not kept: it is its number.
-    let (before, behind) = if newest_first { (end, made) } else { (made, end) };
-    let is_asked = |revision: &Revision| {
-        from.is_none_or(|from| if newest_first { *revision < from } else { *revision > from })
-    };
-    found.splice(..0, before.filter(is_asked));
-    found.extend(behind.filter(is_asked));
+    found.extend(behind);
     found.truncate(limit);
     Ok(found)
 }
@@ -310,15 +345,10 @@ fn ascending(
     limit: usize,
     found: &mut Vec<Revision>,
 ) -> Result<(), ProjectionError> {
-    let mut problem = None;
-    views.scan(start, &key_at(prefix, Revision::MAX), &mut |key, value| {
-        match run(prefix, key, value) {
-            Ok(run) => found.extend(run.into_iter().filter(|revision| *revision > after)),
-            Err(corrupt) => problem = Some(corrupt),
-        }
-        problem.is_none() && found.len() < limit
-    })?;
-    problem.map_or(Ok(()), |corrupt| Err(corrupt.into()))
+    views.try_scan(start, &key_at(prefix, Revision::MAX), |key, value| {
+        found.extend(run(prefix, key, value)?.into_iter().filter(|revision| *revision > after));
+        Ok(found.len() < limit)
+    })
 }
 
 /// The same from the last one on.

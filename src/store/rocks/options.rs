@@ -133,13 +133,14 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
     });
     options.set_max_write_buffer_number(3);
     // What is flushed of these has something of all kinds of records, from the first to the last, so that everything
-    // below, or all of a stretch of the history, is written anew with it. That waits for more files than the usual four,
+    // below, or the end of the history or of the event tree, is written anew with it.
+    // That waits for more files than the usual four,
     // or for 256 MiB of them: the longer, the less somebody looks for single records, and so into each file.
     let files = match space {
         Space::Views => 8,
-        Space::History => 16,
+        Space::History | Space::Proofs => 16,
         Space::Rows | Space::Holds | Space::Closed | Space::Requests => 24,
-        Space::Meta | Space::Entries | Space::Events | Space::Proofs | Space::Keyframes => 4,
+        Space::Meta | Space::Entries | Space::Events | Space::Keyframes => 4,
     };
     options.set_level_zero_file_num_compaction_trigger(files);
     // As far beyond it as usual.

@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
     /// Returns its actor.
     fn request(&mut self, bytes: &mut Writer<'_>, step: u64) -> Result<&'a [u8], Corrupt> {
         self.request = match step {
-            0 => u128::from_be_bytes(self.rest.take(16)?.try_into().expect("so many were taken")),
+            0 => u128::from_be_bytes(self.rest.array()?),
             step => {
                 self.request.checked_add(step.into()).ok_or_else(|| corrupt("there is no such request"))?
             }
@@ -143,7 +143,7 @@ impl<'a> Reader<'a> {
             bytes.number(7, sequence);
             let used_change = change(bytes, 8, used_change, decimals);
             let held_change = change(bytes, 9, held_change, decimals);
-            touched.push(Touched { scope, path, resource, used, held, sequence, used_change, held_change });
+            touched.push(Touched { scope, path, resource, used, held, used_change, held_change });
         });
         Ok(())
     }

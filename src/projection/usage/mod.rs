@@ -3,42 +3,40 @@
 //!
 //! Only periods in which something happened are kept; what was taken in those between follows from
 //! them. The last ones lie with what was last taken, so that one record is written when an account is
-//! touched. Those that are over stay as they are, and lie in segments: all of one time together, so that what is
+//! settled (`backlog`). Those that are over stay as they are, and lie in segments: all of one time together, so that what is
 //! too old goes in one piece.
 //!
 //! | key | value |
 //! |---|---|
 //! | 0; scope, 4 bytes; resource, 4 bytes | `UsageHead`: what was last taken, and the last periods; not before something was taken |
-//! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; place in the segment, 1 | `UsagePeriod` |
+//! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; place in the segment, 1 | `UsagePeriod`, with the later ones of the segment that were written with it |
+
+mod series;
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
-use smallvec::SmallVec;
 
+pub use self::series::Bucket;
+pub use self::series::series;
 use super::About;
 use super::Account;
 use super::Folded;
-use super::KEPT;
 use super::Projection;
 use super::ProjectionError;
-use super::by_account::ByAccount;
-use super::views::READ_TOGETHER;
+use super::backlog::Backlog;
+use super::backlog::Tally;
 use super::views::ViewBatch;
 use super::views::Views;
 use crate::codec::Corrupt;
-use crate::codec::event::stored;
 use crate::codec::fields::Fields;
 use crate::codec::fields::Writer;
 use crate::codec::local;
 use crate::ledger::LogTime;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::store::Space;
-use crate::store::StateStore;
 
 /// What it is.
 pub const ABOUT: About = About {
@@ -51,6 +49,9 @@ pub const ABOUT: About = About {
 };
 
 const WHAT: &str = "a record of usage";
+
+/// The field of a `UsagePeriod` with those behind it.
+const LATER: u32 = 7;
 
 /// Periods of one length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -136,19 +137,17 @@ fn segment_key(period: Period, segment: u64, account: Account) -> Vec<u8> {
     [&[period as u8], segment.to_be_bytes().as_slice(), &account_key(account)].concat()
 }
 
-/// What was taken of an account when it was last touched.
+/// What was taken of an account when that last changed.
 #[derive(Debug, Clone, Copy)]
 struct Head {
     at: LogTime,
-    used: Decimal,
-    held: Decimal,
+    taken: Decimal,
 }
 
-impl Head {
-    fn taken(&self) -> Decimal {
-        // Mostly there is only one of them.
-        if self.used.is_zero() { self.held } else { self.used.saturating_add(self.held) }
-    }
+/// Of used and held there mostly is only one.
+#[inline(always)]
+fn together(used: Decimal, held: Decimal) -> Decimal {
+    if used.is_zero() { held } else { used.saturating_add(held) }
 }
 
 /// One period with something in it.
@@ -202,7 +201,10 @@ type Periods = BTreeMap<u64, Taken>;
 /// The last period of each length in which something happened: those of [`Period::ALL`].
 type Open = [Option<(u64, Taken)>; 3];
 
-/// What happened to an account in one minute since the last write.
+/// Periods before those, of each length.
+type Over = [Vec<(u64, Taken)>; 3];
+
+/// What happened to an account in one minute since it was settled.
 #[derive(Debug)]
 struct Piece {
     minute: LogTime,
@@ -221,90 +223,69 @@ impl Piece {
     }
 }
 
-/// An account that was touched lately: since the last write, or between the two before.
-#[derive(Debug)]
-struct Touched {
-    head: Head,
-    /// What is taken according to it.
-    taken: Decimal,
-    /// As they are written; `None` when that was not read yet. Of many accounts it never stays here.
-    open: Option<Box<Open>>,
-    /// Mostly one, which lies within: there may be many accounts, and each is looked at with every event of it.
-    pieces: SmallVec<[Piece; 1]>,
-    /// Whether it was touched since the last write.
-    is_new: bool,
+/// What happened to an account since it was settled.
+#[derive(Debug, Default)]
+struct Minutes {
+    /// What it began with, when that changed nothing.
+    found: Option<Head>,
+    pieces: Vec<Piece>,
 }
 
-/// The fold. Only minutes are counted event by event; hours and days are made of them when they are
-/// written.
+impl Tally for Minutes {
+    /// What is taken, and by how much that changed.
+    type Note = (Decimal, Decimal);
+
+    #[inline(always)]
+    fn write(bytes: &mut Writer<'_>, (taken, change): Self::Note) {
+        bytes.compact(taken);
+        bytes.compact(change);
+    }
+
+    #[inline(always)]
+    fn read(bytes: &mut Fields<'_>) -> Result<Self::Note, Corrupt> {
+        Ok((bytes.compact()?, bytes.compact()?))
+    }
+
+    #[inline(always)]
+    fn add(&mut self, at: LogTime, (taken, change): Self::Note) {
+        match self.pieces.last_mut() {
+            // A policy that changes takes nothing.
+            None if change.is_zero() => _ = self.found.get_or_insert(Head { at, taken }),
+            Some(_) if change.is_zero() => {}
+            Some(piece) if at - piece.minute < Period::Minute.length() => {
+                piece.taken.change(at - piece.minute, taken);
+            }
+            _ => self.pieces.push(Piece::new(at, taken.saturating_sub(change), taken)),
+        }
+    }
+}
+
+impl Minutes {
+    /// What becomes of what is written of the account, with the periods that are over then; `None` when it stays.
+    fn after(mut self, written: Option<(Head, Open)>) -> Option<(Head, Open, Over)> {
+        // It was taken before the first event that was folded.
+        if let (None, Some(Head { at, taken })) = (written, self.found) {
+            self.pieces.insert(0, Piece::new(at, taken, taken));
+        }
+        let last = self.pieces.last()?;
+        let mut open = written.map(|(_, open)| open).unwrap_or_default();
+        let over = go_on(&mut open, &self.pieces);
+        Some((Head { at: last.minute + last.taken.until, taken: last.taken.last }, open, over))
+    }
+}
+
+/// The fold. Only minutes are counted event by event; hours and days are made of them.
 #[derive(Debug, Default)]
 pub struct Usage {
-    touched: ByAccount<Touched>,
-    /// How many pieces they have, all together: of old events, which are folded fast, each account may have many.
-    pieces: usize,
+    backlog: Backlog<Minutes>,
     now: LogTime,
     /// The oldest segments that are kept.
     dropped: BTreeMap<Period, u64>,
 }
 
-impl Usage {
-    fn touch(
-        &mut self,
-        views: &Views<'_>,
-        time: LogTime,
-        now: &stored::Touched<'_>,
-    ) -> Result<(), ProjectionError> {
-        let account = (now.scope, now.resource);
-        let head = Head { at: time, used: now.used, held: now.held };
-        let taken = head.taken();
-        let touched = match self.touched.get_mut(account) {
-            Some(touched) => touched,
-            None => {
-                let change = now.used_change.saturating_add(now.held_change);
-                let (mut open, mut pieces) = (None, SmallVec::new());
-                // What is written is read when more is added to it, but whether there is anything matters now.
-                if change.is_zero() {
-                    // Before the first event there was nothing.
-                    if now.sequence == 1 && taken.is_zero() {
-                        return Ok(());
-                    }
-                    open = read_head(views, account)?.map(|(_, open)| Box::new(open));
-                    if open.is_none() {
-                        // Of most quotas nothing is ever taken: there is nothing to tell of them.
-                        if taken.is_zero() {
-                            return Ok(());
-                        }
-                        self.pieces += 1;
-                        pieces.push(Piece::new(time, taken, taken));
-                    }
-                }
-                let opening = taken.saturating_sub(change);
-                self.touched.add(account, Touched { head, taken: opening, open, pieces, is_new: true })
-            }
-        };
-        touched.head = head;
-        touched.is_new = true;
-        let opening = std::mem::replace(&mut touched.taken, taken);
-        // A policy that changes takes nothing.
-        if compare(opening, taken).is_eq() {
-            return Ok(());
-        }
-        match touched.pieces.last_mut() {
-            Some(piece) if time - piece.minute < Period::Minute.length() => {
-                piece.taken.change(time - piece.minute, taken);
-            }
-            _ => {
-                self.pieces += 1;
-                touched.pieces.push(Piece::new(time, opening, taken));
-            }
-        }
-        Ok(())
-    }
-}
-
 /// Goes on with what happened in some minutes, and gives the periods that are over with that.
-fn go_on(open: &mut Open, pieces: &[Piece]) -> [Vec<(u64, Taken)>; 3] {
-    let mut over: [Vec<(u64, Taken)>; 3] = Default::default();
+fn go_on(open: &mut Open, pieces: &[Piece]) -> Over {
+    let mut over: Over = Default::default();
     for ((period, open), over) in Period::ALL.into_iter().zip(open).zip(&mut over) {
         for piece in pieces {
             let number = piece.minute / period.length();
@@ -327,13 +308,19 @@ fn put_over(
     (period, oldest): (Period, u64),
     over: &[(u64, Taken)],
 ) {
-    for (number, taken) in over {
+    for together in over.chunk_by(|one, next| one.0 / period.per_segment() == next.0 / period.per_segment()) {
+        let (number, taken) = &together[0];
         let segment = number / period.per_segment();
         // Others would be dropped at once.
         if segment >= oldest {
             let mut key = segment_key(period, segment, account);
             key.push(place_in(period, *number));
-            batch.put_fields(&key, |fields| write_period(fields, *number, taken));
+            batch.put_fields(&key, |fields| {
+                write_period(fields, *number, taken);
+                for (number, taken) in &together[1..] {
+                    fields.message(LATER, |fields| write_period(fields, *number, taken));
+                }
+            });
         }
     }
 }
@@ -348,62 +335,47 @@ impl Projection for Usage {
         ABOUT
     }
 
-    fn load(&mut self, _: &Views<'_>) -> Result<(), ProjectionError> {
-        *self = Self::default();
+    fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
+        *self = Self { backlog: Backlog::load(views)?, ..Self::default() };
         Ok(())
     }
 
     fn warm(&self, events: &[Folded<'_>]) {
-        self.touched.look_at(events, |touched| {
-            (touched.head.at, touched.pieces.last().map(|piece| (piece.minute, piece.taken.until)))
-        });
+        self.backlog.warm(events);
     }
 
     fn records(&self) -> usize {
-        self.touched.len().max(self.pieces)
+        self.backlog.records()
     }
 
-    fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+    fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
         self.now = event.time;
         let left_out = usize::from(planted(Bug::UsageMissesLevel));
-        let mut touched = event.touched.iter().skip(left_out);
-        touched.try_for_each(|touched| self.touch(views, self.now, touched))
+        for touched in event.touched.iter().skip(left_out) {
+            let taken = together(touched.used, touched.held);
+            let change = together(touched.used_change, touched.held_change);
+            // Of most quotas nothing is ever taken: there is nothing to tell of them.
+            if !taken.is_zero() || !change.is_zero() {
+                self.backlog.note((touched.scope, touched.resource), event.time, (taken, change));
+            }
+        }
+        Ok(())
     }
 
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
-        let mut new: Vec<_> = self.touched.iter_mut().filter(|(_, touched)| touched.is_new).collect();
-        // Neighbours lie together, where they are read and where they are written.
-        new.sort_unstable_by_key(|(account, _)| *account);
-        let stay = new.len() <= KEPT;
-        for together in new.chunks_mut(READ_TOGETHER) {
-            let unread = together.iter().filter(|(_, touched)| touched.open.is_none());
-            let unread: Vec<_> = unread.map(|(account, _)| head_key(*account)).collect();
-            let mut read = views.get_all(unread.iter().map(<[u8; 9]>::as_slice))?.into_iter();
-            for (account, touched) in together {
-                let mut open = match touched.open.take() {
-                    Some(open) => *open,
-                    None => {
-                        let written = read.next().expect("it was read just now");
-                        written
-                            .as_deref()
-                            .map(decode_head)
-                            .transpose()?
-                            .map(|(_, open)| open)
-                            .unwrap_or_default()
-                    }
-                };
-                for (period, over) in Period::ALL.into_iter().zip(go_on(&mut open, &touched.pieces)) {
-                    put_over(batch, *account, (period, period.oldest(self.now)), &over);
+        self.backlog.write(views, batch, |batch, accounts| {
+            let keys: Vec<_> = accounts.iter().map(|(account, _)| head_key(*account)).collect();
+            let written = views.get_all(keys.iter().map(<[u8; 9]>::as_slice))?;
+            for ((account, minutes), written) in accounts.into_iter().zip(written) {
+                let written = written.as_deref().map(decode_head).transpose()?;
+                let Some((head, open, over)) = minutes.after(written) else { continue };
+                for (period, over) in Period::ALL.into_iter().zip(over) {
+                    put_over(batch, account, (period, period.oldest(self.now)), &over);
                 }
-                touched.pieces = SmallVec::new();
-                batch.put_fields(&head_key(*account), |fields| write_head(fields, &touched.head, &open));
-                if stay {
-                    touched.open = Some(Box::new(open));
-                }
+                batch.put_fields(&head_key(account), |fields| write_head(fields, &head, &open));
             }
-        }
-        self.pieces = 0;
-        self.touched.forget(|touched| std::mem::take(&mut touched.is_new));
+            Ok(())
+        })?;
         for period in Period::ALL {
             let oldest = period.oldest(self.now);
             // Once for each that is dropped: removing a range costs reads that come later.
@@ -419,8 +391,7 @@ impl Projection for Usage {
 /// The fields of a `UsageHead`.
 fn write_head(fields: &mut Writer<'_>, head: &Head, open: &Open) {
     fields.number(1, head.at);
-    fields.decimal(2, head.used);
-    fields.decimal(3, head.held);
+    fields.decimal(2, head.taken);
     for (field, open) in (4..).zip(open) {
         if let Some((number, taken)) = open {
             fields.message(field, |fields| write_period(fields, *number, taken));
@@ -464,8 +435,8 @@ fn decode_head(record: &[u8]) -> Result<(Head, Open), Corrupt> {
             _ => {}
         }
     }
-    let [Some(used), Some(held)] = amounts else { return Err(incomplete()) };
-    Ok((Head { at, used, held }, open))
+    let [Some(taken), more] = amounts else { return Err(incomplete()) };
+    Ok((Head { at, taken: together(taken, more.unwrap_or_default()) }, open))
 }
 
 #[cold]
@@ -484,101 +455,17 @@ fn read_segment(
     account: Account,
 ) -> Result<Periods, ProjectionError> {
     let key = segment_key(period, segment, account);
-    let (mut periods, mut problem) = (Periods::new(), None);
-    views.scan(&key, &[&key[..], &[u8::MAX]].concat(), &mut |_, record| {
-        match local::payload(WHAT, record).and_then(decode_period) {
-            Ok((number, taken)) => drop(periods.insert(number, taken)),
-            Err(corrupt) => problem = Some(corrupt),
-        }
-        problem.is_none()
-    })?;
-    problem.map_or(Ok(periods), |corrupt| Err(corrupt.into()))
-}
-
-/// What was taken in one period.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Bucket {
-    /// When it began.
-    pub start: LogTime,
-    /// What was taken at its end, or is now.
-    pub last: Decimal,
-    /// The most that was taken.
-    pub peak: Decimal,
-    /// Over the time that has passed of it.
-    pub average: Decimal,
-}
-
-/// What was taken of an account in all periods that begin in a time, without gaps, up to now. `now` is
-/// not before the last event.
-pub fn series(
-    store: &dyn StateStore,
-    account: (ScopeId, ResourceId),
-    period: Period,
-    (from, to): (LogTime, LogTime),
-    now: LogTime,
-) -> Result<Vec<Bucket>, ProjectionError> {
-    let views = Views::new(store, ABOUT);
-    let account = (account.0.0, account.1.0);
-    let head = read_head(&views, account)?;
-    let open = head.and_then(|(_, open)| open[period.position()]);
-    let length = period.length();
-    // What is no longer kept is not shown.
-    let first = from.max(period.first(now)) / length;
-    let end = to.min(now.saturating_add(1)).div_ceil(length);
-    if first >= end {
-        return Ok(Vec::new());
-    }
-    let mut kept = Periods::new();
-    let (first_segment, last_segment) = (first / period.per_segment(), end / period.per_segment());
-    for segment in first_segment..=last_segment {
-        kept.extend(read_segment(&views, period, segment, account)?);
-    }
-    // Unless it is later than all of them: then there may be segments in between.
-    kept.extend(open.filter(|(number, _)| number / period.per_segment() <= last_segment));
-    // What was taken before the first period: what the first one that is kept began with, or what has
-    // been taken since.
-    let mut taken = match kept.range(first..).next() {
-        Some((_, next)) => next.opening,
-        None => opening_after(&views, period, last_segment, account, head, now)?,
-    };
-    let mut buckets = Vec::new();
-    for number in first..end {
-        let start = number * length;
-        let mut passed = length.min(now.saturating_sub(start).saturating_add(1));
-        let (peak, area) = match kept.get(&number) {
-            Some(period) => {
-                taken = period.last;
-                // An event may have come since `now` was looked at.
-                passed = passed.max(period.until);
-                (period.peak, add(period.area, period.last, passed.saturating_sub(period.until)))
+    let mut periods = Periods::new();
+    views.try_scan(&key, &[&key[..], &[u8::MAX]].concat(), |_, record| {
+        let message = local::payload(WHAT, record)?;
+        periods.extend([decode_period(message)?]);
+        let mut fields = Fields::new(WHAT, message);
+        while let Some(field) = fields.next()? {
+            if field == LATER {
+                periods.extend([decode_period(fields.bytes()?)?]);
             }
-            None => (taken, add(Decimal::ZERO, taken, passed)),
-        };
-        let average = area.checked_div(Decimal::from(passed)).unwrap_or_default();
-        buckets.push(Bucket { start, last: taken, peak, average });
-    }
-    Ok(buckets)
-}
-
-/// What was taken before everything that happened after a segment.
-fn opening_after(
-    views: &Views<'_>,
-    period: Period,
-    segment: u64,
-    account: Account,
-    head: Option<(Head, Open)>,
-    now: LogTime,
-) -> Result<Decimal, ProjectionError> {
-    let Some((head, open)) = head else {
-        return Ok(Decimal::ZERO);
-    };
-    for later in segment + 1..=period.segment(head.at.min(now)) {
-        if let Some((_, taken)) = read_segment(views, period, later, account)?.first_key_value() {
-            return Ok(taken.opening);
         }
-    }
-    match open[period.position()] {
-        Some((number, taken)) if number / period.per_segment() > segment => Ok(taken.opening),
-        _ => Ok(head.taken()),
-    }
+        Ok(true)
+    })?;
+    Ok(periods)
 }

@@ -1,0 +1,295 @@
+//! Holders: who takes how much of a resource where, by consumer, or by actor where a hold names no
+//! consumer.
+//!
+//! What is taken is counted at the scope that it was asked for alone; what is taken below a scope is the sum
+//! over a run of keys. A scope that moves takes its keys along.
+//!
+//! The key of a sum: resource, 4 bytes; path; 0; 0 and a consumer, or 1 and an actor. They are stored in `pages`.
+//!
+//! In paths '/' is written as the byte 1: so the keys of everything below a scope follow its own.
+
+mod changes;
+mod pages;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use rust_decimal::Decimal;
+
+use self::changes::Changes;
+use super::About;
+use super::Folded;
+use super::Projection;
+use super::ProjectionError;
+use super::views::ViewBatch;
+use super::views::Views;
+use crate::codec::Corrupt;
+use crate::codec::event::stored;
+use crate::codec::event::stored::Happened;
+use crate::ledger::Path;
+use crate::ledger::ResourceId;
+use crate::planted::Bug;
+use crate::planted::planted;
+use crate::store::Space;
+use crate::store::StateStore;
+
+/// What it is.
+pub const ABOUT: About = About {
+    name: "holders",
+    purpose: "who takes how much of each quota",
+    space: Space::Views,
+    number: 0x14,
+    version: 3,
+    needs_all_events: true,
+};
+
+const WHAT: &str = "a record of holders";
+
+/// Somebody who takes something.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Holder {
+    /// Named by the hold.
+    Consumer(String),
+    /// Who reserved it, when it names nobody.
+    Actor(String),
+}
+
+impl Holder {
+    fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (tag, name) = bytes.split_first()?;
+        let name = String::from_utf8(name.to_vec()).ok()?;
+        match tag {
+            0 => Some(Self::Consumer(name)),
+            1 => Some(Self::Actor(name)),
+            _ => None,
+        }
+    }
+}
+
+/// How much somebody takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Amounts {
+    /// Committed.
+    pub used: Decimal,
+    /// Reserved and not committed.
+    pub held: Decimal,
+}
+
+impl Amounts {
+    fn changed_at(touched: &stored::Touched<'_>) -> Self {
+        Self { used: touched.used_change, held: touched.held_change }
+    }
+
+    /// Both.
+    pub fn taken(&self) -> Decimal {
+        self.used.saturating_add(self.held)
+    }
+
+    fn add(&mut self, other: Self) {
+        self.used = self.used.saturating_add(other.used);
+        self.held = self.held.saturating_add(other.held);
+    }
+
+    fn negated(self) -> Self {
+        Self { used: -self.used, held: -self.held }
+    }
+
+    fn is_nothing(&self) -> bool {
+        self.used.is_zero() && self.held.is_zero()
+    }
+}
+
+/// The beginning of the keys of a scope and all below it; the scope's own go on with 0, the others with 1.
+fn path_prefix(resource: u32, path: &[u8]) -> Vec<u8> {
+    resource.to_be_bytes().into_iter().chain(in_key(path)).collect()
+}
+
+/// A path as it stands in a key.
+fn in_key(path: &[u8]) -> impl Iterator<Item = u8> {
+    path.iter().map(|byte| if *byte == b'/' { 1 } else { *byte })
+}
+
+/// What follows a path in a key of its scope or of one below. What only begins with the same letters is another scope.
+fn behind<'a>(path: &[u8], key: &'a [u8]) -> Option<&'a [u8]> {
+    key.strip_prefix(path).filter(|rest| matches!(rest.first(), Some(0 | 1)))
+}
+
+/// How the key of what somebody takes ends: his kind and his name.
+fn holder_of<'a>(origin: &stored::Origin<'a>) -> (u8, &'a [u8]) {
+    if origin.consumer.is_empty() { (1, origin.actor) } else { (0, origin.consumer) }
+}
+
+#[inline]
+fn put_key(key: &mut Vec<u8>, resource: u32, path: &[u8], (kind, name): (u8, &[u8])) {
+    key.extend_from_slice(&resource.to_be_bytes());
+    key.extend(in_key(path));
+    key.extend_from_slice(&[0, kind]);
+    key.extend_from_slice(name);
+}
+
+fn resource_of(key: &[u8]) -> Result<u32, Corrupt> {
+    let (resource, _) = key.split_first_chunk().ok_or_else(|| Corrupt::new(WHAT, "its key is too short"))?;
+    Ok(u32::from_be_bytes(*resource))
+}
+
+/// The path of the scope above.
+fn parent(path: &[u8]) -> Option<&[u8]> {
+    path.iter().rposition(|byte| *byte == b'/').map(|end| &path[..end])
+}
+
+/// Whether something changed at one place alone, the last: then the same is told of each scope above it, up to
+/// the root. It may be so without being seen here.
+///
+/// Where all lines grow, a scope above two of them shows their sum: then equal changes mean one path.
+fn is_one_change(touched: &[stored::Touched<'_>], all_grow: bool) -> bool {
+    let change =
+        |at: &stored::Touched<'_>| (at.resource, at.used_change.serialize(), at.held_change.serialize());
+    let is_one_path = || {
+        touched.first().is_some_and(|first| parent(first.path).is_none())
+            && touched.windows(2).all(|pair| parent(pair[1].path) == Some(pair[0].path))
+    };
+    touched.windows(2).all(|pair| change(&pair[0]) == change(&pair[1])) && (all_grow || is_one_path())
+}
+
+/// The fold.
+#[derive(Debug, Default)]
+pub struct Holders {
+    changes: Changes,
+}
+
+impl Holders {
+    /// Adds what an event changed to what somebody takes.
+    fn take(&mut self, event: &Folded<'_>, holder: (u8, &[u8])) {
+        let (touched, all_grow) = (event.touched, matches!(event.happened, Happened::Reserved(_)));
+        match touched.last() {
+            Some(last) if is_one_change(touched, all_grow) => {
+                self.changes.add(last, holder, Amounts::changed_at(last));
+            }
+            _ => self.add_each(touched, holder),
+        }
+    }
+
+    /// The same of several places. What changed at a scope itself is what is told of it without what is told of
+    /// those right below it; where that is as much, nothing is told of the scope.
+    fn add_each(&mut self, touched: &[stored::Touched<'_>], holder: (u8, &[u8])) {
+        let mut own: BTreeMap<(u32, &[u8]), (Option<_>, Amounts)> = BTreeMap::new();
+        for touched in touched {
+            let more = Amounts::changed_at(touched);
+            let (account, amounts) = own.entry((touched.resource, touched.path)).or_default();
+            *account = Some(touched);
+            amounts.add(more);
+            if let Some(parent) = parent(touched.path) {
+                own.entry((touched.resource, parent)).or_default().1.add(more.negated());
+            }
+        }
+        for ((resource, path), (account, more)) in own {
+            match account {
+                _ if more.is_nothing() => {}
+                Some(account) => self.changes.add(account, holder, more),
+                None => self.changes.push(more, |key| put_key(key, resource, path, holder)),
+            }
+        }
+    }
+
+    /// Gives everything below a path that has moved its new keys.
+    fn relocate(&mut self, views: &Views<'_>, from: &[u8], to: &[u8]) -> Result<(), ProjectionError> {
+        let path: Vec<u8> = in_key(from).collect();
+        let mut moved: BTreeMap<(u32, Vec<u8>), Amounts> = BTreeMap::new();
+        self.changes.take_out(|key, more| {
+            let (resource, rest) = key.split_first_chunk().expect("it was made here");
+            let Some(rest) = behind(&path, rest) else { return false };
+            moved.entry((u32::from_be_bytes(*resource), rest.to_vec())).or_default().add(more);
+            true
+        });
+        let mut next = Some(0);
+        while let Some(resource) = next.take() {
+            let prefix = path_prefix(resource, from);
+            pages::scan(views, &prefix, |key, amounts| {
+                let rest = behind(&prefix, key);
+                match rest {
+                    Some(rest) => {
+                        moved.entry((resource, rest.to_vec())).or_default().add(amounts);
+                        self.changes.push(amounts.negated(), |old| old.extend(key));
+                    }
+                    // Of the resources in between nobody takes anything.
+                    None if resource_of(key)? > resource => next = Some(resource_of(key)?),
+                    None => next = resource.checked_add(1),
+                }
+                Ok(rest.is_some())
+            })?;
+        }
+        for ((resource, rest), amounts) in moved.into_iter().filter(|(_, amounts)| !amounts.is_nothing()) {
+            self.changes.push(amounts, |key| key.extend(path_prefix(resource, to).iter().chain(&rest)));
+        }
+        Ok(())
+    }
+}
+
+impl Projection for Holders {
+    fn about(&self) -> About {
+        ABOUT
+    }
+
+    fn load(&mut self, _: &Views<'_>) -> Result<(), ProjectionError> {
+        *self = Self::default();
+        Ok(())
+    }
+
+    fn warm(&self, events: &[Folded<'_>]) {
+        self.changes.warm(events);
+    }
+
+    fn records(&self) -> usize {
+        self.changes.len()
+    }
+
+    fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+        match &event.happened {
+            Happened::ScopeMoved(body) => self.relocate(views, body.from.as_bytes(), body.to.as_bytes())?,
+            Happened::Changed(..) | Happened::Closed(..) if planted(Bug::HolderKeeps) => {}
+            Happened::Reserved(origin) | Happened::Changed(_, origin) | Happened::Closed(_, origin) => {
+                self.take(event, holder_of(origin));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
+        self.changes.sort();
+        pages::add(views, batch, self.changes.iter())?;
+        self.changes.clear();
+        Ok(())
+    }
+}
+
+/// Those who take most of a resource at and below a scope, the largest first; of equal ones consumers
+/// before actors, each in the order of their names. Only those behind `after`, which is what somebody took
+/// and who that was. Also tells whether there are more.
+pub fn largest(
+    store: &dyn StateStore,
+    scope: &Path,
+    resource: ResourceId,
+    after: Option<&(Decimal, Holder)>,
+    count: usize,
+) -> Result<(Vec<(Holder, Amounts)>, bool), ProjectionError> {
+    let views = Views::new(store, ABOUT);
+    let prefix = path_prefix(resource.0, scope.as_str().as_bytes());
+    let mut sums: BTreeMap<Holder, Amounts> = BTreeMap::new();
+    pages::scan(&views, &prefix, |key, amounts| {
+        let Some(rest) = behind(&prefix, key) else { return Ok(false) };
+        // Behind the path, in which there is no 0.
+        let holder = rest.splitn(2, |byte| *byte == 0).nth(1).and_then(Holder::from_bytes);
+        let holder = holder.ok_or_else(|| Corrupt::new(WHAT, "its key names nobody"))?;
+        sums.entry(holder).or_default().add(amounts);
+        Ok(true)
+    })?;
+    let is_behind = |(holder, amounts): &(Holder, Amounts)| {
+        after.is_none_or(|(taken, last)| (Reverse(amounts.taken()), holder) > (Reverse(*taken), last))
+    };
+    let mut holders: Vec<_> = sums.into_iter().filter(is_behind).collect();
+    holders.sort_by_key(|(_, amounts)| Reverse(amounts.taken()));
+    let has_more = holders.len() > count;
+    holders.truncate(count);
+    Ok((holders, has_more))
+}
