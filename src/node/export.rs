@@ -5,7 +5,6 @@ use std::sync::Mutex;
 use std::sync::MutexGuard;
 
 use bytes::Bytes;
-use prost::Message;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
@@ -233,29 +232,31 @@ impl Node {
     /// removed is left out.
     pub fn events_at(&self, revisions: &[Revision], most_bytes: usize) -> Result<Vec<v1::Event>, Error> {
         let mut events: Vec<v1::Event> = Vec::with_capacity(revisions.len());
-        let mut bytes = 0;
-        // Neighbours often stand in one block.
-        let mut block: Vec<v1::Event> = Vec::new();
-        for revision in revisions {
-            let find = |block: &[v1::Event]| block.iter().find(|event| event.revision == *revision).cloned();
-            let mut event = find(&block);
-            if event.is_none() {
-                let mut found = Vec::new();
-                let read = self.parts.applied.blocks(*revision, &mut |stored| {
-                    found = stored.to_vec();
-                    false
-                });
-                read.map_err(|error| self.broken("read events", &error))?;
-                if !found.is_empty() {
-                    block = block::decode(&found).map_err(|error| self.broken("read events", &error))?;
+        let (mut bytes, mut wanted) = (0, revisions);
+        let damaged = |error| self.broken("read events", &error);
+        while let Some(next) = wanted.first() {
+            let mut found = Vec::new();
+            let read = self.parts.applied.blocks(*next, &mut |block| {
+                found = block.to_vec();
+                false
+            });
+            read.map_err(|error| self.broken("read events", &error))?;
+            // Neighbours often stand in one block, among thousands of which no message is made.
+            let all = if found.is_empty() { Vec::new() } else { block::events(&found).map_err(damaged)? };
+            let first = all.first().map(|first| block::event(first)).transpose().map_err(damaged)?;
+            let find = |revision: &Revision| {
+                all.get(usize::try_from(revision.checked_sub(first.as_ref()?.revision)?).ok()?)
+            };
+            let before = events.len();
+            for event in wanted.iter().map_while(find) {
+                events.push(block::event(event).map_err(damaged)?);
+                bytes += event.len();
+                if bytes >= most_bytes {
+                    return Ok(events);
                 }
-                event = find(&block);
             }
-            bytes += event.as_ref().map_or(0, Message::encoded_len);
-            events.extend(event);
-            if bytes >= most_bytes {
-                break;
-            }
+            // One that was removed is left out.
+            wanted = &wanted[(events.len() - before).max(1)..];
         }
         Ok(events)
     }
