@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn every_character_is_judged_alike_wherever_it_stands() {
         for length in 1..140 {
-            let good: String = "abcdefg/".chars().cycle().take(length).collect();
+            let good: String = "abcdef/".chars().cycle().take(length).collect();
             for (at, byte) in (0..length).flat_map(|at| (0..128u8).map(move |byte| (at, byte))) {
                 let text = format!("{}{}{}", &good[..at], char::from(byte), &good[at + 1..]);
                 let is_good = text.split('/').count() <= MAX_DEPTH
