@@ -8,8 +8,7 @@
 //! | step | what is in it |
 //! |---|---|
 //! | read | commands out of the bytes of an entry |
-//! | decide | the rules, alone |
-//! | decide, write events | and the events in the bytes in which they are stored |
+//! | decide | and the rules, and the events in the bytes in which they are stored |
 //! | apply | all of that, what is written of it, and the rows of the state now and then |
 //! | fold | what projections make of the events |
 //! | all threads | apply and fold, and what RocksDB does for them aside |
@@ -23,14 +22,12 @@ use openraft::storage::RaftStateMachine as _;
 use openraft::vote::leader_id_adv::LeaderId;
 use quorate::codec::batch;
 use quorate::codec::event::Position;
-use quorate::codec::event::abridged::AbridgedEntry;
 use quorate::ledger::Command;
 use quorate::ledger::Name;
 use quorate::ledger::Path;
 use quorate::ledger::RequestId;
 use quorate::ledger::Stamp;
 use quorate::ledger::State;
-use quorate::ledger::apply_in_parts;
 use quorate::ledger::command::CreateScope;
 use quorate::ledger::command::Line;
 use quorate::ledger::command::NewLimit;
@@ -44,6 +41,7 @@ use quorate::projection::runner::Runner;
 use quorate::raft::Applied;
 use quorate::raft::Payload;
 use quorate::raft::StateMachine;
+use quorate::raft::decide::decide;
 use quorate::raft::types::Entry;
 use quorate::raft::types::LogId;
 use quorate::store::Store as _;
@@ -69,13 +67,13 @@ async fn main() {
     let (count, rounds) = if quick { (3, 1) } else { (60, 5) };
     let entries = Entries::new(count);
     println!("nanoseconds per command, in entries of {COMMANDS}, mean of {count}, best of {rounds}");
-    let mut best = [Duration::MAX; 6];
+    let mut best = [Duration::MAX; 5];
     for _ in 0..rounds {
         let [apply, fold, all] = entries.apply().await;
-        let steps = [entries.read(), entries.decide(false), entries.decide(true), apply, fold, all];
+        let steps = [entries.read(), entries.decide(), apply, fold, all];
         best = std::array::from_fn(|step| best[step].min(steps[step]));
     }
-    let names = ["read", "decide", "decide, write events", "apply", "fold", "all threads"];
+    let names = ["read", "decide", "apply", "fold", "all threads"];
     for (name, time) in names.into_iter().zip(best) {
         println!("{name:>24}: {:>7.0}", time.as_secs_f64() * 1e9 / (count * COMMANDS) as f64);
     }
@@ -137,30 +135,25 @@ impl Entries {
         for entry in &self.reservations {
             count(&mut time, || {
                 let payload = batch::unpack(entry).expect("a payload");
-                drop(batch::decode_among(&payload, &mut familiar).expect("an entry"));
+                let mut reader = batch::Reader::open(&payload, Some(&mut familiar)).expect("an entry");
+                while reader.go_on().expect("a part of it") {}
             });
         }
         time
     }
 
-    fn decide(&self, writes_events: bool) -> Duration {
-        let mut state = State::default();
+    fn decide(&self) -> Duration {
+        let (mut state, mut familiar) = (State::default(), Default::default());
         let mut time = Duration::ZERO;
         for (index, entry) in (1..).zip(std::iter::once(&self.tree).chain(&self.reservations)) {
-            let payload = batch::unpack(entry).expect("a payload");
-            let decoded = batch::decode(&payload).expect("an entry");
             if index == 2 {
                 time = Duration::ZERO;
             }
             count(&mut time, || {
+                let payload = batch::unpack(entry).expect("a payload");
+                let reader = batch::Reader::open(&payload, Some(&mut familiar)).expect("an entry");
                 let position = Position { term: 1, index };
-                let mut events = AbridgedEntry::new(&decoded.requests, &decoded.commands, position);
-                let outcomes = apply_in_parts(&mut state, decoded.stamp, &decoded.requests, &mut |part| {
-                    if writes_events {
-                        events.add(part);
-                    }
-                });
-                drop((outcomes, writes_events.then(|| events.finish())));
+                drop(decide(&mut state, NOW_MS.into(), reader, position).expect("all of it"));
             });
             // As a checkpoint does.
             state.take_changed();

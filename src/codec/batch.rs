@@ -8,6 +8,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use prost::encoding::encode_varint;
 use prost::encoding::encoded_len_varint;
+use smallvec::SmallVec;
 
 use super::Corrupt;
 use super::array;
@@ -243,51 +244,83 @@ pub struct Decoded<'a> {
 
 /// What a log entry says.
 pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, Corrupt> {
-    decode_entry(bytes, None)
-}
-
-/// The same for whoever reads one after the other: commands that came before are not read again.
-pub fn decode_among<'a>(bytes: &'a [u8], familiar: &mut Familiar<Reserve>) -> Result<Decoded<'a>, Corrupt> {
-    decode_entry(bytes, Some(familiar))
-}
-
-fn decode_entry<'a>(
-    bytes: &'a [u8],
-    mut familiar: Option<&mut Familiar<Reserve>>,
-) -> Result<Decoded<'a>, Corrupt> {
-    let mut stamp = Stamp::from(0);
-    let (mut refused_clock, mut refused_node) = (None, 0);
-    // Not too few, as most are: what is not used of it costs nothing. And not too many when few of them are large.
-    let most = (bytes.len() / LEAST).min(MAX_BATCH);
-    let (mut requests, mut commands) = (Vec::with_capacity(most), Vec::with_capacity(most));
-    let mut names = Names::default();
-    let mut read = |unread: &mut Vec<Unread<'a>>| {
-        if let Some(familiar) = &familiar {
-            familiar.warm(unread.iter().map(Unread::one), |reserve| reserve.lines()[0].if_sequence);
-        }
-        for request in unread.drain(..) {
-            requests.push(request.read(&mut names, familiar.as_deref_mut())?);
-            commands.push(request.one());
-        }
-        Ok::<_, Corrupt>(())
-    };
-    let mut unread = Vec::with_capacity(most.min(TOGETHER));
-    let mut fields = Fields::new(WHAT, bytes);
-    while let Some(field) = fields.next()? {
-        match field {
-            1 => stamp.time = fields.number()?,
-            2 => unread.push(Unread::new(fields.bytes()?)?),
-            3 => refused_clock = Some(fields.number()?),
-            4 => refused_node = fields.number()?,
-            _ => {}
-        }
-        if unread.len() == TOGETHER {
-            read(&mut unread)?;
+    let mut reader = Reader::open(bytes, None)?;
+    let mut all = Decoded { stamp: reader.part.stamp, requests: Vec::new(), commands: Vec::new() };
+    loop {
+        all.requests.append(&mut reader.part.requests);
+        all.commands.append(&mut reader.part.commands);
+        if !reader.go_on()? {
+            return Ok(all);
         }
     }
-    read(&mut unread)?;
-    stamp.refused = refused_clock.map(|clock| RefusedClock { clock, node: refused_node });
-    Ok(Decoded { stamp, requests, commands })
+}
+
+/// Reads a log entry in parts, each into the place of the one before: what is made of a few requests is still at hand
+/// when they are decided, and its memory when the next are read.
+pub struct Reader<'a> {
+    part: Decoded<'a>,
+    requests: Vec<&'a [u8]>,
+    /// How many of them were read.
+    read: usize,
+    names: Names,
+    familiar: Option<&'a mut Familiar<Reserve>>,
+}
+
+impl<'a> Reader<'a> {
+    /// At the first part, which has no requests if the entry has none. Commands that are familiar are not read again.
+    pub fn open(bytes: &'a [u8], familiar: Option<&'a mut Familiar<Reserve>>) -> Result<Self, Corrupt> {
+        let mut stamp = Stamp::from(0);
+        let (mut refused_clock, mut refused_node) = (None, 0);
+        // Not too few, as most are: what is not used of it costs nothing. And not too many when few of them are large.
+        let mut requests = Vec::with_capacity((bytes.len() / LEAST).min(MAX_BATCH));
+        let mut fields = Fields::new(WHAT, bytes);
+        while let Some(field) = fields.next()? {
+            match field {
+                1 => stamp.time = fields.number()?,
+                2 => requests.push(fields.bytes()?),
+                3 => refused_clock = Some(fields.number()?),
+                4 => refused_node = fields.number()?,
+                _ => {}
+            }
+        }
+        stamp.refused = refused_clock.map(|clock| RefusedClock { clock, node: refused_node });
+        let most = requests.len().min(TOGETHER);
+        let part = Decoded { stamp, requests: Vec::with_capacity(most), commands: Vec::with_capacity(most) };
+        let mut reader = Self { part, requests, read: 0, names: Names::default(), familiar };
+        reader.go_on()?;
+        Ok(reader)
+    }
+
+    /// How many requests the whole entry has.
+    pub fn requests(&self) -> usize {
+        self.requests.len()
+    }
+
+    /// The part that was read last.
+    pub fn part(&self) -> &Decoded<'a> {
+        &self.part
+    }
+
+    /// Reads the next part; false when there is none.
+    pub fn go_on(&mut self) -> Result<bool, Corrupt> {
+        let Self { part: Decoded { requests, commands, .. }, names, familiar, .. } = self;
+        requests.clear();
+        commands.clear();
+        let Some(next) = self.requests[self.read..].chunks(TOGETHER).next() else { return Ok(false) };
+        self.read += next.len();
+        let mut unread = SmallVec::<[_; TOGETHER]>::new();
+        for request in next {
+            unread.push(Unread::new(request)?);
+        }
+        commands.extend(unread.iter().map(Unread::one));
+        if let Some(familiar) = familiar {
+            familiar.warm(commands.iter().copied(), |reserve| reserve.lines()[0].if_sequence);
+        }
+        for request in &unread {
+            requests.push(request.read(names, familiar.as_deref_mut())?);
+        }
+        Ok(true)
+    }
 }
 
 /// About so many bytes a request has…
@@ -306,7 +339,8 @@ struct Names {
 
 /// A text that need not be looked at and made once more when it is the last one again.
 fn again(last: &mut Arc<str>, text: &[u8]) -> Result<Arc<str>, Corrupt> {
-    if last.as_bytes() != text {
+    // Most reasons are empty, and some processors take long to compare nothing at an address that is none.
+    if last.len() != text.len() || (!text.is_empty() && last.as_bytes() != text) {
         *last = Arc::from(std::str::from_utf8(text).map_err(|error| Corrupt::new(WHAT, error))?);
     }
     Ok(Arc::clone(last))
@@ -405,7 +439,12 @@ mod tests {
         };
         let requests: Vec<_> = (0..70).map(request).collect();
         let entry = encode(&1.into(), &requests);
-        let decoded = decode_among(&entry, &mut Familiar::default()).expect("an entry").requests;
+        let mut familiar = Familiar::default();
+        let mut reader = Reader::open(&entry, Some(&mut familiar)).expect("an entry");
+        let mut decoded = reader.part().requests.clone();
+        while reader.go_on().expect("a part") {
+            decoded.extend_from_slice(&reader.part().requests);
+        }
         assert_eq!(decoded, requests);
         let [Command::Reserve(one), Command::Reserve(again)] = [4, 68].map(|at| &decoded[at].command) else {
             panic!("they are reservations");

@@ -72,41 +72,64 @@ pub struct Applied {
 /// one. The caller makes `events` durable before it shows anything of them to anyone.
 pub fn apply(state: &mut State, stamp: impl Into<Stamp>, requests: &[Request]) -> Applied {
     let mut events = Vec::with_capacity(requests.len());
-    let outcomes = apply_in_parts(state, stamp.into(), requests, &mut |part| events.append(part));
-    Applied { outcomes, events }
+    let mut applying = Applying::begin(state, stamp.into(), requests.len(), &mut |due| events.append(due));
+    for part in requests.chunks(TOGETHER) {
+        events.append(applying.decide(part));
+    }
+    Applied { outcomes: applying.outcomes(), events }
 }
 
-/// As [`apply`], and hands over the events as they come: all of a large entry together would be
-/// more than a processor has at hand. What `take` leaves of them is dropped.
-pub fn apply_in_parts(
-    state: &mut State,
-    stamp: Stamp,
-    requests: &[Request],
-    take: &mut dyn FnMut(&mut Vec<Event>),
-) -> Vec<Outcome> {
-    let now = stamp.time.max(state.time());
-    let mut outcomes = Vec::with_capacity(requests.len());
-    let mut events = Vec::with_capacity(requests.len().min(TOGETHER));
-    let mut hand_over = |events: &mut Vec<Event>| {
-        take(events);
+/// [`apply`] step by step, for whoever reads requests and writes events as he goes: all of a large entry together
+/// would be more than a processor has at hand. How requests are divided changes nothing.
+pub struct Applying<'a> {
+    state: &'a mut State,
+    now: LogTime,
+    outcomes: Vec<Outcome>,
+    /// Of the last step.
+    events: Vec<Event>,
+}
+
+impl<'a> Applying<'a> {
+    /// Does what is due before an entry of so many requests, and hands over the events of that as they come. What `take`
+    /// leaves of them is dropped.
+    pub fn begin(
+        state: &'a mut State,
+        stamp: Stamp,
+        requests: usize,
+        take: &mut dyn FnMut(&mut Vec<Event>),
+    ) -> Self {
+        let now = stamp.time.max(state.time());
+        let mut events = Vec::with_capacity(requests.min(TOGETHER));
+        let mut hand_over = |events: &mut Vec<Event>| {
+            take(events);
+            events.clear();
+        };
+        sweep(state, now, stamp.refused, &mut events, &mut hand_over);
+        hand_over(&mut events);
+        Self { state, now, outcomes: Vec::with_capacity(requests), events }
+    }
+
+    /// Decides the next requests, best [`TOGETHER`] of them, and returns all of their events.
+    pub fn decide(&mut self, requests: &[Request]) -> &mut Vec<Event> {
+        let Self { state, now, outcomes, events } = self;
         events.clear();
-    };
-    sweep(state, now, stamp.refused, &mut events, &mut hand_over);
-    for part in requests.chunks(TOGETHER) {
-        warm(state, part);
-        for request in part {
-            if let Some(outcome) = answer_without_event(state, now, request) {
+        warm(state, requests);
+        for request in requests {
+            if let Some(outcome) = answer_without_event(state, *now, request) {
                 outcomes.push(outcome);
                 continue;
             }
-            let verdict = carry_out(state, now, request, &mut events);
+            let verdict = carry_out(state, *now, request, events);
             state.remember(request.id, request.fingerprint, verdict.clone());
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
         }
-        hand_over(&mut events);
+        events
     }
-    hand_over(&mut events);
-    outcomes
+
+    /// One for each request, in order.
+    pub fn outcomes(self) -> Vec<Outcome> {
+        self.outcomes
+    }
 }
 
 /// What a request would do at a time: its events and its outcome, without those of time before it.

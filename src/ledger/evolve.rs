@@ -347,11 +347,10 @@ impl State {
         };
         siblings.insert(path.name().into(), id);
         self.paths.insert(path, id);
-        let kind = self.shared_kind(kind.clone());
         self.scopes.push(Some(Box::new(Scope {
             id,
             path: path.clone(),
-            kind,
+            kind: kind.clone(),
             parent,
             children: Default::default(),
             labels: labels.clone(),

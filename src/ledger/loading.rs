@@ -159,7 +159,6 @@ impl State {
         if path.parent().is_some() {
             return Err(BadRows(format!("scope {} has a path for a name", id.0)));
         }
-        let kind = self.shared_kind(kind);
         let slot = self
             .scopes
             .get_mut(id.0 as usize)

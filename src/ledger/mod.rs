@@ -60,9 +60,9 @@ pub mod warm;
 
 pub use amount::Amount;
 pub use apply::Applied;
+pub use apply::Applying;
 pub use apply::Stamp;
 pub use apply::apply;
-pub use apply::apply_in_parts;
 pub use apply::preview;
 pub use apply::preview_with;
 pub use bulk::as_said;

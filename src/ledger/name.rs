@@ -5,6 +5,8 @@ use std::hash::DefaultHasher;
 use std::hash::Hasher as _;
 use std::sync::Arc;
 
+use smol_str::SmolStr;
+
 /// Most segments of a path.
 pub const MAX_DEPTH: usize = 16;
 
@@ -88,9 +90,10 @@ impl fmt::Display for Path {
     }
 }
 
-/// The name of a resource or of a kind of scope.
+/// The name of a resource or of a kind of scope. Each event has several copies; those of a short one share nothing,
+/// so that nobody has to count them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Name(Arc<str>);
+pub struct Name(SmolStr);
 
 impl Name {
     /// Checks a name: lower-case letters, digits and '_', beginning with a letter, 1 to 63.

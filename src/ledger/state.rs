@@ -38,9 +38,6 @@ use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
 
-/// How many kinds are kept to be shared.
-const KINDS_SHARED: usize = 64;
-
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]
 pub struct State {
@@ -55,9 +52,6 @@ pub struct State {
     /// By number. A number is never used again: boxed, so that what is gone leaves little behind.
     pub(super) scopes: Vec<Option<Box<Scope>>>,
     pub(super) trees: BTreeMap<Box<str>, ScopeId>,
-    /// Kinds met before, of which there are few: many scopes share their texts. They decide nothing,
-    /// so that they are not taken back with a change.
-    kinds: BTreeSet<Name>,
     /// Follows from the scopes.
     pub(super) paths: PathIndex,
     pub(super) transfers: BTreeMap<Revision, Transfer>,
@@ -126,7 +120,6 @@ impl State {
             template_ids: BTreeMap::new(),
             scopes: Vec::new(),
             trees: BTreeMap::new(),
-            kinds: BTreeSet::new(),
             paths: PathIndex::default(),
             transfers: BTreeMap::new(),
             loans: BTreeSet::new(),
@@ -147,19 +140,6 @@ impl State {
         self.resource_ids.insert(resource.name.clone(), id);
         self.resources.push(resource);
         id
-    }
-
-    /// A kind with the text that others of its name have, if it was met before.
-    pub(super) fn shared_kind(&mut self, kind: Name) -> Name {
-        if let Some(known) = self.kinds.get(&kind) {
-            return known.clone();
-        }
-        // Anyone may make up kinds in a tree without levels.
-        if self.kinds.len() == KINDS_SHARED {
-            self.kinds.clear();
-        }
-        self.kinds.insert(kind.clone());
-        kind
     }
 
     /// The number that a new template gets.

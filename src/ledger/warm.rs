@@ -37,7 +37,7 @@ pub(super) fn warm(state: &State, requests: &[Request]) {
     // Each step for all of them, and little of it: the processor sees only so far ahead.
     for line in &lines {
         black_box((state.paths.peek(line.scope.hash), line.amount, line.if_sequence));
-        black_box((ends_of(line.scope.as_str()), ends_of(line.resource.as_str())));
+        black_box(ends_of(line.scope.as_str()));
     }
     let mut ids = Vec::with_capacity(TOGETHER);
     ids.extend(lines.iter().filter_map(|line| state.paths.guess(line.scope.hash)));

@@ -100,8 +100,8 @@ impl Source {
         let applied = ledger::apply(&mut self.state.lock().unwrap(), time, &requests);
         let Some(first) = applied.events.first() else { return };
         let position = Position { term: 1, index };
-        let mut abridged = event::abridged::AbridgedEntry::new(&requests, &commands, position);
-        abridged.add(&applied.events);
+        let mut abridged = event::abridged::AbridgedEntry::new(requests.len(), position);
+        abridged.add(&applied.events, &requests, &commands);
         self.abridged.lock().unwrap().insert(first.revision, abridged.finish().expect("events").into());
         let block = event::write_entry(&applied.events, &requests, &commands, position);
         self.events.lock().unwrap().extend(block::decode(&block).expect("what was written"));

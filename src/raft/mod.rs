@@ -7,6 +7,7 @@
 
 mod acknowledged;
 mod behind;
+pub mod decide;
 pub mod digest;
 mod events;
 pub mod fault;

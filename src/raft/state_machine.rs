@@ -26,6 +26,7 @@ use openraft::storage::RaftStateMachine;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 
+use super::decide::decide;
 use super::events::visit_blocks;
 use super::fresh::Fresh;
 use super::fresh::FreshEvents;
@@ -44,9 +45,9 @@ use super::types::StoredMembership;
 use super::types::TypeConfig;
 use super::wire;
 use crate::codec::batch;
+use crate::codec::batch::Reader;
 use crate::codec::counted;
 use crate::codec::event;
-use crate::codec::event::abridged::AbridgedEntry;
 use crate::codec::familiar::Familiar;
 use crate::codec::keys;
 use crate::codec::local;
@@ -83,15 +84,6 @@ const LONG_ENTRY: usize = 16 << 10;
 const ENTRIES_BETWEEN_PAUSES: usize = 16;
 
 const NO_PANIC: &str = "a panic while applying ends the process";
-
-/// Whether few requests may lead to much: to what becomes of everything below a scope, or of all that is due.
-fn may_take_long(requests: &[Request]) -> bool {
-    let is_large = |request: &Request| {
-        use ledger::Command::{ApplyPlan, ApplyTemplate, Batch, DeleteScope, MoveScope};
-        matches!(request.command, ApplyPlan(_) | ApplyTemplate(_) | Batch(_) | DeleteScope(_) | MoveScope(_))
-    };
-    requests.is_empty() || requests.iter().any(is_large)
-}
 
 fn is_long(entry: &Entry) -> bool {
     matches!(&entry.payload, EntryPayload::Normal(payload) if packed::length(&payload.0) > LONG_ENTRY)
@@ -142,7 +134,7 @@ pub struct Applied {
     /// Held while an entry is applied: a node that is busy with them writes rows between them, as many as there
     /// are then, and not when it is time to.
     applying: Mutex<()>,
-    /// True once a write or a replacement has failed: what is in memory and what is stored have then parted, and
+    /// True once a write, a replacement or an entry has failed halfway: what is in memory and what is stored have then parted, and
     /// nothing may be written any more.
     is_broken: AtomicBool,
     /// Held by those who read stored rows in several steps: rows are not written meanwhile.
@@ -360,13 +352,13 @@ impl Applied {
     /// write rows.
     fn apply_entry(&self, entry: Entry) -> Result<(Vec<Outcome>, bool), io::Error> {
         let log_id = entry.log_id;
-        // Whoever reads does not wait for this.
+        // Whoever reads does not wait for this, nor for the first part: an atomic batch may be all of the entry.
         let payload = match &entry.payload {
             EntryPayload::Normal(payload) => Some(batch::unpack(&payload.0)?),
             EntryPayload::Blank | EntryPayload::Membership(_) => None,
         };
-        let decode = |payload| batch::decode_among(payload, &mut self.familiar.lock().expect(NO_PANIC));
-        let decoded = payload.as_deref().map(decode).transpose()?;
+        let mut familiar = self.familiar.lock().expect(NO_PANIC);
+        let reader = payload.as_deref().map(|bytes| Reader::open(bytes, Some(&mut familiar))).transpose()?;
         let (_applying, writing) = (self.applying(), self.writing());
         let mut current = self.current_mut();
         // That none is left out is seen to where they are read (`Log::check_complete`).
@@ -377,7 +369,8 @@ impl Applied {
         if let EntryPayload::Membership(membership) = &entry.payload {
             current.membership = StoredMembership::new(Some(log_id), membership.clone());
         }
-        if let Some(batch::Decoded { mut stamp, requests, commands }) = decoded {
+        if let Some(reader) = reader {
+            let mut stamp = reader.part().stamp;
             #[cfg(feature = "planted-bugs")]
             if planted(Bug::ExpiryByLocalClock) {
                 stamp.time = self.local_clock.get().expect("the server tells it").now_ms();
@@ -387,12 +380,11 @@ impl Applied {
             stamp.time = current.time;
             let first = current.state.revision() + 1;
             let position = event::Position { term: log_id.leader_id.term, index: log_id.index };
-            let mut events = AbridgedEntry::new(&requests, &commands, position);
-            let state = &mut current.state;
-            outcomes = aside_if(may_take_long(&requests), || {
-                ledger::apply_in_parts(state, stamp, &requests, &mut |part| events.add(part))
-            });
-            if let Some(block) = events.finish().map(Bytes::from) {
+            // A part of it may have been decided then, of which no event is stored: no row of that must be.
+            let broken = |_: &_| self.is_broken.store(true, Ordering::SeqCst);
+            let decided = decide(&mut current.state, stamp, reader, position).inspect_err(broken)?;
+            outcomes = decided.outcomes;
+            if let Some(block) = decided.block.map(Bytes::from) {
                 batch.put(Space::Events, keys::block(first), block.clone());
                 fresh = Some(Fresh { first, block });
             }

@@ -8,8 +8,10 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures_util::stream;
+use openraft::EntryPayload;
 use openraft::RaftSnapshotBuilder as _;
 use openraft::storage::RaftStateMachine as _;
+use quorate::codec::batch;
 use quorate::raft::Applied;
 use quorate::raft::StateMachine;
 use quorate::raft::Written;
@@ -125,6 +127,26 @@ async fn after_one_failed_write_nothing_is_written_even_if_it_would_work_again()
     }
     assert_eq!(keys_of(&*flaky.store, Space::Events), before);
     assert_eq!(keys_of(&*flaky.store, Space::Rows), Vec::<Vec<u8>>::new());
+}
+
+#[tokio::test]
+async fn of_an_entry_whose_end_cannot_be_read_nothing_is_written() {
+    let subject = Subject::simulated();
+    let applied = subject.open_state();
+    apply(&applied, history(10)).await;
+    applied.store().flush().await.expect("it works");
+    let before = summary(&applied).await;
+    let EntryPayload::Normal(good) = crowd(10, 100).payload else { unreachable!("it has commands") };
+    // One more request, of which there is nothing but its length.
+    let damaged = [&batch::unpack(&good.0).expect("a payload")[..], &[0x12, 0]].concat();
+
+    let mut machine = StateMachine(Arc::clone(&applied));
+    let failed = machine.apply(stream::iter([Ok((normal(1, 10, damaged), None))])).await;
+    assert!(failed.expect_err("it cannot be read").to_string().contains("a batch of the log"));
+    applied.checkpoint().expect_err("rows would be ahead of the events");
+    applied.store().flush().await.expect("it works");
+    drop((machine, applied));
+    assert_eq!(summary(&subject.open_state()).await, before);
 }
 
 #[tokio::test]

@@ -205,7 +205,9 @@ pub(super) fn write_terms(bytes: &mut Writer<'_>, reserved: &Reserved) {
     for granted in reserved.granted.iter().flatten() {
         bytes.decimal(9, *granted);
     }
-    encode_overruns(&reserved.overruns).iter().for_each(|overrun| bytes.of(10, overrun));
+    if !reserved.overruns.is_empty() {
+        encode_overruns(&reserved.overruns).iter().for_each(|overrun| bytes.of(10, overrun));
+    }
 }
 
 fn write_lines(bytes: &mut Writer<'_>, field: u32, lines: &[EventLine]) {

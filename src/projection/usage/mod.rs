@@ -12,6 +12,7 @@
 //! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; place in the segment, 1 | `UsagePeriod`, with the later ones of the segment that were written with it |
 
 mod series;
+mod slopes;
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use rust_decimal::Decimal;
 
 pub use self::series::Bucket;
 pub use self::series::series;
+use self::slopes::Slopes;
 use super::About;
 use super::Account;
 use super::Folded;
@@ -278,6 +280,8 @@ impl Minutes {
 #[derive(Debug, Default)]
 pub struct Usage {
     backlog: Backlog<Minutes>,
+    /// What happened at `now`, and is not in the backlog yet.
+    slopes: Slopes,
     now: LogTime,
     /// The oldest segments that are kept.
     dropped: BTreeMap<Period, u64>,
@@ -330,6 +334,12 @@ fn place_in(period: Period, number: u64) -> u8 {
     u8::try_from(number % period.per_segment()).expect("a segment has few periods")
 }
 
+impl Usage {
+    fn end_slopes(&mut self) {
+        self.slopes.end(|account, note| self.backlog.note(account, self.now, note));
+    }
+}
+
 impl Projection for Usage {
     fn about(&self) -> About {
         ABOUT
@@ -349,20 +359,26 @@ impl Projection for Usage {
     }
 
     fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
-        self.now = event.time;
+        if event.time != self.now {
+            self.end_slopes();
+            self.now = event.time;
+        }
         let left_out = usize::from(planted(Bug::UsageMissesLevel));
-        for touched in event.touched.iter().skip(left_out) {
+        let mut note = |account, note| self.backlog.note(account, event.time, note);
+        for (position, touched) in event.touched.iter().enumerate().skip(left_out) {
             let taken = together(touched.used, touched.held);
             let change = together(touched.used_change, touched.held_change);
             // Of most quotas nothing is ever taken: there is nothing to tell of them.
             if !taken.is_zero() || !change.is_zero() {
-                self.backlog.note((touched.scope, touched.resource), event.time, (taken, change));
+                let is_above = position + 1 < event.touched.len();
+                self.slopes.add((touched.scope, touched.resource), (taken, change), is_above, &mut note);
             }
         }
         Ok(())
     }
 
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
+        self.end_slopes();
         self.backlog.write(views, batch, |batch, accounts| {
             let keys: Vec<_> = accounts.iter().map(|(account, _)| head_key(*account)).collect();
             let written = views.get_all(keys.iter().map(<[u8; 9]>::as_slice))?;

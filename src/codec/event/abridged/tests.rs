@@ -65,8 +65,8 @@ fn entry(state: &mut State, commands: Vec<Message>) -> (Vec<u8>, Vec<u8>) {
     let (commands, position) = (batch::commands(&requests), Position { term: 2, index: 300 });
     let ledger::Applied { events, outcomes } = ledger::apply(state, time, &requests);
     assert_eq!(outcomes.iter().find(|outcome| outcome.verdict.is_err()), None);
-    let mut entry = AbridgedEntry::new(&requests, &commands, position);
-    entry.add(&events);
+    let mut entry = AbridgedEntry::new(requests.len(), position);
+    entry.add(&events, &requests, &commands);
     let (abridged, full) =
         (entry.finish().expect("events"), write_entry(&events, &requests, &commands, position));
     assert!(block::in_full(&abridged).expect("a block") == full, "the events come back as others");

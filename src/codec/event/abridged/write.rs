@@ -36,8 +36,7 @@ const APART: u32 = 0x9E37_79B1;
 const PATH_AT: [usize; 4] = [7, 8, 9, 10];
 
 /// The block of the events that an entry leads to, while they come.
-pub struct AbridgedEntry<'a, C> {
-    answered: Answered<'a, C>,
+pub struct AbridgedEntry {
     position: Position,
     /// The revision and the time of the next event, when there was one.
     next: Option<(Revision, LogTime)>,
@@ -55,22 +54,32 @@ struct Known {
     places: Vec<u16>,
 }
 
-impl<'a, C: AsRef<[u8]>> AbridgedEntry<'a, C> {
-    /// `requests` are those of the entry, in their order, with the command of each as it stands there.
-    pub fn new(requests: &'a [Request], commands: &'a [C], position: Position) -> Self {
-        let places = vec![0; (4 * requests.len()).next_power_of_two().max(LEAST_PLACES)];
-        let known = Known { request: 0, accounts: Vec::with_capacity(requests.len() + 2), places };
-        let block = Vec::with_capacity((requests.len() + 2) * USUAL);
-        Self { answered: Answered::new(requests, commands), position, next: None, known, block }
+impl AbridgedEntry {
+    /// Of an entry with so many requests.
+    pub fn new(requests: usize, position: Position) -> Self {
+        let places = vec![0; (4 * requests).next_power_of_two().max(LEAST_PLACES)];
+        let known = Known { request: 0, accounts: Vec::with_capacity(requests + 2), places };
+        Self { position, next: None, known, block: Vec::with_capacity((requests + 2) * USUAL) }
     }
 
-    /// Adds the next events.
+    /// Adds the next events, which answer no request.
     ///
     /// # Panics
     ///
-    /// When they are not the next ones of this entry.
-    pub fn add(&mut self, events: &[Event]) {
-        let Self { answered, position, next, known, block } = self;
+    /// As [`AbridgedEntry::add`].
+    pub fn add_due(&mut self, events: &[Event]) {
+        self.add::<&[u8]>(events, &[], &[]);
+    }
+
+    /// Adds the next events: all that some requests led to. Those come in their order, with the command of each as it
+    /// stands in the entry.
+    ///
+    /// # Panics
+    ///
+    /// When they are not the next ones of this entry, or answer other requests.
+    pub fn add<C: AsRef<[u8]>>(&mut self, events: &[Event], requests: &[Request], commands: &[C]) {
+        let Self { position, next, known, block } = self;
+        let mut answered = Answered::new(requests, commands);
         let mut bytes = Writer(block);
         for event in events {
             match next.replace((event.revision + 1, event.time)) {

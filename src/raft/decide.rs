@@ -1,0 +1,56 @@
+//! From the bytes of a log entry to those of its events: a few requests at a time are read, decided and written down.
+
+use crate::codec::Corrupt;
+use crate::codec::batch::Decoded;
+use crate::codec::batch::Reader;
+use crate::codec::event::Position;
+use crate::codec::event::abridged::AbridgedEntry;
+use crate::ledger::Applying;
+use crate::ledger::Command;
+use crate::ledger::Outcome;
+use crate::ledger::Request;
+use crate::ledger::Stamp;
+use crate::ledger::State;
+use crate::long_work::aside_if;
+
+/// What an entry led to.
+#[derive(Debug)]
+pub struct Decided {
+    /// One for each request, in order.
+    pub outcomes: Vec<Outcome>,
+    /// Its events as they are stored, if there are any.
+    pub block: Option<Vec<u8>>,
+}
+
+/// Applies an entry, of which the first part is read, to a state.
+///
+/// # Errors
+///
+/// When a later part cannot be read. Those before it have changed the state, and their events are lost.
+pub fn decide(
+    state: &mut State,
+    stamp: Stamp,
+    mut reader: Reader<'_>,
+    position: Position,
+) -> Result<Decided, Corrupt> {
+    let count = reader.requests();
+    let mut events = AbridgedEntry::new(count, position);
+    // An entry without requests is made because something is due, which may be much.
+    let mut applying =
+        aside_if(count == 0, || Applying::begin(state, stamp, count, &mut |due| events.add_due(due)));
+    loop {
+        let Decoded { requests, commands, .. } = reader.part();
+        aside_if(requests.iter().any(may_take_long), || {
+            events.add(applying.decide(requests), requests, commands);
+        });
+        if !reader.go_on()? {
+            return Ok(Decided { outcomes: applying.outcomes(), block: events.finish() });
+        }
+    }
+}
+
+/// Whether it may lead to much, as to what becomes of everything below a scope.
+fn may_take_long(request: &Request) -> bool {
+    use Command::{ApplyPlan, ApplyTemplate, Batch, DeleteScope, MoveScope};
+    matches!(request.command, ApplyPlan(_) | ApplyTemplate(_) | Batch(_) | DeleteScope(_) | MoveScope(_))
+}
