@@ -127,6 +127,8 @@ pub struct Applied {
     snapshot: Mutex<Option<(SnapshotMeta, SnapshotData)>>,
     /// Raised before a snapshot replaces everything, and after: odd in between.
     generation: AtomicU64,
+    /// How often rows were written in this run.
+    checkpoints: AtomicU64,
     /// Held by whoever writes, and by nobody else while everything is replaced, so that what was made of the old
     /// state never gets into the new store. Who writes does not wait for others who do: an entry takes long, and
     /// the next follows at once, so that nobody else would ever have his turn.
@@ -159,6 +161,7 @@ impl Applied {
             familiar: Mutex::default(),
             snapshot: Mutex::new(None),
             generation: AtomicU64::new(0),
+            checkpoints: AtomicU64::new(0),
             writing: RwLock::new(()),
             applying: Mutex::default(),
             is_broken: AtomicBool::new(false),
@@ -246,6 +249,11 @@ impl Applied {
         keys::number(payload).ok_or_else(|| corrupt(&"it is no number"))
     }
 
+    /// How often rows were written since this was opened, by whomever.
+    pub fn checkpoints(&self) -> u64 {
+        self.checkpoints.load(Ordering::SeqCst)
+    }
+
     /// Writes the rows that changed, if any did. They are durable with the next flush. Does nothing
     /// while a snapshot is being installed: that brings rows of its own. Nor while rows are read, or an entry is
     /// applied.
@@ -307,6 +315,7 @@ impl Applied {
         revision.extend_from_slice(&state.revision().to_be_bytes());
         batch.put(Space::Meta, keys::CHECKPOINT, revision);
         self.write(writing, batch)?;
+        self.checkpoints.fetch_add(1, Ordering::SeqCst);
         Ok(true)
     }
 

@@ -13,9 +13,10 @@ use crate::store::StoreError;
 pub(super) async fn run(applied: &Applied, interval: Duration, keyframe_events: u64) -> RecoveryError {
     let mut due = tokio::time::interval(interval);
     due.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut flushed = 0;
     loop {
         due.tick().await;
-        if let Err(error) = checkpoint(applied, keyframe_events).await {
+        if let Err(error) = checkpoint(applied, &mut flushed, keyframe_events).await {
             return error;
         }
     }
@@ -27,12 +28,38 @@ pub(super) async fn finish(applied: &Applied) -> Result<(), StoreError> {
     applied.store().flush().await
 }
 
-async fn checkpoint(applied: &Applied, keyframe_events: u64) -> Result<(), RecoveryError> {
-    if applied.checkpoint()? {
+/// `flushed` counts the checkpoints that are durable. On a busy node few are written here: whoever applies entries
+/// writes them in between.
+async fn checkpoint(applied: &Applied, flushed: &mut u64, keyframe_events: u64) -> Result<(), RecoveryError> {
+    applied.checkpoint()?;
+    let written = applied.checkpoints();
+    if std::mem::replace(flushed, written) < written {
         applied.store().flush().await?;
         if applied.keyframe(keyframe_events).await? {
             applied.drop_keyframes().await?;
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::store::Space;
+    use crate::store::Store as _;
+    use crate::store::simulated::Disk;
+    use crate::store::simulated::SimulatedStore;
+
+    #[tokio::test(start_paused = true)]
+    async fn rows_that_somebody_else_has_written_become_durable_too() {
+        let disk = Disk::new(1);
+        let store = SimulatedStore::new(Arc::clone(&disk)).open().expect("an empty disk").state;
+        let applied = Applied::open(store).expect("an empty ledger");
+        assert!(applied.checkpoint().expect("what is built in is written"));
+        assert_eq!(disk.durable(Space::Rows), []);
+        checkpoint(&applied, &mut 0, u64::MAX).await.expect("the disk works");
+        assert_eq!(disk.durable(Space::Rows), disk.content(Space::Rows));
+    }
 }
