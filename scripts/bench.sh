@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures what Quorate promises, beside its peers, on this machine, and prints it as Markdown: three
-# nodes and whoever asks them share it. About 30 minutes; nothing else should run meanwhile. The program is
+# nodes and whoever asks them share it. About 35 minutes; nothing else should run meanwhile. The program is
 # that of scripts/dist.sh, which is built before (half an hour, if it has changed), or another one that
 # QUORATE_BIN names.
 #
@@ -66,6 +66,11 @@ number() { # NAME
 # That of a quantile: the intervals have names of their own.
 quantile() { # p50|p99|max
     sed -n "s/.*\"latency_ms\":{[^}]*\"$1\":\([0-9.]*\).*/\1/p" <<<"$last"
+}
+
+# The most that a node had, in bytes; 0 when that is not known.
+peak_memory() {
+    { grep -o '"peak_memory_bytes":[0-9][0-9]*' <<<"${last%%\"generator\"*}" || echo :0; } | cut -d: -f2 | sort -n | tail -n 1
 }
 
 calculate() { LC_ALL=C awk "BEGIN { $1 }"; }
@@ -193,6 +198,29 @@ done
 share=$(calculate "printf \"%.2f\", $large / ($small > 0 ? $small : 1)")
 row "$(whole "$many") scopes against 1,000, batch throughput" "$(share_of_peer)" "$share×" "–" "0.7×" "0.9×" \
     "$(verdict more "$share" 0.7 0.9)"
+
+# Calls come at three times the rate that is answered, whatever becomes of them. By turns, as above.
+overloaded() { # WHO shared|apart
+    local most=0 kept=0 memory=0 overloaded_memory=0 calls connections=1
+    for _ in 1 2 3; do
+        measure batch --size 1000 --clients 8 --timeout 1s --spawn 3 --duration "$duration"
+        rate=$(number throughput_per_second)
+        most=$(calculate "print $most + $rate") memory=$((memory + $(peak_memory)))
+        calls=$(calculate "printf \"%d\", 3 * $rate / 1000 + 1")
+        [[ $2 == shared ]] || connections=$((2 * calls))
+        measure batch --size 1000 --clients $((2 * calls)) --connections "$connections" --rate "$calls" --timeout 1s \
+            --spawn 3 --duration "$duration"
+        kept=$(calculate "print $kept + $(number throughput_per_second)")
+        overloaded_memory=$((overloaded_memory + $(peak_memory)))
+    done
+    share=$(calculate "printf \"%.2f\", $kept / ($most > 0 ? $most : 1)")
+    memory=$(calculate "printf \"%.2f\", $overloaded_memory / ($memory > 0 ? $memory : 1)")
+    row "three times the load, batches of 1,000 $1: granted in time, against full load" "–" \
+        "$share×, in $memory× the memory" "–" "0.9×, in 1.25×" "–" \
+        "$(calculate "print ($share >= 0.9 && $memory <= 1.25 ? \"floor\" : \"**below**\")")"
+}
+overloaded "of one client" shared
+overloaded "of hundreds of clients" apart
 
 measure failover --kills "$kills" --spawn 3
 seconds=$(calculate "printf \"%.2f\", $(quantile p99) / 1000")

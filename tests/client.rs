@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::Stream;
 use futures_util::StreamExt;
 use prost::Message;
@@ -39,6 +40,8 @@ use tonic::Request;
 use tonic::Response;
 use tonic::Status;
 use tonic::Streaming;
+use tonic_types::ErrorDetails;
+use tonic_types::StatusExt as _;
 use tonic_types::pb;
 
 /// What a node takes in one message.
@@ -376,6 +379,58 @@ async fn an_unavailable_node_is_left_for_the_next_with_the_same_request_id() {
     assert_eq!(client.endpoint(), two.address);
 }
 
+fn overloaded() -> Act {
+    let details = ErrorDetails::with_error_info("OVERLOADED", ERROR_DOMAIN, []);
+    Act::Refuse(Status::with_error_details(Code::Unavailable, "too much at once", details))
+}
+
+#[tokio::test]
+async fn an_overloaded_node_is_left_for_the_next_only_when_it_stays_so() {
+    for (refusals, asked_of_each) in [(3, (4, 0)), (9, (4, 1))] {
+        let one = Node::start(std::iter::repeat_with(overloaded).take(refusals).collect()).await;
+        let two = Node::start(vec![]).await;
+        let client = client(&[&one, &two], ClientOptions::default());
+        client.reserve(new_request_id(), asked()).await.expect("it is granted in the end");
+        assert_eq!((one.seen().len(), two.seen().len()), asked_of_each);
+    }
+}
+
+/// A client with a call that the first node has taken, and that stays under way: nobody looks at it any more.
+async fn with_a_call_under_way(nodes: &[&Node]) -> (Client, impl Sized + use<>) {
+    let (timeout, try_timeout) = (Duration::from_secs(2), Duration::from_secs(3_600));
+    let client = client(nodes, ClientOptions { timeout, try_timeout, ..Default::default() });
+    let caller = client.clone();
+    let mut taken = Box::pin(async move { caller.reserve(new_request_id(), asked()).await });
+    while nodes[0].seen().is_empty() {
+        assert!((&mut taken).now_or_never().is_none());
+        tokio::task::yield_now().await;
+    }
+    (client, taken)
+}
+
+#[tokio::test]
+async fn an_overloaded_node_is_sent_no_more_until_it_has_answered_what_it_has_taken() {
+    let (one, two) = (Node::start(vec![Act::Silence, overloaded()]).await, Node::start(vec![]).await);
+    let (client, taken) = with_a_call_under_way(&[&one, &two]).await;
+    for why in ["too much at once", "it was not sent"] {
+        let error = client.reserve(new_request_id(), asked()).await.expect_err("there is no place for it");
+        assert!(matches!(&error, ClientError::Unavailable { last } if last.contains(why)), "{error}");
+    }
+    assert_eq!((one.seen().len(), two.seen().len()), (1, 0));
+
+    drop(taken);
+    client.reserve(new_request_id(), asked()).await.expect("there is a place again");
+    assert_eq!((one.seen().len(), two.seen().len()), (1, 0));
+}
+
+#[tokio::test]
+async fn a_command_that_may_have_been_tried_stays_unknown_when_it_finds_no_place_again() {
+    let node = Node::start(vec![Act::Silence, no_leader(), overloaded()]).await;
+    let (client, _taken) = with_a_call_under_way(&[&node]).await;
+    let error = client.reserve(new_request_id(), asked()).await.expect_err("there is no place for it");
+    assert!(matches!(error, ClientError::Unknown { .. }), "{error}");
+}
+
 #[tokio::test]
 async fn a_node_that_cannot_be_reached_is_left_for_the_next() {
     let gone = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -680,6 +735,19 @@ async fn the_program_sends_no_more_of_a_batch_when_an_outcome_is_unknown() {
     let done = quorate(&node, &arguments).await;
     let said = text(&done.stderr);
     assert!(said.contains("--request-id") && said.contains("the first 1000 commands"), "{said}");
+}
+
+#[tokio::test]
+async fn the_program_says_how_to_go_on_with_a_batch_of_which_a_later_part_is_refused() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("commands.jsonl");
+    std::fs::write(&file, "{\"release\": {\"hold_id\": 7}}\n".repeat(2_500)).expect("written");
+    let refusals = std::iter::repeat_with(overloaded).take(100);
+    let node = Node::start(std::iter::once(Act::Grant).chain(refusals).collect()).await;
+    let done = quorate(&node, &["batch", "-f", file.to_str().expect("UTF-8"), "--timeout", "2s"]).await;
+    assert_eq!(done.status.code(), Some(1), "{done:?}");
+    let said = text(&done.stderr);
+    assert!(said.contains("the first 1000 commands") && said.contains("to have the rest done"), "{said}");
 }
 
 #[tokio::test]

@@ -32,7 +32,10 @@ use crate::codec::command::sent::independent_commands;
 use crate::ledger::Command;
 use crate::ledger::Grant;
 use crate::ledger::Malformed;
+use crate::ledger::Outcome;
 use crate::ledger::Rejection;
+use crate::node::Error;
+use crate::node::ErrorKind;
 use crate::proto::unreadable;
 use crate::proto::v1;
 
@@ -70,12 +73,13 @@ impl Api {
         let Some(commands) = independent_commands(&message) else {
             return self.run_message(caller, v1::BatchRequest::decode(message).map_err(unreadable)?).await;
         };
+        self.node.has_room(&caller.actor, commands.len()).map_err(|error| status::failed(&error))?;
         let (mut each, mut reader) = (Each::with_capacity(commands.len()), self.reader(caller));
         for command in commands {
             each.add(caller, reader.read(command).map_err(unreadable)?, in_batch);
         }
         drop(message);
-        Ok(self.run_each(caller, each).await.together())
+        self.run_independent(caller, each).await
     }
 
     /// A batch that says more than its commands, or has too few or too many.
@@ -97,12 +101,24 @@ impl Api {
         for command in batch.commands {
             each.add(caller, Sent::Message(Box::new(command)), in_batch);
         }
-        Ok(self.run_each(caller, each).await.together())
+        self.run_independent(caller, each).await
     }
 
-    /// Has commands decided each on its own, in order.
-    async fn run_each(&self, caller: &Caller, Each { asked, requests }: Each) -> Results {
-        let mut decided = self.node.decide_all(requests, caller.deadline).await.into_iter();
+    /// Has the commands of a batch decided each on its own, in order. When a node has too much to do for all of them, that
+    /// is said once and of the call, which is then sent again like any other.
+    async fn run_independent(&self, caller: &Caller, each: Each) -> Result<Bytes, Status> {
+        let decided = self.node.decide_all(each.requests, caller.deadline).await;
+        let is_refused =
+            |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
+        match decided.first() {
+            Some(Err(error)) if decided.iter().all(is_refused) => Err(status::failed(error)),
+            _ => Ok(self.results(each.asked, decided).together()),
+        }
+    }
+
+    /// What is told of some commands, by what was decided of those that are not malformed.
+    fn results(&self, asked: Vec<Read>, decided: Vec<Decided>) -> Results {
+        let mut decided = decided.into_iter();
         let bytes = share(asked.len());
         let mut explained = 0;
         let mut results = Results::with_capacity(asked.len());
@@ -209,7 +225,7 @@ impl Api {
             let caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
             let mut each = Each::with_capacity(commands.len());
             commands.into_iter().for_each(|(command, _)| each.add(&caller, command, |_| String::new()));
-            async move { api.run_each(&caller, each).await }
+            async move { api.results(each.asked, api.node.decide_all(each.requests, caller.deadline).await) }
         };
         Box::pin(until_open(chunks(commands), decide))
     }
@@ -273,6 +289,8 @@ fn chunks<T>(
 fn size<T>(command: &Result<(T, usize), Status>) -> usize {
     command.as_ref().map_or(0, |(_, bytes)| *bytes)
 }
+
+type Decided = Result<Outcome, Error>;
 
 /// Commands that are decided each on its own.
 struct Each {

@@ -54,8 +54,8 @@ Each command is decided on its own, in the order of the file, under its own requ
 file, or one made from --request-id and its position. With --atomic all take effect or none, under
 the one request id: a line must not have its own. A command takes at most 4 MiB, and so do all of an
 atomic batch together. Repeating a batch under its request id, with the same file, does nothing twice.
-A node that is overloaded, or whose disk is nearly full, leaves commands untried: then nothing more is
-sent, and what is printed says how to have the rest done.
+A node that is overloaded for too long, or whose disk is nearly full, leaves commands untried: then
+nothing more is sent, and if some were decided, what is printed says how to have the rest done.
 
 One result is shown for each command, in order. The exit code is that of the worst: 1 before 2
 before 4 before 3.";
@@ -143,6 +143,10 @@ impl BatchArgs {
                             numbers[sent]
                         );
                         return Err(named(problem));
+                    }
+                    Err(error @ ClientError::Unavailable { .. }) if sent > 0 => {
+                        let problem = format!("{error}; the first {sent} commands were decided as shown");
+                        return Err(Failure::Untried { request_id: context.request_id, problem });
                     }
                     Err(error) if sent > 0 => {
                         let last = format!("{error}; the first {sent} commands were decided as shown");

@@ -16,7 +16,8 @@ use crate::proto::v1::ERROR_DOMAIN as DOMAIN;
 use crate::proto::v1::Rejection;
 
 /// The reasons of a node that had too much to do to try it, and of one where its turn did not come in time.
-const UNTRIED: [&str; 2] = ["OVERLOADED", "NOT_TRIED"];
+const UNTRIED: [&str; 2] = [OVERLOADED, "NOT_TRIED"];
+const OVERLOADED: &str = "OVERLOADED";
 
 /// The end of the type URL under which a rejection lies in the details of a status.
 const REJECTION_TYPE: &str = "/quorate.v1.Rejection";
@@ -35,7 +36,7 @@ pub enum ClientError {
         rejection: Option<Box<Rejection>>,
     },
 
-    /// The deadline passed after a node may have received the command, or what came back does not
+    /// Time ran out after a node may have received the command, or what came back does not
     /// say what became of it: it may have happened, or may yet. A repeat with the same request_id
     /// tells.
     #[error("the outcome is unknown: {last}")]
@@ -84,6 +85,11 @@ pub(super) fn is_told_by_quorate(status: &Status) -> bool {
 pub(super) fn pause_of_untried(status: &Status) -> Option<Duration> {
     error_info(status).filter(|info| UNTRIED.contains(&info.reason.as_str()))?;
     Some(status.get_details_retry_info().and_then(|retry| retry.retry_delay).unwrap_or_default())
+}
+
+/// Whether a node had too much to do to try it.
+pub(super) fn is_overloaded(status: &Status) -> bool {
+    error_info(status).is_some_and(|info| info.reason == OVERLOADED)
 }
 
 /// What a node of Quorate says about the reason.

@@ -13,6 +13,7 @@ mod methods;
 mod nodes;
 mod read;
 mod retry;
+mod window;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +36,7 @@ use self::nodes::Nodes;
 pub use self::nodes::channel_settings;
 pub use self::read::Read;
 use self::retry::Jitter;
+use self::window::Window;
 /// What a rejection says, in words.
 pub use crate::codec::tell;
 /// The messages that the methods take and return.
@@ -74,6 +76,9 @@ impl Default for ClientOptions {
 }
 
 /// A client of one cluster. Clones share connections and the choice of node.
+///
+/// When they ask for more than the cluster can do, calls with commands wait here and not at the nodes. One for which no
+/// place comes free in three quarters of the time that it has left gives up, as it would at its deadline.
 #[derive(Debug, Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -88,6 +93,7 @@ struct Inner {
     timeout: Duration,
     try_timeout: Duration,
     jitter: Jitter,
+    window: Window,
 }
 
 impl Client {
@@ -121,7 +127,15 @@ impl Client {
         #[allow(clippy::disallowed_methods)] // Unless a simulation gives a seed.
         let jitter = Jitter::new(options.seed.unwrap_or_else(rand::random));
         let ClientOptions { timeout, try_timeout, .. } = options;
-        let inner = Arc::new(Inner { nodes, actor, reason, timeout, try_timeout, jitter });
+        let inner = Arc::new(Inner {
+            nodes,
+            actor,
+            reason,
+            timeout,
+            try_timeout,
+            jitter,
+            window: Window::new(try_timeout),
+        });
         Ok(Self { inner, read: Read::default() })
     }
 

@@ -24,13 +24,27 @@ use super::Client;
 use super::ClientError;
 use super::REASON_KEY;
 use super::code_name;
+use super::error::is_overloaded;
 use super::error::is_told_by_quorate;
 use super::error::pause_of_untried;
 use super::rejection_of;
+use super::window::Place;
 use crate::proto::v1::rejection::Reason;
 
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+
+/// After each refusal for too much work a pause is so many times as long, up to this: each try adds to that work.
+const OVERLOADED_TIMES: u32 = 3;
+const LONGEST_OVERLOADED_PAUSE: Duration = Duration::from_secs(2);
+
+/// After so many in a row the next node is asked: this one may be the only one that has too much.
+const REFUSALS_PER_NODE: u32 = 4;
+
+/// Why a call was never tried.
+const NO_TIME: &str = "the deadline passed before the first try";
+const NO_PLACE: &str = "it was not sent: this client has as many calls under way as the cluster answers in time; ask \
+                        for less, or try again later";
 
 /// What asking twice does, and so what a call that nobody answered means.
 #[derive(Debug, Clone, Copy)]
@@ -71,13 +85,18 @@ impl Client {
     {
         let inner = &*self.inner;
         let deadline = Instant::now() + inner.timeout;
-        let mut pause = FIRST_PAUSE;
-        let (mut maybe_sent, mut is_told) = (false, false);
-        let mut last = "the deadline passed before the first try".to_owned();
+        let (mut pauses, mut maybe_sent, mut last) = (Pauses::default(), false, None);
+        let words_of = |last: Option<String>, otherwise: &str| last.unwrap_or_else(|| otherwise.to_owned());
+        let is_command = matches!(repeat, Repeat::Command(_));
         loop {
-            let rest = deadline.saturating_duration_since(Instant::now());
+            let place = if is_command { inner.window.enter(deadline).await } else { None };
+            if is_command && place.is_none() {
+                return Err(gave_up(repeat, maybe_sent, words_of(last, NO_PLACE)));
+            }
+            let begin = Instant::now();
+            let rest = deadline.saturating_duration_since(begin);
             if rest.is_zero() {
-                return Err(gave_up(repeat, maybe_sent, last));
+                return Err(gave_up(repeat, maybe_sent, words_of(last, NO_TIME)));
             }
             let node = inner.nodes.current();
             let limit = if self.read.is_past() { rest } else { rest.min(inner.try_timeout) };
@@ -89,13 +108,14 @@ impl Client {
                 let call = pin!(send(inner.nodes.channel(node), request));
                 tokio::time::timeout(limit, call).await
             };
+            let answer = answer
+                .unwrap_or_else(|_| Err(Status::deadline_exceeded(format!("no answer within {limit:?}"))));
+            let is_busy = place.is_some_and(|place| leave(place, answer.as_ref().err(), begin + limit / 2));
             let status = match answer {
-                Ok(Ok(reply)) => return Ok(reply.into_inner()),
-                Ok(Err(status)) => status,
-                Err(_) => Status::deadline_exceeded(format!("no answer within {limit:?}")),
+                Ok(reply) => return Ok(reply.into_inner()),
+                Err(status) => status,
             };
             let said = format!("{}: {}", inner.nodes.address(node), words(&status));
-            let told_pause = pause_of_untried(&status);
             match failure(&status) {
                 // An earlier try may have reached a node that was allowed to carry it out.
                 Failure::Refused if maybe_sent && !matches!(repeat, Repeat::Read) => {
@@ -112,18 +132,23 @@ impl Client {
                 Failure::NotSent => {}
             }
             // That time ran out says less than what kept it from working before.
-            if !is_told || Instant::now() < deadline {
-                last = said;
+            let said = last.filter(|_| Instant::now() >= deadline).unwrap_or(said);
+            // What is not a command is refused by a node for its own sake: another one may have room.
+            let is_refused = is_command && is_overloaded(&status);
+            let pause = inner.jitter.shorten(pauses.after(&status, is_refused));
+            // A node that is busy is not left: another one would pass all of it on to the same leader, which is more work.
+            if !is_busy && pauses.refusals.is_multiple_of(REFUSALS_PER_NODE) {
+                inner.nodes.turn_from(node);
             }
-            is_told = true;
-            inner.nodes.turn_from(node);
             if maybe_sent && matches!(repeat, Repeat::Once) {
-                return Err(gave_up(repeat, maybe_sent, last));
+                return Err(gave_up(repeat, maybe_sent, said));
             }
-            // Who has too much to do says when to come again.
-            let wanted = pause.max(told_pause.unwrap_or_default());
-            tokio::time::sleep_until((Instant::now() + inner.jitter.shorten(wanted)).min(deadline)).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            tokio::time::sleep_until((Instant::now() + pause).min(deadline)).await;
+            // A try with less time than that would leave unknown what is known now.
+            if is_refused && Instant::now() + pause > deadline {
+                return Err(gave_up(repeat, maybe_sent, said));
+            }
+            last = Some(said);
         }
     }
 
@@ -143,6 +168,40 @@ impl Client {
         }
         request
     }
+}
+
+/// How long a call waits between its tries.
+#[derive(Default)]
+struct Pauses {
+    next: Duration,
+    /// For too much work, in a row.
+    refusals: u32,
+}
+
+impl Pauses {
+    fn after(&mut self, status: &Status, is_refused: bool) -> Duration {
+        let own = self.next.max(FIRST_PAUSE);
+        // Who has too much to do says when to come again.
+        let pause = own.max(pause_of_untried(status).unwrap_or_default());
+        (self.next, self.refusals) = match is_refused {
+            true => (pause.saturating_mul(OVERLOADED_TIMES).min(LONGEST_OVERLOADED_PAUSE), self.refusals + 1),
+            false => ((own * 2).min(LONGEST_PAUSE), 0),
+        };
+        pause
+    }
+}
+
+/// Tells the window how a try has ended, of whose time half was over at `halfway`. True when it has no answer from a node
+/// that has given others.
+fn leave(place: Place<'_>, status: Option<&Status>, halfway: Instant) -> bool {
+    let is_early = Instant::now() <= halfway;
+    match status {
+        Some(status) if is_overloaded(status) => place.refused(),
+        // What fails at once says nothing of how much the cluster can do.
+        Some(status) if may_go_better_elsewhere(status) => return !is_early && place.lost(halfway),
+        _ => place.answered(is_early),
+    }
+    false
 }
 
 fn gave_up(repeat: Repeat, maybe_sent: bool, last: String) -> ClientError {

@@ -220,6 +220,7 @@ fn encode_reply(group: u32, decided: &Decided) -> forward_reply::Decided {
             code: error.kind.code().into(),
             problem: error.problem.clone(),
             tried: Some(u32::try_from(decided.tried).unwrap_or(u32::MAX)),
+            overloaded: error.kind == ErrorKind::Overloaded,
         }),
     }
 }
@@ -230,7 +231,10 @@ fn decode_reply(reply: forward_reply::Decided, asked: usize) -> Result<Decided, 
     let open = asked.saturating_sub(outcomes.len());
     let tried =
         reply.undecided.as_ref().map_or(0, |said| said.tried.map_or(open, |tried| open.min(tried as usize)));
-    let error = reply.undecided.map(|said| answer(&Status::new(said.code.into(), said.problem)));
+    let error = reply.undecided.map(|said| match said.overloaded {
+        true => Error::new(ErrorKind::Overloaded, said.problem),
+        false => answer(&Status::new(said.code.into(), said.problem)),
+    });
     match (outcomes.len(), &error) {
         (decided, None) if decided == asked => {}
         (decided, Some(_)) if decided < asked => {}
@@ -310,6 +314,12 @@ mod tests {
     async fn next(replies: &mut Replies) -> Option<Vec<u32>> {
         let reply = replies.next().await?.expect("a reply");
         Some(reply.groups.iter().map(|decided| decided.group).collect())
+    }
+
+    #[test]
+    fn that_the_leader_is_overloaded_reaches_the_caller_of_a_follower() {
+        let refused = Decided::from(Error::new(ErrorKind::Overloaded, "too much"));
+        assert_eq!(decode_reply(encode_reply(0, &refused), 3), Ok(refused));
     }
 
     #[tokio::test]

@@ -177,14 +177,7 @@ impl History {
         client: &Client,
         commands: &[(Uuid, Command)],
     ) -> Result<Vec<Option<Told>>, ClientError> {
-        let mut after = 0;
-        let mut batch = v1::BatchRequest::default();
-        for (id, command) in commands {
-            after = self.note_sent(*id, command);
-            let mut message = v1::BatchCommand { tag: 0, command: Some(in_batch(command)) };
-            *request_id_of(&mut message).expect("a command") = id.to_string();
-            batch.commands.push(message);
-        }
+        let (batch, after) = self.note_batch(commands);
         let reply = client.batch(commands[0].0, batch).await;
         let reply = reply.inspect_err(|error| self.note_failure(error, commands.len()))?;
         assert_eq!(reply.results.len(), commands.len());
@@ -197,6 +190,18 @@ impl History {
             told
         });
         Ok(told.collect())
+    }
+
+    /// As [`History::note_sent`] for many commands, with the message that has each decided on its own.
+    pub fn note_batch(&self, commands: &[(Uuid, Command)]) -> (v1::BatchRequest, u64) {
+        let (mut batch, mut after) = (v1::BatchRequest::default(), 0);
+        for (id, command) in commands {
+            after = self.note_sent(*id, command);
+            let mut message = v1::BatchCommand { tag: 0, command: Some(in_batch(command)) };
+            *request_id_of(&mut message).expect("a command") = id.to_string();
+            batch.commands.push(message);
+        }
+        (batch, after)
     }
 
     /// The highest revision that a client was told of: what is sent from here on must see it.

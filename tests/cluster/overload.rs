@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate::client::ACTOR_KEY;
 use quorate::client::Client;
 use quorate::client::ClientOptions;
+use quorate::client::REASON_KEY;
 use quorate::client::channel_settings;
 use quorate::client::new_request_id;
 use quorate::client::v1;
@@ -81,14 +82,36 @@ fn patient(node: &Node) -> Channel {
     channel_settings(&node.client_address()).expect("an address").keep_alive_timeout(LONG).connect_lazy()
 }
 
-/// Has all batches sent by so many clients, each once.
+/// Who asks, and why: that is sent once with a call, and kept with each of its commands.
+fn of_the_greedy<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(LONG);
+    request.metadata_mut().insert(ACTOR_KEY, MetadataValue::from_static(GREEDY));
+    request.metadata_mut().insert(REASON_KEY, why().parse().expect("it is text"));
+    request
+}
+
+fn why() -> String {
+    "x".repeat(256)
+}
+
+/// Sends each batch once, whatever is answered.
+fn send_once(node: &Node, history: &History, batches: &[Batch]) -> JoinSet<Result<(), Status>> {
+    let ledger = LedgerClient::new(patient(node));
+    let send = |batch: &Batch| {
+        let (mut ledger, request) = (ledger.clone(), of_the_greedy(history.note_batch(batch).0));
+        async move { ledger.batch(request).await.map(drop) }
+    };
+    batches.iter().map(send).collect()
+}
+
+/// Has all batches sent by so many clients, again and again while they are refused.
 fn storm(clients: usize, node: &Node, history: &History, batches: &[Batch]) -> JoinSet<()> {
     let mut calls = JoinSet::new();
     for _ in 0..clients {
         let options = ClientOptions {
             actor: Some(GREEDY.to_owned()),
-            // Sent once with a call, and kept with each of its commands.
-            reason: Some("x".repeat(256)),
+            reason: Some(why()),
             timeout: LONG,
             try_timeout: LONG,
             ..ClientOptions::default()
@@ -145,10 +168,14 @@ async fn who_sends_too_much_is_refused_alone_and_every_command_takes_effect_once
     let followers: Vec<&Node> = cluster.nodes.iter().filter(|other| other.id != node.id).collect();
     followers.iter().for_each(|follower| follower.signal("STOP"));
     let before = node.process().resident_kb();
-    let mut calls = storm(CLIENTS, node, &history, &batches);
+    let mut first = send_once(node, &history, &batches);
     // The first that ends was refused: those that were taken wait. One more command sooner than that would
     // take the place that the last of them needs.
-    calls.join_next().await.expect("there are calls").expect("a call of the storm");
+    let ended = first.join_next().await.expect("there are calls").expect("a call");
+    let refused = ended.expect_err("a batch without a place is refused as a whole");
+    assert_eq!(reason(&refused).as_deref(), Some("OVERLOADED"));
+    assert!(refused.get_error_details().retry_info().is_some(), "{refused:?}");
+    let mut calls = storm(CLIENTS, node, &history, &batches);
     let ledger = LedgerClient::new(patient(node));
     let refused = eventually("one more command of the same actor is refused", async || {
         reason(&answer(&ledger, GREEDY, greedy, SHORT).await?)
@@ -168,14 +195,15 @@ async fn who_sends_too_much_is_refused_alone_and_every_command_takes_effect_once
         (node.process().resident_kb() < before + MOST_GROWTH_KB).then_some(())
     })
     .await;
-    while let Some(ended) = calls.try_join_next() {
-        ended.expect("a call of the storm");
+    while let Some(ended) = first.try_join_next() {
+        drop(ended.expect("a call"));
     }
-    assert!(!calls.is_empty(), "nothing waits any more, so this says nothing of memory");
+    assert!(!first.is_empty(), "nothing waits any more, so this says nothing of memory");
     followers.iter().for_each(|follower| follower.signal("CONT"));
     while let Some(ended) = calls.join_next().await {
         ended.expect("a call of the storm");
     }
+    first.join_all().await;
 
     // What was refused, what waited in vain, and what was decided: all of it again.
     for batch in &batches {

@@ -55,7 +55,9 @@ pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: Waiting) {
         let Some(node) = node.upgrade() else {
             return;
         };
-        let parts = turns.next();
+        // It is decided behind those that are under way, which are about as large.
+        let ahead = IN_FLIGHT as usize * turns.commands().min(MAX_COMMANDS);
+        let parts = turns.next(node.proposals.speed.time_of(ahead));
         // All of them may have come too late.
         if !parts.is_empty() {
             under_way.spawn(async move { node.carry(parts, slot).await });

@@ -94,6 +94,11 @@ impl Node {
         self.proposals.has_time(actor, timeout, waited)
     }
 
+    /// Whether so many commands of an actor may find a place in the queue. Else they are refused before they are read.
+    pub fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
+        self.proposals.has_room(actor, commands)
+    }
+
     /// A command, with how much work it is. That is an estimate. `looks` are left to whoever makes many.
     pub(super) async fn asked(&self, prepared: Prepared, looks: &mut usize) -> Arc<Asked> {
         let command = &prepared.request.command;

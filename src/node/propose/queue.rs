@@ -124,6 +124,7 @@ pub(in crate::node) struct Pending {
     /// Those that were not taken out yet.
     pub(in crate::node) requests: VecDeque<Arc<Asked>>,
     pub(super) fate: Fate,
+    pub(super) came: Instant,
     pub(in crate::node) deadline: Instant,
     /// Its place among the groups of its actor; none as long as it has not come there.
     pub(super) number: Option<u64>,
@@ -137,6 +138,25 @@ pub(in crate::node) struct Pending {
 }
 
 impl Pending {
+    /// Why it is not worth to be tried now, when an entry takes so long until it is answered. To decide what nobody waits
+    /// for any more keeps those behind it waiting until the same is true of them.
+    pub(super) fn refusal(&self, now: Instant, entry: Duration) -> Option<Error> {
+        let (waited, left) = (now - self.came, self.deadline.saturating_duration_since(now));
+        if left.is_zero() {
+            return Some(Error::too_late());
+        }
+        // How long an entry takes may be known from a slow moment: who has most of his time before him is not refused for that.
+        (left < entry.min(waited)).then(|| {
+            let problem = format!(
+                "it would be too late: the command has waited for {} ms, and to decide it takes about {} ms more; send \
+                 less at once, or try again later",
+                waited.as_millis(),
+                entry.as_millis()
+            );
+            Error::new(ErrorKind::Overloaded, problem)
+        })
+    }
+
     /// Takes out the next commands to be tried. Nothing when nobody waits for them any more: then they must not be.
     pub(in crate::node) fn take_out(&mut self, commands: usize) -> Option<VecDeque<Arc<Asked>>> {
         let mut told = self.fate.lock();
@@ -221,6 +241,34 @@ pub(super) struct Taken {
     pub(super) all: Load,
     /// Of each actor that has some.
     by_actor: BTreeMap<Arc<str>, Load>,
+}
+
+impl Taken {
+    fn of(&self, actor: &str) -> Load {
+        self.by_actor.get(actor).copied().unwrap_or_default()
+    }
+
+    fn check_room(&self, actor: &str, more: Load) -> Result<(), Error> {
+        let waiting = |whose: &str, Load { commands, bytes, .. }: Load| {
+            let kilobytes = bytes >> 10;
+            Error::new(
+                ErrorKind::Overloaded,
+                format!(
+                    "{commands} commands{whose} of {kilobytes} kB are waiting; this node is overloaded: \
+                     send less at once, or try again later"
+                ),
+            )
+        };
+        let fits = |load: Load, part| load.commands <= QUEUE / part && load.bytes <= QUEUE_BYTES / part;
+        if !fits(self.all + more, 1) {
+            return Err(waiting("", self.all));
+        }
+        let own = self.of(actor);
+        if !fits(own + more, SHARE) {
+            return Err(waiting(&format!(" of actor {actor:?}"), own));
+        }
+        Ok(())
+    }
 }
 
 /// A place in the queue for commands of one caller, given back when nobody has it any more. It stays as large as it
@@ -335,8 +383,16 @@ impl Queue {
         let (began, behind) = (Instant::now(), place.as_ref().map_or(Load::default(), |place| place.behind));
         let (reply, decided) = oneshot::channel();
         let fate = Fate::default();
-        let pending =
-            Pending { requests, fate: fate.clone(), deadline, number: None, stays, reply, _place: place };
+        let pending = Pending {
+            requests,
+            fate: fate.clone(),
+            came: began,
+            deadline,
+            number: None,
+            stays,
+            reply,
+            _place: place,
+        };
         // When nobody takes it, nobody answers either.
         drop(self.groups.send(pending));
         // Who goes away before there is an answer no longer waits, either.
@@ -369,6 +425,11 @@ impl Queue {
         self.admit(&actor, requests.map(|request| request.load()).sum()).map(Arc::new)
     }
 
+    /// Whether so many commands of an actor would have a place now, if they are small.
+    pub(in crate::node) fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
+        lock(&self.taken).check_room(actor, Load { commands, ..Load::default() })
+    }
+
     /// Whether one more command of an actor is likely to be decided in time. If not, it is better told so at once:
     /// else all that come would wait until it is nearly too late, and nobody would have an answer in time.
     pub(in crate::node) fn has_time(
@@ -379,9 +440,8 @@ impl Queue {
     ) -> Result<(), Error> {
         let before = {
             let taken = lock(&self.taken);
-            let own = taken.by_actor.get(actor).map_or(0, |own| own.work);
             // Actors take turns.
-            taken.all.work.min(own * taken.by_actor.len())
+            taken.all.work.min(taken.of(actor).work * taken.by_actor.len())
         };
         let expected = self.speed.time_of(before);
         // A quarter is for the way here and back.
@@ -411,23 +471,8 @@ impl Queue {
             ));
         }
         let mut taken = lock(&self.taken);
-        let (all, own) = (taken.all, taken.by_actor.get(actor).copied().unwrap_or_default());
-        let waiting = |whose: &str, Load { commands, bytes, .. }: Load| {
-            let kilobytes = bytes >> 10;
-            Error::new(
-                ErrorKind::Overloaded,
-                format!(
-                    "{commands} commands{whose} of {kilobytes} kB are waiting; this node is overloaded: \
-                     send less at once, or try again later"
-                ),
-            )
-        };
-        if all.commands + commands > QUEUE || all.bytes + bytes > QUEUE_BYTES {
-            return Err(waiting("", all));
-        }
-        if own.commands + commands > most || own.bytes + bytes > most_bytes {
-            return Err(waiting(&format!(" of actor {actor:?}"), own));
-        }
+        taken.check_room(actor, load)?;
+        let (all, own) = (taken.all, taken.of(actor));
         taken.all = all + load;
         taken.by_actor.insert(Arc::clone(actor), own + load);
         Ok(Place { actor: Arc::clone(actor), load, behind: all, taken: Arc::clone(&self.taken) })

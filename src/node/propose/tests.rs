@@ -58,9 +58,10 @@ fn groups(shapes: &[(u64, usize)]) -> (Vec<Pending>, Vec<Group>) {
 
 fn pending(requests: VecDeque<Arc<Asked>>) -> (Pending, Answer) {
     let (reply, answer) = oneshot::channel();
-    let (fate, deadline) = (Fate::default(), Instant::now() + ATTEMPT);
+    let (fate, came) = (Fate::default(), Instant::now());
+    let deadline = came + ATTEMPT;
     let answer = Answer(fate.clone(), answer);
-    (Pending { requests, fate, deadline, number: None, stays: false, reply, _place: None }, answer)
+    (Pending { requests, fate, came, deadline, number: None, stays: false, reply, _place: None }, answer)
 }
 
 /// Carries groups, with the results of `decide`; returns how many commands each entry had.
@@ -72,7 +73,7 @@ fn carry(
     groups.into_iter().for_each(|group| turns.push(group));
     let mut entries = Vec::new();
     loop {
-        let parts = turns.next();
+        let parts = turns.next(Duration::ZERO);
         if parts.is_empty() {
             return entries;
         }
@@ -164,7 +165,7 @@ async fn what_is_decided_when_the_deadline_passes_is_told() {
     let carry = async {
         let mut turns = Turns::default();
         turns.push(waiting.recv().await.expect("a group"));
-        let parts = turns.next();
+        let parts = turns.next(Duration::ZERO);
         assert_eq!(parts[0].requests.len(), 1, "the others wait for the next entry");
         let decided = decide(&[Arc::clone(&parts[0].requests[0])]);
         hand_out(parts, decided).expect("there is more of it")
@@ -185,12 +186,12 @@ async fn what_waits_when_the_deadline_passes_is_never_tried() {
         let proposed = queue.propose(requests, &place, deadline, false);
         let take = async {
             turns.push(waiting.recv().await.expect("a group"));
-            if is_begun { turns.next() } else { Vec::new() }
+            if is_begun { turns.next(Duration::ZERO) } else { Vec::new() }
         };
         let (decided, _parts) = tokio::join!(proposed, take);
         let (tried, kind) = if is_begun { (3, ErrorKind::Unavailable) } else { (0, ErrorKind::Untried) };
         assert_eq!((decided.tried, decided.error.map(|error| error.kind)), (tried, Some(kind)));
-        assert!(turns.next().is_empty(), "nobody waits for it any more");
+        assert!(turns.next(Duration::ZERO).is_empty(), "nobody waits for it any more");
     }
 }
 
@@ -205,7 +206,7 @@ async fn what_waits_when_its_caller_goes_away_is_never_tried() {
         _ = queue.propose(requests, &place, Instant::now() + ATTEMPT, false) => unreachable!("nobody answers"),
         group = waiting.recv() => turns.push(group.expect("a group")),
     }
-    assert!(turns.next().is_empty(), "nobody waits for it any more");
+    assert!(turns.next(Duration::ZERO).is_empty(), "nobody waits for it any more");
 }
 
 /// So many small commands with so many bytes.
@@ -305,7 +306,7 @@ fn group_by(actor: &str, first: u64, commands: u64, effort: usize) -> Pending {
 
 /// The first command of each group in the next entry.
 fn firsts(turns: &mut Turns) -> Vec<u64> {
-    turns.next().iter().map(|part| part.requests[0].prepared.request.id.time_ms()).collect()
+    turns.next(Duration::ZERO).iter().map(|part| part.requests[0].prepared.request.id.time_ms()).collect()
 }
 
 #[test]
@@ -323,7 +324,7 @@ fn who_sends_little_does_not_wait_for_who_sends_much() {
     // However it is sent: many at once, or each alone.
     turns.push(group_by("alice", 1, 3, MAX_COMMANDS));
     (4..1_000).for_each(|number| turns.push(group_by("alice", number, 1, MAX_COMMANDS)));
-    let mut parts = turns.next();
+    let mut parts = turns.next(Duration::ZERO);
     let begun = parts.remove(0);
     assert_eq!((parts.len(), begun.requests.len()), (0, 1), "two have no room in one entry");
     turns.push(group_by("bob", 1_001, 2, 1));
@@ -370,7 +371,7 @@ fn who_comes_beside_one_who_sends_much_is_next() {
 fn what_was_begun_first_goes_on_first() {
     let mut turns = Turns::default();
     [1, 101].into_iter().for_each(|first| turns.push(group_by("alice", first, 2, MAX_COMMANDS)));
-    let begun: Vec<_> = (0..2).map(|_| turns.next().remove(0).group).collect();
+    let begun: Vec<_> = (0..2).map(|_| turns.next(Duration::ZERO).remove(0).group).collect();
     begun.into_iter().for_each(|group| turns.push(group));
     assert_eq!([firsts(&mut turns), firsts(&mut turns)], [[2], [102]]);
 }
@@ -406,4 +407,20 @@ fn a_command_larger_than_a_log_entry_may_be_is_refused() {
     assert!(error.problem.contains("4194304"), "{error}");
     // What is packed must be taken for one when it comes back.
     const { assert!(MAX_COMMAND_BYTES + MAX_BYTES <= batch::LARGEST) };
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_has_waited_until_its_answer_would_be_late_makes_room_for_what_has_not() {
+    let kinds = async |waited: Duration, entry: Duration| {
+        let (group, Answer(_, mut answer)) = pending([asked(1, 10)].into());
+        let mut turns = Turns::default();
+        turns.push(group);
+        tokio::time::advance(waited).await;
+        let parts = turns.next(entry);
+        (parts.len(), answer.try_recv().ok().flatten().map(|error| error.kind))
+    };
+    assert_eq!(kinds(ATTEMPT * 3 / 4, ATTEMPT / 4).await, (1, None));
+    assert_eq!(kinds(ATTEMPT * 3 / 4, ATTEMPT / 3).await, (0, Some(ErrorKind::Overloaded)));
+    assert_eq!(kinds(ATTEMPT / 2, ATTEMPT * 100).await, (1, None), "it has half of its time");
+    assert_eq!(kinds(ATTEMPT, Duration::ZERO).await, (0, Some(ErrorKind::Untried)));
 }

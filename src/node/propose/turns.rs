@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -94,9 +95,9 @@ impl Turns {
         line.groups.insert(place, group);
     }
 
-    /// Takes out what an entry has room for. Those whose deadline has passed are told so: nobody waits for what is
-    /// left of them.
-    pub(super) fn next(&mut self) -> Vec<Part> {
+    /// Takes out what an entry has room for. Those for whom it is too late, when that takes so long until it is
+    /// answered, are told so.
+    pub(super) fn next(&mut self, entry: Duration) -> Vec<Part> {
         let time = Instant::now();
         let tick = |group| Part { group, requests: VecDeque::new() };
         let mut parts: Vec<_> = self.ticks.drain(..).map(tick).collect();
@@ -111,8 +112,8 @@ impl Turns {
                 && let Some(mut group) = line.groups.pop_front()
             {
                 self.commands -= group.requests.len();
-                if group.deadline <= time {
-                    group.answer(Some(Error::too_late()));
+                if let Some(refusal) = group.refusal(time, entry) {
+                    group.answer(Some(refusal));
                     continue;
                 }
                 let (count, after) = room.with(&group);
