@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures what Quorate promises, beside its peers, on this machine, and prints it as Markdown: three
-# nodes and whoever asks them share it. About 35 minutes; nothing else should run meanwhile. The program is
+# nodes and whoever asks them share it. About 40 minutes; nothing else should run meanwhile. The program is
 # that of scripts/dist.sh, which is built before (half an hour, if it has changed), or another one that
 # QUORATE_BIN names.
 #

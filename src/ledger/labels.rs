@@ -10,9 +10,10 @@ pub const MAX_LABELS: usize = 16;
 /// Most characters of a key or a value.
 pub const MAX_LABEL: usize = 63;
 
-/// Sorted by key, each key once. Cloning shares them.
+/// Sorted by key, each key once. Cloning shares them. They take one word where they stand: every scope has them, mostly
+/// none, and with two it would get a seventh more from the allocator.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Labels(Option<Arc<[Label]>>);
+pub struct Labels(Option<Arc<Box<[Label]>>>);
 
 /// A key and a value.
 type Label = (Box<str>, Box<str>);
@@ -37,7 +38,7 @@ impl Labels {
         if let Some(pair) = sorted.windows(2).find(|pair| pair[0].0 == pair[1].0) {
             return Err(Malformed::new(field, format!("has the key {:?} twice", pair[0].0)));
         }
-        Ok(if sorted.is_empty() { Self(None) } else { Self(Some(sorted.into())) })
+        Ok(if sorted.is_empty() { Self(None) } else { Self(Some(Arc::new(sorted.into()))) })
     }
 
     /// All of them, by key.

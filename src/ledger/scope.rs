@@ -135,3 +135,14 @@ impl Account {
         Some(self.taken().saturating_sub(self.limit()?))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_scope_is_small() {
+        // The allocator's next size is 256.
+        assert!(size_of::<Scope>() <= 224, "{} bytes", size_of::<Scope>());
+    }
+}
