@@ -136,8 +136,8 @@ pub struct Applied {
     /// Held while an entry is applied: a node that is busy with them writes rows between them, as many as there
     /// are then, and not when it is time to.
     applying: Mutex<()>,
-    /// True once a write, a replacement or an entry has failed halfway: what is in memory and what is stored have then parted, and
-    /// nothing may be written any more.
+    /// True once a write, a replacement or an entry has failed halfway: what is in memory and what is stored have then
+    /// parted, and nothing may be written any more.
     is_broken: AtomicBool,
     /// Held by those who read stored rows in several steps: rows are not written meanwhile.
     pub(super) rows: tokio::sync::RwLock<()>,
