@@ -8,7 +8,6 @@ use prost::Message;
 use thiserror::Error;
 use tonic::Code;
 use tonic::Status;
-use tonic_types::StatusExt as _;
 use tonic_types::pb;
 use uuid::Uuid;
 
@@ -22,6 +21,7 @@ const OVERLOADED: &str = "OVERLOADED";
 /// The end of the type URL under which a rejection lies in the details of a status.
 const REJECTION_TYPE: &str = "/quorate.v1.Rejection";
 const ERROR_INFO_TYPE: &str = "/google.rpc.ErrorInfo";
+const RETRY_INFO_TYPE: &str = "/google.rpc.RetryInfo";
 
 /// Why a call brought no answer.
 #[derive(Debug, Error)]
@@ -70,39 +70,53 @@ pub enum ClientError {
 
 /// The rejection in the details of a status, if there is one.
 pub fn rejection_of(status: &Status) -> Option<Rejection> {
-    let details = details(status);
-    let found = details.iter().find(|any| any.type_url.ends_with(REJECTION_TYPE))?;
-    Rejection::decode(found.value.as_slice()).ok()
+    Details::of(status).rejection
 }
 
-/// Whether a node of Quorate says it about the call, and not a proxy, or this side of the connection
-/// about the answer: a status has a code in either case, but only the first has these details.
-pub(super) fn is_told_by_quorate(status: &Status) -> bool {
-    rejection_of(status).is_some() || error_info(status).is_some()
+/// What a node of Quorate says in the details of a status.
+pub(super) struct Details {
+    pub(super) rejection: Option<Rejection>,
+    /// For programs.
+    reason: Option<String>,
+    /// When to come again.
+    pause: Duration,
 }
 
-/// When to come again, if a node says that it has not tried it and never will.
-pub(super) fn pause_of_untried(status: &Status) -> Option<Duration> {
-    error_info(status).filter(|info| UNTRIED.contains(&info.reason.as_str()))?;
-    Some(status.get_details_retry_info().and_then(|retry| retry.retry_delay).unwrap_or_default())
+impl Details {
+    /// Details that cannot be read leave the code and the message, which say the same in less detail:
+    /// nothing is gained by hiding those behind an error of decoding.
+    pub(super) fn of(status: &Status) -> Self {
+        let all = pb::Status::decode(status.details()).map(|status| status.details).unwrap_or_default();
+        let info = each::<pb::ErrorInfo>(&all, ERROR_INFO_TYPE).find(|info| info.domain == DOMAIN);
+        let pause = each::<pb::RetryInfo>(&all, RETRY_INFO_TYPE).find_map(|retry| retry.retry_delay);
+        Self {
+            rejection: each(&all, REJECTION_TYPE).next(),
+            reason: info.map(|info| info.reason),
+            pause: pause.and_then(|pause| pause.try_into().ok()).unwrap_or_default(),
+        }
+    }
+
+    /// Whether a node of Quorate says it about the call, and not a proxy, or this side of the connection
+    /// about the answer: a status has a code in either case, but only the first has these details.
+    pub(super) fn are_told_by_quorate(&self) -> bool {
+        self.rejection.is_some() || self.reason.is_some()
+    }
+
+    /// When to come again, if a node says that it has not tried it and never will.
+    pub(super) fn pause_of_untried(&self) -> Option<Duration> {
+        UNTRIED.contains(&self.reason.as_deref()?).then_some(self.pause)
+    }
+
+    /// Whether a node had too much to do to try it.
+    pub(super) fn say_overloaded(&self) -> bool {
+        self.reason.as_deref() == Some(OVERLOADED)
+    }
 }
 
-/// Whether a node had too much to do to try it.
-pub(super) fn is_overloaded(status: &Status) -> bool {
-    error_info(status).is_some_and(|info| info.reason == OVERLOADED)
-}
-
-/// What a node of Quorate says about the reason.
-fn error_info(status: &Status) -> Option<pb::ErrorInfo> {
-    let is_info = |any: &prost_types::Any| any.type_url.ends_with(ERROR_INFO_TYPE);
-    let infos = details(status).into_iter().filter(is_info);
-    infos.filter_map(|any| pb::ErrorInfo::decode(&*any.value).ok()).find(|info| info.domain == DOMAIN)
-}
-
-/// Details that cannot be read leave the code and the message, which say the same in less detail:
-/// nothing is gained by hiding those behind an error of decoding.
-fn details(status: &Status) -> Vec<prost_types::Any> {
-    pb::Status::decode(status.details()).map(|status| status.details).unwrap_or_default()
+/// Those details of a type that can be read.
+fn each<T: Message + Default>(details: &[prost_types::Any], type_name: &str) -> impl Iterator<Item = T> {
+    let of_the_type = details.iter().filter(move |any| any.type_url.ends_with(type_name));
+    of_the_type.filter_map(|any| T::decode(&*any.value).ok())
 }
 
 /// The name of a gRPC code as the specification writes it: "RESOURCE_EXHAUSTED".

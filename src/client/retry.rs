@@ -24,10 +24,7 @@ use super::Client;
 use super::ClientError;
 use super::REASON_KEY;
 use super::code_name;
-use super::error::is_overloaded;
-use super::error::is_told_by_quorate;
-use super::error::pause_of_untried;
-use super::rejection_of;
+use super::error::Details;
 use super::window::Place;
 use crate::proto::v1::rejection::Reason;
 
@@ -60,6 +57,7 @@ pub(super) enum Repeat {
 }
 
 /// What one try without an answer says about the call.
+#[derive(Clone, Copy)]
 enum Failure {
     /// The node was not reached, so the request was not sent.
     NotSent,
@@ -110,13 +108,21 @@ impl Client {
             };
             let answer = answer
                 .unwrap_or_else(|_| Err(Status::deadline_exceeded(format!("no answer within {limit:?}"))));
-            let is_busy = place.is_some_and(|place| leave(place, answer.as_ref().err(), begin + limit / 2));
+            let halfway = begin + limit / 2;
             let status = match answer {
-                Ok(reply) => return Ok(reply.into_inner()),
+                Ok(reply) => {
+                    if let Some(place) = place {
+                        place.answered(Instant::now() <= halfway);
+                    }
+                    return Ok(reply.into_inner());
+                }
                 Err(status) => status,
             };
+            let details = Details::of(&status);
+            let failure = Failure::of(&status, &details);
+            let is_busy = place.is_some_and(|place| leave(place, failure, &details, halfway));
             let said = format!("{}: {}", inner.nodes.address(node), words(&status));
-            match failure(&status) {
+            match failure {
                 // An earlier try may have reached a node that was allowed to carry it out.
                 Failure::Refused if maybe_sent && !matches!(repeat, Repeat::Read) => {
                     return Err(gave_up(repeat, maybe_sent, said));
@@ -125,8 +131,7 @@ impl Client {
                     return Err(gave_up(repeat, true, said));
                 }
                 Failure::Final | Failure::Refused | Failure::Unclear => {
-                    let rejection = rejection_of(&status).map(Box::new);
-                    return Err(ClientError::Rejected { status, rejection });
+                    return Err(ClientError::Rejected { status, rejection: details.rejection.map(Box::new) });
                 }
                 Failure::Ambiguous => maybe_sent |= inner.nodes.is_reached(node),
                 Failure::NotSent => {}
@@ -134,8 +139,8 @@ impl Client {
             // That time ran out says less than what kept it from working before.
             let said = last.filter(|_| Instant::now() >= deadline).unwrap_or(said);
             // What is not a command is refused by a node for its own sake: another one may have room.
-            let is_refused = is_command && is_overloaded(&status);
-            let pause = inner.jitter.shorten(pauses.after(&status, is_refused));
+            let is_refused = is_command && details.say_overloaded();
+            let pause = inner.jitter.shorten(pauses.after(&details, is_refused));
             // A node that is busy is not left: another one would pass all of it on to the same leader, which is more work.
             if !is_busy && pauses.refusals.is_multiple_of(REFUSALS_PER_NODE) {
                 inner.nodes.turn_from(node);
@@ -143,9 +148,10 @@ impl Client {
             if maybe_sent && matches!(repeat, Repeat::Once) {
                 return Err(gave_up(repeat, maybe_sent, said));
             }
+            // Also when no try will follow: its caller would come with the next call at once.
             tokio::time::sleep_until((Instant::now() + pause).min(deadline)).await;
             // A try with less time than that would leave unknown what is known now.
-            if is_refused && Instant::now() + pause > deadline {
+            if is_refused && Instant::now() + pause.min(inner.timeout / 4) > deadline {
                 return Err(gave_up(repeat, maybe_sent, said));
             }
             last = Some(said);
@@ -179,10 +185,10 @@ struct Pauses {
 }
 
 impl Pauses {
-    fn after(&mut self, status: &Status, is_refused: bool) -> Duration {
+    fn after(&mut self, details: &Details, is_refused: bool) -> Duration {
         let own = self.next.max(FIRST_PAUSE);
         // Who has too much to do says when to come again.
-        let pause = own.max(pause_of_untried(status).unwrap_or_default());
+        let pause = own.max(details.pause_of_untried().unwrap_or_default());
         (self.next, self.refusals) = match is_refused {
             true => (pause.saturating_mul(OVERLOADED_TIMES).min(LONGEST_OVERLOADED_PAUSE), self.refusals + 1),
             false => ((own * 2).min(LONGEST_PAUSE), 0),
@@ -191,15 +197,15 @@ impl Pauses {
     }
 }
 
-/// Tells the window how a try has ended, of whose time half was over at `halfway`. True when it has no answer from a node
+/// Tells the window how a try has failed, of whose time half was over at `halfway`. True when it has no answer from a node
 /// that has given others.
-fn leave(place: Place<'_>, status: Option<&Status>, halfway: Instant) -> bool {
+fn leave(place: Place<'_>, failure: Failure, details: &Details, halfway: Instant) -> bool {
     let is_early = Instant::now() <= halfway;
-    match status {
-        Some(status) if is_overloaded(status) => place.refused(),
+    match failure {
+        _ if details.say_overloaded() => place.refused(),
         // What fails at once says nothing of how much the cluster can do.
-        Some(status) if may_go_better_elsewhere(status) => return !is_early && place.lost(halfway),
-        _ => place.answered(is_early),
+        Failure::NotSent | Failure::Ambiguous => return !is_early && place.lost(halfway),
+        Failure::Refused | Failure::Unclear | Failure::Final => place.answered(is_early),
     }
     false
 }
@@ -215,33 +221,32 @@ fn gave_up(repeat: Repeat, maybe_sent: bool, last: String) -> ClientError {
 
 /// Whether what a node said is about the node or the way to it, and not about what it was asked.
 pub(super) fn may_go_better_elsewhere(status: &Status) -> bool {
-    matches!(failure(status), Failure::NotSent | Failure::Ambiguous)
+    matches!(Failure::of(status, &Details::of(status)), Failure::NotSent | Failure::Ambiguous)
 }
 
-fn failure(status: &Status) -> Failure {
-    match status.code() {
-        // Or sent in vain: it was not tried.
-        _ if was_not_reached(status) || pause_of_untried(status).is_some() => Failure::NotSent,
-        // Besides what a node says on purpose, these are what a connection cut in the middle of
-        // a call turns into, and what a node says whose fault stopped it in the middle.
-        Code::Unavailable
-        | Code::DeadlineExceeded
-        | Code::Cancelled
-        | Code::Unknown
-        | Code::Internal
-        | Code::DataLoss => Failure::Ambiguous,
-        _ if !is_told_by_quorate(status) => Failure::Unclear,
-        // Malformed for this node: another one may have taken it before.
-        Code::InvalidArgument => Failure::Refused,
-        // Nothing was done now, but an earlier try may have been, so long ago that it is forgotten.
-        _ if is_expired(status) => Failure::Refused,
-        _ if rejection_of(status).is_some() => Failure::Final,
-        _ => Failure::Refused,
+impl Failure {
+    fn of(status: &Status, details: &Details) -> Self {
+        match status.code() {
+            // Or sent in vain: it was not tried.
+            _ if was_not_reached(status) || details.pause_of_untried().is_some() => Self::NotSent,
+            // Besides what a node says on purpose, these are what a connection cut in the middle of
+            // a call turns into, and what a node says whose fault stopped it in the middle.
+            Code::Unavailable
+            | Code::DeadlineExceeded
+            | Code::Cancelled
+            | Code::Unknown
+            | Code::Internal
+            | Code::DataLoss => Self::Ambiguous,
+            _ if !details.are_told_by_quorate() => Self::Unclear,
+            // Malformed for this node: another one may have taken it before.
+            Code::InvalidArgument => Self::Refused,
+            _ => match details.rejection.as_ref().map(|rejection| &rejection.reason) {
+                // Nothing was done now, but an earlier try may have been, so long ago that it is forgotten.
+                Some(Some(Reason::RequestIdExpired(_))) | None => Self::Refused,
+                Some(_) => Self::Final,
+            },
+        }
     }
-}
-
-fn is_expired(status: &Status) -> bool {
-    matches!(rejection_of(status).and_then(|rejection| rejection.reason), Some(Reason::RequestIdExpired(_)))
 }
 
 /// What a status says, with what is at the bottom of it: "tcp connect error" alone does not tell a
@@ -328,11 +333,12 @@ mod tests {
             details.set_retry_info(Some(Duration::from_millis(100)));
             Status::with_error_details(Code::Unavailable, "later", details)
         };
+        let failure = |status| Failure::of(&status, &Details::of(&status));
         for reason in ["OVERLOADED", "NOT_TRIED"] {
-            assert!(matches!(failure(&said(reason)), Failure::NotSent), "{reason}");
-            assert_eq!(pause_of_untried(&said(reason)), Some(Duration::from_millis(100)));
+            assert!(matches!(failure(said(reason)), Failure::NotSent), "{reason}");
+            assert_eq!(Details::of(&said(reason)).pause_of_untried(), Some(Duration::from_millis(100)));
         }
-        assert!(matches!(failure(&said("")), Failure::Ambiguous));
+        assert!(matches!(failure(said("")), Failure::Ambiguous));
     }
 
     #[test]
