@@ -14,16 +14,12 @@
 //! before it in the record (a varint), and what the projection says.
 
 use std::collections::BTreeMap;
-use std::hint::black_box;
-use std::marker::PhantomData;
 
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 use super::Account;
-use super::Folded;
 use super::ProjectionError;
-use super::deepest;
 use super::place_among;
 use super::views::ViewBatch;
 use super::views::Views;
@@ -56,13 +52,20 @@ const NOTES_PER_RECORD: usize = 4;
 /// So many neighbourhoods are found without a hash.
 const RECENT: usize = if cfg!(test) { 4 } else { 4_096 };
 
+/// The notes of so many are at hand, whatever else is done between two events…
+const AT_HAND: usize = if cfg!(test) { 2 } else { 64 };
+
+/// … and of more they are sorted in so many at a time: the processor then waits for memory once for a neighbourhood, and
+/// not for each note.
+const MOST_UNSORTED: usize = if cfg!(test) { 5 } else { 32_768 };
+
 /// Its number, and a resource.
 type Neighbourhood = (u32, u32);
 
 /// What the notes of one account come to.
 pub(super) trait Tally: Default {
     /// What a note says.
-    type Note;
+    type Note: Default;
 
     fn write(bytes: &mut Writer<'_>, note: Self::Note);
 
@@ -82,17 +85,18 @@ struct Notes {
 
 /// The notes of one projection.
 #[derive(Debug, Default)]
-pub(super) struct Backlog<T> {
+pub(super) struct Backlog<T: Tally> {
     unwritten: IndexMap<Neighbourhood, Notes, FxBuildHasher>,
     /// Where some of them stand, if they are found there.
     recent: Vec<u32>,
-    /// How many notes they have.
+    /// The latest, as they came.
+    unsorted: Vec<(Account, u64, T::Note)>,
+    /// How many notes there are in both.
     notes: usize,
     /// Of all that are not settled, the weight of what is stored.
     weights: BTreeMap<Neighbourhood, u32>,
     /// Turns go on from here.
     next: Neighbourhood,
-    tally: PhantomData<T>,
 }
 
 impl<T: Tally> Backlog<T> {
@@ -115,21 +119,6 @@ impl<T: Tally> Backlog<T> {
         self.unwritten.len().max(self.notes / NOTES_PER_RECORD)
     }
 
-    /// As [`Projection::warm`](super::Projection::warm).
-    pub(super) fn warm(&self, events: &[Folded<'_>]) {
-        // So few are at hand.
-        if self.unwritten.len() <= events.len() {
-            return;
-        }
-        let notes = || {
-            deepest(events).filter_map(|(scope, resource)| {
-                self.unwritten.get_index(self.guess((scope / NEIGHBOURS, resource)))
-            })
-        };
-        notes().for_each(|(neighbourhood, notes)| _ = black_box((*neighbourhood, notes.bytes.len())));
-        notes().for_each(|(_, notes)| _ = black_box(notes.bytes.last().copied()));
-    }
-
     #[inline]
     fn guess(&self, neighbourhood: Neighbourhood) -> usize {
         self.recent.get(place_among(RECENT, neighbourhood)).map_or(0, |at| *at as usize)
@@ -145,8 +134,27 @@ impl<T: Tally> Backlog<T> {
 
     /// Notes what happened at a time, or a revision, that is not before that of the last note.
     #[inline]
-    pub(super) fn note(&mut self, (scope, resource): Account, at: u64, note: T::Note) {
+    pub(super) fn note(&mut self, account: Account, at: u64, note: T::Note) {
         self.notes += 1;
+        // Neighbourhoods become fewer only when all notes are sorted in: so none gets ahead of an earlier one.
+        if self.unwritten.len() <= AT_HAND {
+            return self.sort_in(account, at, note);
+        }
+        self.unsorted.push((account, at, note));
+        if self.unsorted.len() == MOST_UNSORTED {
+            self.sort_all_in();
+        }
+    }
+
+    #[inline(never)]
+    fn sort_all_in(&mut self) {
+        let mut unsorted = std::mem::take(&mut self.unsorted);
+        unsorted.drain(..).for_each(|(account, at, note)| self.sort_in(account, at, note));
+        self.unsorted = unsorted;
+    }
+
+    #[inline(always)]
+    fn sort_in(&mut self, (scope, resource): Account, at: u64, note: T::Note) {
         let neighbourhood = (scope / NEIGHBOURS, resource);
         let notes = match self.unwritten.get_index_mut(self.guess(neighbourhood)) {
             Some((found, notes)) if *found == neighbourhood => notes,
@@ -167,7 +175,8 @@ impl<T: Tally> Backlog<T> {
         batch: &mut ViewBatch<'_>,
         mut settle: impl FnMut(&mut ViewBatch<'_>, Vec<(Account, T)>) -> Result<(), ProjectionError>,
     ) -> Result<(), ProjectionError> {
-        self.notes = 0;
+        self.sort_all_in();
+        (self.unsorted, self.notes) = (Vec::new(), 0);
         let (mut heavy, mut more) = (Vec::new(), 0);
         for (neighbourhood, notes) in &self.unwritten {
             let stored = *self.weights.entry(*neighbourhood).or_default();

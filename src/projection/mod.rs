@@ -140,12 +140,6 @@ pub fn all() -> Vec<Box<dyn Projection>> {
 /// A scope and a resource, by their numbers.
 type Account = (u32, u32);
 
-/// Of each event, the account that it touched last: the deepest, and there are more of them the deeper they lie. Those
-/// above are touched all the time.
-fn deepest(events: &[Folded<'_>]) -> impl Iterator<Item = Account> {
-    events.iter().filter_map(|event| event.touched.last()).map(|touched| (touched.scope, touched.resource))
-}
-
 /// One of so many places for a number of which there are many in a row, and a resource.
 #[inline]
 fn place_among(places: usize, (number, resource): (u32, u32)) -> usize {

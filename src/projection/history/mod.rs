@@ -211,10 +211,6 @@ impl Projection for History {
         Ok(())
     }
 
-    fn warm(&self, events: &[Folded<'_>]) {
-        self.quotas.warm(events);
-    }
-
     fn records(&self) -> usize {
         let of = |stretch: &Stretch| stretch.holds.len() + stretch.jobs.len() + stretch.ends.len();
         self.quotas.records() + self.stretches.values().map(of).sum::<usize>()

@@ -14,7 +14,6 @@ use crate::codec::event::stored::Touched;
 use crate::ledger::warm::TOGETHER;
 use crate::projection::Account;
 use crate::projection::Folded;
-use crate::projection::deepest;
 use crate::projection::place_among;
 
 /// Of so many accounts it is known where their last change lies: mostly the same holder makes the next.
@@ -75,18 +74,15 @@ impl Changes {
 
     /// As [`Projection::warm`](crate::projection::Projection::warm).
     pub(super) fn warm(&self, events: &[Folded<'_>]) {
-        for account in deepest(events) {
+        // Those above the last are touched all the time.
+        for deepest in events.iter().filter_map(|event| event.touched.last()) {
+            let account = (deepest.scope, deepest.resource);
             if let Some(&Some((last, at))) = self.recent.get(place_among(RECENT, account))
                 && last == account
             {
-                self.look_at(at);
+                look_at(&self.bytes, at);
             }
         }
-    }
-
-    #[inline]
-    fn look_at(&self, at: usize) {
-        black_box((self.bytes[at], self.bytes.get(at + 64).copied()));
     }
 
     /// Adds to what somebody takes at an account.
@@ -139,16 +135,24 @@ impl Changes {
         self.recent.clear();
     }
 
-    /// Puts them in the order of their keys.
-    pub(super) fn sort(&mut self) {
-        sort(&self.bytes, &mut self.order, self.alike);
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&[u8], Amounts)> {
-        // The processor waits for memory once for all that are looked at together.
-        let warm = |places: &&[Place]| places.iter().for_each(|place| self.look_at(place.at()));
-        let places = self.order.chunks(TOGETHER).inspect(warm).flatten();
-        places.map(|place| (key_at(&self.bytes, place.at()), amounts_at(&self.bytes, place.at())))
+    /// All, in the order of their keys. Those that begin alike are put in order when their turn has come: so the processor
+    /// waits for them once, and for all that are looked at together.
+    pub(super) fn sorted(&mut self) -> impl Iterator<Item = (&[u8], Amounts)> {
+        let (bytes, alike, mut rest) = (self.bytes.as_slice(), self.alike, self.order.as_mut_slice());
+        sort_by_part(bytes, rest, alike);
+        let warm = move |places: &[Place]| places.iter().for_each(|place| look_at(bytes, place.at()));
+        let next = move || {
+            let least = rest.len().min(TOGETHER);
+            let last = rest[..least].last()?.part();
+            let more = rest[least..].iter().take_while(|place| place.part() == last).count();
+            let places = rest.split_off_mut(..least + more)?;
+            warm(&places[..places.len().min(2 * TOGETHER)]);
+            sort_alike(bytes, places, alike);
+            // Once more, which costs little when they are at hand: they may be too many for that.
+            Some(places.chunks(2 * TOGETHER).inspect(move |places| warm(places)).flatten())
+        };
+        let places = std::iter::from_fn(next).flatten();
+        places.map(|place| (key_at(bytes, place.at()), amounts_at(bytes, place.at())))
     }
 
     /// Forgets all. Room stays for about as many: the system would take longer to make it anew than they take to fill it.
@@ -161,19 +165,29 @@ impl Changes {
     }
 }
 
-/// Sorts those whose keys begin with the same so many bytes.
-fn sort(bytes: &[u8], places: &mut [Place], alike: usize) {
+/// Sorts those whose keys begin with the same so many bytes, by the part that follows.
+fn sort_by_part(bytes: &[u8], places: &mut [Place], alike: usize) {
     for together in places.chunks_mut(TOGETHER) {
         together.iter().for_each(|place| _ = black_box(bytes.get(place.at() + HEAD + alike).copied()));
         together.iter_mut().for_each(|place| *place = place.with(&key_at(bytes, place.at())[alike..]));
     }
     // Those of one key stay in their order: in another one they may add up to more than can be counted exactly.
     places.sort_unstable_by_key(|place| place.0);
+}
+
+/// Sorts those of them that have the same part, by all that follows.
+fn sort_alike(bytes: &[u8], places: &mut [Place], alike: usize) {
     for same in places.chunk_by_mut(|one, next| one.part() == next.part()) {
         if same.len() > 1 && same[0].goes_on() {
-            sort(bytes, same, alike + Place::PART);
+            sort_by_part(bytes, same, alike + Place::PART);
+            sort_alike(bytes, same, alike + Place::PART);
         }
     }
+}
+
+#[inline]
+fn look_at(bytes: &[u8], at: usize) {
+    black_box((bytes[at], bytes.get(at + 64).copied()));
 }
 
 #[inline]

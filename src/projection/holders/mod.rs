@@ -256,8 +256,7 @@ impl Projection for Holders {
     }
 
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
-        self.changes.sort();
-        pages::add(views, batch, self.changes.iter())?;
+        pages::add(views, batch, self.changes.sorted())?;
         self.changes.clear();
         Ok(())
     }

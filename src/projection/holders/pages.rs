@@ -229,8 +229,7 @@ mod tests {
     fn changes_of_one_key_stay_in_their_order() {
         let mut changes = Changes::default();
         (0..100i8).for_each(|number| changes.push(held(number), |key| key.push(number.cast_unsigned() % 3)));
-        changes.sort();
-        assert!(changes.iter().map(|(key, more)| (key, more.held)).is_sorted());
+        assert!(changes.sorted().map(|(key, more)| (key, more.held)).is_sorted());
     }
 
     proptest! {
@@ -258,8 +257,7 @@ mod tests {
                 }
                 map.retain(|_, sum| *sum != 0);
                 let mut batch = Batch::default();
-                changes.sort();
-                add(&views, &mut ViewBatch::new(&mut batch, ABOUT), changes.iter())?;
+                add(&views, &mut ViewBatch::new(&mut batch, ABOUT), changes.sorted())?;
                 changes.clear();
                 store.write(batch)?;
                 for from in [from, Vec::new()] {

@@ -350,10 +350,6 @@ impl Projection for Usage {
         Ok(())
     }
 
-    fn warm(&self, events: &[Folded<'_>]) {
-        self.backlog.warm(events);
-    }
-
     fn records(&self) -> usize {
         self.backlog.records()
     }
