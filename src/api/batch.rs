@@ -2,6 +2,7 @@
 //! streams of commands.
 
 use std::pin::Pin;
+use std::pin::pin;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -34,6 +35,7 @@ use crate::ledger::Grant;
 use crate::ledger::Malformed;
 use crate::ledger::Outcome;
 use crate::ledger::Rejection;
+use crate::long_work::Aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::proto::unreadable;
@@ -68,18 +70,26 @@ impl Api {
         Reader::new(self.sent_before.clone(), caller.actor.clone(), caller.reason.clone())
     }
 
-    /// From an encoded `BatchRequest` to an encoded `BatchResponse`.
+    /// From an encoded `BatchRequest` to an encoded `BatchResponse`: aside, unless there is no room for it.
     pub(super) async fn run_batch(&self, caller: &Caller, message: Bytes) -> Result<Bytes, Status> {
-        let Some(commands) = independent_commands(&message) else {
-            return self.run_message(caller, v1::BatchRequest::decode(message).map_err(unreadable)?).await;
-        };
-        self.node.has_room(&caller.actor, commands.len()).map_err(|error| status::failed(&error))?;
-        let (mut each, mut reader) = (Each::with_capacity(commands.len()), self.reader(caller));
-        for command in commands {
-            each.add(caller, reader.read(command).map_err(unreadable)?, in_batch);
+        let commands = independent_commands(&message);
+        if let Some(commands) = &commands {
+            self.node.has_room(&caller.actor, commands.len()).map_err(|error| status::failed(&error))?;
         }
-        drop(message);
-        self.run_independent(caller, each).await
+        let answer = async move {
+            let Some(commands) = commands else {
+                let batch = v1::BatchRequest::decode(message).map_err(unreadable)?;
+                return self.run_message(caller, batch).await;
+            };
+            let mut each = Each::with_capacity(commands.len());
+            let commands = commands.into_iter().map(|command| &message[command]);
+            self.reader(caller)
+                .read_all(commands, |sent| each.add(caller, sent, in_batch))
+                .map_err(unreadable)?;
+            drop(message);
+            self.run_independent(caller, each).await
+        };
+        Aside(pin!(answer)).await
     }
 
     /// A batch that says more than its commands, or has too few or too many.
@@ -111,7 +121,9 @@ impl Api {
         let is_refused =
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
         match decided.first() {
-            Some(Err(error)) if decided.iter().all(is_refused) => Err(status::failed(error)),
+            Some(Err(error)) if decided.iter().all(is_refused) => {
+                Err(status::failed(&self.node.put_off(&caller.actor, error.clone())))
+            }
             _ => Ok(self.results(each.asked, decided).together()),
         }
     }

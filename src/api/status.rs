@@ -38,7 +38,7 @@ const MAX_REJECTION: usize = 2_048;
 const MAX_VIOLATIONS: usize = 3;
 const MAX_TEXT: usize = 512;
 
-/// When a client without an answer should ask again.
+/// When a client without an answer should ask again, at the earliest.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// … and one for which there was no room: somebody has to make it.
@@ -124,7 +124,9 @@ pub(super) fn failed(error: &Error) -> Status {
     };
     match error.kind {
         ErrorKind::NoRoom { .. } => drop(details.set_retry_info(Some(RETRY_FOR_ROOM))),
-        ErrorKind::Overloaded | ErrorKind::Untried => drop(details.set_retry_info(Some(RETRY))),
+        ErrorKind::Overloaded | ErrorKind::Untried => {
+            details.set_retry_info(Some(RETRY.max(error.pause)));
+        }
         _ => {}
     }
     Status::with_error_details(error.kind.code(), error.problem.clone(), details)

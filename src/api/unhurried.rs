@@ -8,13 +8,15 @@ use futures_util::future::Either;
 
 use crate::long_work::Aside;
 
-/// The calls that are short.
-const SHORT: [&str; 7] = [
+/// The calls that are short, and batches: those go aside by themselves, when they have come as a whole and there may be
+/// room for them.
+const SHORT: [&str; 8] = [
     "/quorate.v1.Ledger/Reserve",
     "/quorate.v1.Ledger/Commit",
     "/quorate.v1.Ledger/Release",
     "/quorate.v1.Ledger/Renew",
     "/quorate.v1.Ledger/Resize",
+    "/quorate.v1.Ledger/Batch",
     "/quorate.v1.Query/GetQuota",
     "/quorate.v1.Query/GetHold",
 ];
@@ -43,7 +45,7 @@ mod tests {
         let call = async move {
             tokio::spawn(async move { say.send(()) });
             let answer = Box::pin(async move { heard.recv() });
-            answered(is_short("/quorate.v1.Ledger/Batch"), answer).await
+            answered(is_short("/quorate.v1.Ledger/Check"), answer).await
         };
         let answer = runtime.block_on(async { tokio::spawn(call).await.expect("it ends") });
         assert_eq!(answer, Ok(()));

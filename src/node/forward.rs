@@ -254,7 +254,7 @@ fn encode_outcome(result: &Result<Outcome, Error>) -> peer::Outcome {
             verdict: Some(verdict::encode(&outcome.verdict)),
             no_room: None,
         },
-        Err(Error { kind: ErrorKind::NoRoom { node, free_bytes }, problem }) => peer::Outcome {
+        Err(Error { kind: ErrorKind::NoRoom { node, free_bytes }, problem, .. }) => peer::Outcome {
             no_room: Some(peer::NoRoom { node_id: *node, free_bytes: *free_bytes, problem: problem.clone() }),
             ..Default::default()
         },

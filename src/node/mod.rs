@@ -109,6 +109,8 @@ pub struct Error {
     pub kind: ErrorKind,
     /// For people: what, and what to do.
     pub problem: String,
+    /// To ask again sooner is in vain, as far as this node knows.
+    pub pause: Duration,
 }
 
 /// Kinds of failure that are no decision of the ledger.
@@ -146,7 +148,7 @@ pub enum ErrorKind {
 impl Error {
     /// An error of a kind.
     pub fn new(kind: ErrorKind, problem: impl fmt::Display) -> Self {
-        Self { kind, problem: problem.to_string() }
+        Self { kind, problem: problem.to_string(), pause: Duration::ZERO }
     }
 
     fn too_late() -> Self {
@@ -332,8 +334,9 @@ impl Node {
 
     /// Has a request decided, by this node or through the leader, and returns its outcome.
     pub async fn decide(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
+        let actor = Arc::clone(&request.request.actor);
         let mut results = self.decide_all(vec![request], deadline).await;
-        results.pop().expect("every request has a result")
+        results.pop().expect("every request has a result").map_err(|error| self.put_off(&actor, error))
     }
 
     /// Has requests decided in their order, together as far as possible; returns one result for

@@ -38,7 +38,7 @@ impl<'a> Retry<'a> {
             // What kept it from working before says more.
             ErrorKind::Untried => {
                 let problem = self.earlier.take().map_or(error.problem, |earlier| earlier.problem);
-                return Err(Error { kind: ErrorKind::Untried, problem });
+                return Err(Error::new(ErrorKind::Untried, problem));
             }
             _ => return Err(error),
         }

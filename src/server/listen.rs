@@ -24,11 +24,17 @@ const MAX_STREAMS: u32 = 4_096;
 /// How long to wait after a connection could not be taken (too many open files, say).
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// After so long a silence another node is asked whether it is still there…
+pub(super) const SILENT_PEER: Duration = KEEPALIVE.saturating_mul(4);
+
+/// … and a client. There may be thousands, and to ask one takes about as long as to grant a reservation.
+pub(super) const SILENT_CLIENT: Duration = Duration::from_secs(10);
+
 /// A server with every default that is open closed: streams, keepalive, windows.
-pub(super) fn server() -> Server {
+pub(super) fn server(silence: Duration) -> Server {
     Server::builder()
         .max_concurrent_streams(Some(MAX_STREAMS))
-        .http2_keepalive_interval(Some(KEEPALIVE * 4))
+        .http2_keepalive_interval(Some(silence))
         .http2_keepalive_timeout(Some(KEEPALIVE * 4))
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)

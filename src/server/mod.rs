@@ -288,7 +288,7 @@ fn serve_peers(
     let relay = RelayServer::new(RelayService(Arc::clone(node)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let router = listen::server()
+    let router = listen::server(listen::SILENT_PEER)
         .add_service(tonic::service::interceptor::InterceptedService::new(raft, recognize.clone()))
         .add_service(tonic::service::interceptor::InterceptedService::new(relay, recognize));
     async move {
@@ -321,10 +321,14 @@ fn serve_clients(
         .add_service(reflection.max_decoding_message_size(QUESTION_BYTES));
     let services = api::Services::new(node, config.client.max_message_bytes, others);
     let connections = listen::incoming(listener, listen::most_connections());
-    let serving = listen::server().serve_with_incoming_shutdown(services, connections, async move {
-        // An error means that nobody can say so any more, which comes to the same.
-        drop(finished.await);
-    });
+    let serving = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
+        services,
+        connections,
+        async move {
+            // An error means that nobody can say so any more, which comes to the same.
+            drop(finished.await);
+        },
+    );
     (reporter, Box::pin(serving))
 }
 

@@ -249,9 +249,10 @@ async fn what_would_be_decided_too_late_is_refused_before_it_waits() {
     let ledger = LedgerClient::new(patient(node));
     // The first that comes behind them waits in vain: so long they take at least.
     let refused = eventually("one more command of the same actor is refused", async || {
-        answer(&ledger, GREEDY, greedy, SHORT)
-            .await
-            .filter(|told| reason(told).as_deref() == Some("OVERLOADED"))
+        let told = answer(&ledger, GREEDY, greedy, SHORT).await?;
+        // It is put off for about as long as they take.
+        let pause = told.get_details_retry_info()?.retry_delay?;
+        (reason(&told).as_deref() == Some("OVERLOADED") && pause > SHORT / 4).then_some(told)
     });
     let refused = refused.await;
     assert!(refused.message().contains("it would be too late"), "{refused:?}");

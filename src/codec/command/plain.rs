@@ -95,7 +95,10 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
         ("", "") => None,
         (job, consumer) => Some(Arc::new(Tags::new(job, consumer, Labels::default()).ok()?)),
     };
-    let lines: Arc<[Line]> = first.into_iter().chain(more).collect();
+    let lines: Arc<[Line]> = match first? {
+        only if more.is_empty() => Arc::new([only]),
+        first => std::iter::once(first).chain(more).collect(),
+    };
     Reserve::with(lines, mode, commit, ttl_ms, tags).ok().map(Command::Reserve)
 }
 

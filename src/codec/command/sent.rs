@@ -1,5 +1,6 @@
 //! Commands as clients send them by the thousand, in batches and streams: of a usual reservation no message is made.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::Mutex;
 
@@ -10,11 +11,13 @@ use super::plain::RESERVE;
 use super::plain::read_reserve_request;
 use crate::codec::batch::Canonical;
 use crate::codec::batch::Prepared;
+use crate::codec::batch::Unhashed;
 use crate::codec::familiar::Familiar;
 use crate::codec::fields::Fields;
 use crate::ledger::Name;
 use crate::ledger::RequestId;
 use crate::ledger::command::MAX_BATCH;
+use crate::ledger::warm::TOGETHER;
 use crate::proto::v1;
 
 const WHAT: &str = "a batch";
@@ -61,53 +64,130 @@ impl Reader {
 
     /// A command from its bytes.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Sent, DecodeError> {
-        self.plain(bytes).map_or_else(|| Box::decode(bytes).map(Sent::Message), Ok)
+        Ok(match self.begin(bytes)? {
+            Begun::Done(sent) => sent,
+            Begun::New(new, request) => self.end(new, request.hash()),
+        })
     }
 
-    fn plain(&mut self, bytes: &[u8]) -> Option<Sent> {
-        let (mut tag, mut reserve) = (0, None);
-        let mut fields = Fields::new(WHAT, bytes);
-        while let Some(field) = fields.next().ok()? {
-            match field {
-                TAG => tag = fields.number().ok()?,
-                RESERVE if reserve.is_none() => reserve = Some(fields.bytes().ok()?),
-                _ => return None,
+    /// The same of many, in their order, and sooner.
+    pub fn read_all<'a>(
+        &mut self,
+        commands: impl Iterator<Item = &'a [u8]>,
+        mut take: impl FnMut(Sent),
+    ) -> Result<(), DecodeError> {
+        let mut waiting = Waiting::default();
+        for bytes in commands {
+            match self.begin(bytes)? {
+                Begun::Done(sent) if waiting.order.is_empty() => take(sent),
+                Begun::Done(sent) => waiting.order.push(Turn::Done(sent)),
+                Begun::New(new, request) => {
+                    waiting.order.push(Turn::New(new));
+                    waiting.requests.push(request);
+                }
+            }
+            if waiting.order.len() == TOGETHER {
+                self.end_all(&mut waiting, &mut take);
             }
         }
-        let mut fields = Fields::new(WHAT, reserve?);
-        let Ok(Some(REQUEST_ID)) = fields.next() else { return None };
-        let id = uuid::Uuid::try_parse_ascii(fields.bytes().ok()?).ok()?;
-        let request = self.request(RequestId::from_bytes(id.into_bytes()).ok()?, fields.rest())?;
-        Some(Sent::Plain { tag, request })
+        self.end_all(&mut waiting, &mut take);
+        Ok(())
     }
 
     #[inline]
-    fn request(&mut self, id: RequestId, asked: &[u8]) -> Option<Prepared> {
+    fn begin<'a>(&mut self, bytes: &'a [u8]) -> Result<Begun<'a>, DecodeError> {
+        self.plain(bytes).map_or_else(|| Box::decode(bytes).map(Sent::Message).map(Begun::Done), Ok)
+    }
+
+    #[inline]
+    fn plain<'a>(&mut self, bytes: &'a [u8]) -> Option<Begun<'a>> {
+        let (tag, id, asked) = parts_of_plain(bytes)?;
         let (actor, reason) = (Arc::clone(&self.actor), Arc::clone(&self.reason));
         // To read it takes less than to wait for another caller.
         if let Ok(mut before) = self.before.try_lock()
             && let Some(known) = before.get(asked)
         {
-            return Some(known.under(id, actor, reason));
+            return Some(Begun::Done(Sent::Plain { tag, request: known.under(id, actor, reason) }));
         }
-        let prepared = Prepared::new(id, actor, reason, read_reserve_request(asked, &mut self.resource)?);
+        let command = read_reserve_request(asked, &mut self.resource)?;
+        Some(Begun::New(New { tag, asked }, Unhashed::new(id, actor, reason, command)))
+    }
+
+    #[inline]
+    fn end(&self, New { tag, asked }: New<'_>, request: Prepared) -> Sent {
         if let Ok(mut before) = self.before.try_lock() {
-            before.meet(asked, || Canonical::of(&prepared.request));
+            before.meet(asked, || Canonical::of(&request.request));
         }
-        Some(prepared)
+        Sent::Plain { tag, request }
+    }
+
+    fn end_all(&self, waiting: &mut Waiting<'_>, take: &mut impl FnMut(Sent)) {
+        let mut requests = Unhashed::hash_all(&mut waiting.requests);
+        for turn in waiting.order.drain(..) {
+            take(match turn {
+                Turn::Done(sent) => sent,
+                Turn::New(new) => self.end(new, requests.next().expect("each new one has a request")),
+            });
+        }
     }
 }
 
-/// The bytes of each command of a `BatchRequest` that says nothing else, so that each is decided on its own. `None` for
+/// A usual reservation that is not familiar, with what follows its request id.
+#[derive(Clone, Copy)]
+struct New<'a> {
+    tag: u64,
+    asked: &'a [u8],
+}
+
+/// A command that is read as far as it is by itself.
+enum Begun<'a> {
+    Done(Sent),
+    New(New<'a>, Unhashed),
+}
+
+/// New ones that are hashed together, and those that came behind them.
+#[derive(Default)]
+struct Waiting<'a> {
+    order: Vec<Turn<'a>>,
+    /// Of the new ones.
+    requests: Vec<Unhashed>,
+}
+
+enum Turn<'a> {
+    Done(Sent),
+    New(New<'a>),
+}
+
+/// The tag of a reservation, its request id, and what follows that.
+#[inline]
+fn parts_of_plain(bytes: &[u8]) -> Option<(u64, RequestId, &[u8])> {
+    let (mut tag, mut reserve) = (0, None);
+    let mut fields = Fields::new(WHAT, bytes);
+    while let Some(field) = fields.next().ok()? {
+        match field {
+            TAG => tag = fields.number().ok()?,
+            RESERVE if reserve.is_none() => reserve = Some(fields.bytes().ok()?),
+            _ => return None,
+        }
+    }
+    let mut fields = Fields::new(WHAT, reserve?);
+    let Ok(Some(REQUEST_ID)) = fields.next() else { return None };
+    let id = uuid::Uuid::try_parse_ascii(fields.bytes().ok()?).ok()?;
+    Some((tag, RequestId::from_bytes(id.into_bytes()).ok()?, fields.rest()))
+}
+
+/// Where each command stands in a `BatchRequest` that says nothing else, so that each is decided on its own. `None` for
 /// any other, and for one that has too few or too many: those are left to the message.
-pub fn independent_commands(batch: &[u8]) -> Option<Vec<&[u8]>> {
+pub fn independent_commands(batch: &[u8]) -> Option<Vec<Range<usize>>> {
     let mut commands = Vec::new();
     let mut fields = Fields::new(WHAT, batch);
     while let Some(field) = fields.next().ok()? {
         if field != COMMANDS || commands.len() == MAX_BATCH {
             return None;
         }
-        commands.push(fields.bytes().ok()?);
+        let length = fields.bytes().ok()?.len();
+        let end = batch.len() - fields.rest().len();
+        commands.push(end - length..end);
     }
     (!commands.is_empty()).then_some(commands)
 }
@@ -145,15 +225,42 @@ mod tests {
         Some(Sent::Plain { tag, request })
     }
 
+    fn plain(reader: &mut Reader, bytes: &[u8]) -> Option<Sent> {
+        reader.read(bytes).ok().filter(|sent| matches!(sent, Sent::Plain { .. }))
+    }
+
+    #[test]
+    fn many_are_read_as_each_is_by_itself_and_stay_in_their_order() {
+        let command = |tag: u64| {
+            let mut command = reservation(tag);
+            let Some(Message::Reserve(reserve)) = &mut command.command else { panic!("a reservation") };
+            match tag % 7 {
+                // Soon familiar, left to the message, and new with many lengths.
+                0 | 1 => {}
+                2 => reserve.largest_holders = 1,
+                _ => reserve.job = "j".repeat(tag.try_into().expect("a small one")),
+            }
+            command.encode_to_vec()
+        };
+        let reader = || Reader::new(SentBefore::default(), "anna".into(), "why".into());
+        for count in [0, 1, 4, 34, 35, 36, 100] {
+            let commands: Vec<_> = (1..=count).map(command).collect();
+            let mut all = Vec::new();
+            reader().read_all(commands.iter().map(Vec::as_slice), |sent| all.push(sent)).expect("messages");
+            let each = commands.iter().map(|bytes| reader().read(bytes).expect("a message"));
+            assert_eq!(all, each.collect::<Vec<_>>());
+        }
+    }
+
     #[test]
     fn whatever_is_read_without_a_message_is_what_the_message_leads_to() {
         let mut read = 0;
         // What somebody else has sent is familiar, and says nothing of him.
         let before = SentBefore::default();
         let mut other = Reader::new(Arc::clone(&before), "bert".into(), "".into());
-        (0..2).for_each(|_| drop(other.plain(&reservation(7).encode_to_vec())));
+        (0..2).for_each(|_| drop(plain(&mut other, &reservation(7).encode_to_vec())));
         let mut reader = Reader::new(before, "anna".into(), "why".into());
-        let [one, again] = [1, 2].map(|tag| match reader.plain(&reservation(tag).encode_to_vec()) {
+        let [one, again] = [1, 2].map(|tag| match plain(&mut reader, &reservation(tag).encode_to_vec()) {
             Some(Sent::Plain {
                 request: Prepared { request: Request { command: Command::Reserve(reserve), .. }, .. },
                 ..
@@ -163,14 +270,14 @@ mod tests {
         assert!(std::ptr::eq(one.lines(), again.lines()), "it was read again");
         for tag in [0, 300] {
             let bytes = reservation(tag).encode_to_vec();
-            assert!(reader.plain(&bytes).is_some());
+            assert!(plain(&mut reader, &bytes).is_some());
             // Messages put together what is said twice.
-            assert_eq!(reader.plain(&bytes.repeat(2)), None);
+            assert_eq!(plain(&mut reader, &bytes.repeat(2)), None);
             for (position, byte) in (0..bytes.len()).flat_map(|at| (0..=u8::MAX).map(move |byte| (at, byte)))
             {
                 let mut changed = bytes.clone();
                 changed[position] = byte;
-                if let Some(sent) = reader.plain(&changed) {
+                if let Some(sent) = plain(&mut reader, &changed) {
                     read += 1;
                     assert_eq!(Some(sent), by_message(&changed), "{changed:?}");
                 }
@@ -183,7 +290,9 @@ mod tests {
     fn a_batch_that_says_more_than_its_commands_is_left_to_the_message() {
         let of = |count| v1::BatchRequest { commands: vec![reservation(1); count], ..Default::default() };
         let one = reservation(1).encode_to_vec();
-        assert_eq!(independent_commands(&of(MAX_BATCH).encode_to_vec()), Some(vec![&one[..]; MAX_BATCH]));
+        let batch = of(MAX_BATCH).encode_to_vec();
+        let commands = independent_commands(&batch).expect("it says nothing else");
+        assert_eq!(commands.into_iter().map(|at| &batch[at]).collect::<Vec<_>>(), [&one[..]; MAX_BATCH]);
         for other in [
             of(0),
             of(MAX_BATCH + 1),

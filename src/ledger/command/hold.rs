@@ -108,10 +108,14 @@ impl Reserve {
                 return Err(Malformed::new("ttl_ms", "is for holds; what is committed does not expire"));
             }
         }
-        for line in Arc::make_mut(&mut lines) {
-            line.amount = line.amount.normalize();
-            // A minimum that is the amount says nothing.
-            line.minimum = line.minimum.map(|least| least.normalize()).filter(|least| *least != line.amount);
+        // Most ask for whole numbers, which are written in one way only.
+        if lines.iter().any(|line| line.amount.scale() > 0 || line.minimum.is_some()) {
+            for line in Arc::make_mut(&mut lines) {
+                line.amount = line.amount.normalize();
+                // A minimum that is the amount says nothing.
+                line.minimum =
+                    line.minimum.map(|least| least.normalize()).filter(|least| *least != line.amount);
+            }
         }
         Ok(Self { lines, mode, commit, ttl_ms, tags: tags.filter(|tags| **tags != Tags::default()) })
     }

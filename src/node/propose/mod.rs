@@ -11,9 +11,11 @@
 //! | `gather` | when the next entry is made |
 //! | `turns` | which become it: actors take turns |
 //! | `speed` | how fast they are decided |
+//! | `refused` | when those who find no room should come again |
 
 mod gather;
 mod queue;
+mod refused;
 mod speed;
 #[cfg(test)]
 mod tests;
@@ -91,12 +93,17 @@ impl Node {
     /// Whether one more command of an actor is likely to be decided in time, by how long its caller waits in all and
     /// has waited. Else it is refused before it costs anything.
     pub fn has_time(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Error> {
-        self.proposals.has_time(actor, timeout, waited)
+        self.proposals.has_time(actor, timeout, waited).map_err(|error| self.put_off(actor, error))
     }
 
     /// Whether so many commands of an actor may find a place in the queue. Else they are refused before they are read.
     pub fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
-        self.proposals.has_room(actor, commands)
+        self.proposals.has_room(actor, commands).map_err(|error| self.put_off(actor, error))
+    }
+
+    /// What a whole call of an actor ends with: a refusal for too much work says when to come again.
+    pub fn put_off(&self, actor: &str, error: Error) -> Error {
+        self.proposals.put_off(actor, error)
     }
 
     /// A command, with how much work it is. That is an estimate. `looks` are left to whoever makes many.

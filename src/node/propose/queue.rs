@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
+use super::refused::Refused;
 use super::speed::Speed;
 use crate::codec::batch::Prepared;
 use crate::ledger::Outcome;
@@ -239,6 +240,8 @@ impl Sum for Load {
 #[derive(Debug, Default)]
 pub(super) struct Taken {
     pub(super) all: Load,
+    /// In so many places.
+    places: u32,
     /// Of each actor that has some.
     by_actor: BTreeMap<Arc<str>, Load>,
 }
@@ -286,6 +289,7 @@ impl Drop for Place {
     fn drop(&mut self) {
         let mut taken = lock(&self.taken);
         taken.all = taken.all - self.load;
+        taken.places -= 1;
         if let Some(own) = taken.by_actor.get_mut(&self.actor) {
             *own = *own - self.load;
             if own.commands == 0 {
@@ -304,11 +308,12 @@ pub(in crate::node) struct Queue {
     groups: mpsc::UnboundedSender<Pending>,
     pub(super) taken: Arc<Mutex<Taken>>,
     pub(in crate::node) speed: Speed,
+    refused: Mutex<Refused>,
 }
 
 pub(in crate::node) fn queue() -> (Queue, mpsc::UnboundedReceiver<Pending>) {
     let (groups, receiver) = mpsc::unbounded_channel();
-    (Queue { groups, taken: Arc::default(), speed: Speed::default() }, receiver)
+    (Queue { groups, taken: Arc::default(), speed: Speed::default(), refused: Mutex::default() }, receiver)
 }
 
 /// Refuses a command that no log entry has room for.
@@ -457,6 +462,23 @@ impl Queue {
         Err(Error::new(ErrorKind::Overloaded, problem))
     }
 
+    /// The error that a call ends with. If it is refused for too much work, that says when to come again; the call is
+    /// taken to be like those that wait, since most are refused unread.
+    pub(in crate::node) fn put_off(&self, actor: &str, error: Error) -> Error {
+        if error.kind != ErrorKind::Overloaded {
+            return error;
+        }
+        let (work, places) = {
+            let taken = lock(&self.taken);
+            (taken.all.work, taken.places)
+        };
+        let call = self.speed.time_of(work) / places.max(1);
+        Error {
+            pause: self.refused.lock().expect("nothing panics while it counts").add(actor, call),
+            ..error
+        }
+    }
+
     /// Room for all of a group, or for nothing of it.
     pub(super) fn admit(&self, actor: &Arc<str>, load: Load) -> Result<Place, Error> {
         let Load { commands, bytes, .. } = load;
@@ -474,6 +496,7 @@ impl Queue {
         taken.check_room(actor, load)?;
         let (all, own) = (taken.all, taken.of(actor));
         taken.all = all + load;
+        taken.places += 1;
         taken.by_actor.insert(Arc::clone(actor), own + load);
         Ok(Place { actor: Arc::clone(actor), load, behind: all, taken: Arc::clone(&self.taken) })
     }

@@ -239,6 +239,21 @@ async fn what_would_be_decided_too_late_is_refused_at_once() {
     assert_eq!((has_time("bob", 400, 0), has_time("bob", 399, 0)), (Ok(()), Err(ErrorKind::Overloaded)));
 }
 
+#[tokio::test(start_paused = true)]
+async fn who_is_refused_is_put_off_for_as_long_as_a_call_like_those_that_wait_takes() {
+    let (queue, _receiver) = queue();
+    let pause = |kind| queue.put_off("alice", Error::new(kind, "not now")).pause.as_millis();
+    let admit = |commands| queue.admit(&"alice".into(), load(commands, 10)).expect("there is room");
+    let (_large, small) = (admit(3_000), admit(1_000));
+    assert_eq!(pause(ErrorKind::Overloaded), 0, "nobody knows how long that takes");
+    let begin = Instant::now();
+    tokio::time::advance(Duration::from_millis(100)).await;
+    queue.speed.decided(load(1_000, 0), begin);
+    assert_eq!([ErrorKind::Overloaded, ErrorKind::Untried, ErrorKind::Overloaded].map(pause), [200, 0, 400]);
+    drop(small);
+    assert_eq!(pause(ErrorKind::Overloaded), 700);
+}
+
 #[test]
 fn what_is_sent_at_once_is_proposed_in_parts_of_bounded_bytes() {
     let requests = |bytes, count| (1..=count).map(|number| asked(number, bytes)).collect();
