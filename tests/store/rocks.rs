@@ -495,14 +495,14 @@ async fn a_compaction_that_fails_behind_the_back_of_all_is_an_error_for_who_look
     let mut number = 100;
     let error = loop {
         assert!(number < 1_000, "no compaction has failed");
-        state.write(numbered(number)).unwrap();
+        let written = state.write(numbered(number));
         number += 1;
         let flushed = state.flush().await;
         if let Err(error) = medium.health() {
             break error;
         }
-        // It may have failed between the two.
-        if flushed.is_err() {
+        // It may fail at any moment: whoever comes then is told, and so is who looks.
+        if written.is_err() || flushed.is_err() {
             break medium.health().expect_err("it has failed");
         }
     };
