@@ -80,6 +80,9 @@ whole() { LC_ALL=C awk -v number="$1" 'BEGIN {
     print text
 }'; }
 
+# For the eye alone: what is rounded up to a floor has not reached it.
+rounded() { calculate "printf \"%.2f\", $1"; }
+
 # "goal", "floor" or "below": more is better, or less.
 verdict() { # more|less VALUE FLOOR GOAL
     local sign=">="
@@ -195,8 +198,8 @@ for _ in 1 2 3; do
     measure batch --size 8192 --clients 2 --scopes "$many" --spawn 3 --duration "$duration"
     large=$(calculate "print $large + $(number throughput_per_second)")
 done
-share=$(calculate "printf \"%.2f\", $large / ($small > 0 ? $small : 1)")
-row "$(whole "$many") scopes against 1,000, batch throughput" "$(share_of_peer)" "$share×" "–" "0.7×" "0.9×" \
+share=$(calculate "print $large / ($small > 0 ? $small : 1)")
+row "$(whole "$many") scopes against 1,000, batch throughput" "$(share_of_peer)" "$(rounded "$share")×" "–" "0.7×" "0.9×" \
     "$(verdict more "$share" 0.7 0.9)"
 
 # Calls come at three times the rate that is answered, whatever becomes of them. By turns, as above.
@@ -213,28 +216,29 @@ overloaded() { # WHO shared|apart
         kept=$(calculate "print $kept + $(number throughput_per_second)")
         overloaded_memory=$((overloaded_memory + $(peak_memory)))
     done
-    share=$(calculate "printf \"%.2f\", $kept / ($most > 0 ? $most : 1)")
-    memory=$(calculate "printf \"%.2f\", $overloaded_memory / ($memory > 0 ? $memory : 1)")
+    share=$(calculate "print $kept / ($most > 0 ? $most : 1)")
+    memory=$(calculate "print $overloaded_memory / ($memory > 0 ? $memory : 1)")
     row "three times the load, batches of 1,000 $1: granted in time, against full load" "–" \
-        "$share×, in $memory× the memory" "–" "0.9×, in 1.25×" "–" \
+        "$(rounded "$share")×, in $(rounded "$memory")× the memory" "–" "0.9×, in 1.25×" "–" \
         "$(calculate "print ($share >= 0.9 && $memory <= 1.25 ? \"floor\" : \"**below**\")")"
 }
 overloaded "of one client" shared
 overloaded "of hundreds of clients" apart
 
 measure failover --kills "$kills" --spawn 3
-seconds=$(calculate "printf \"%.2f\", $(quantile p99) / 1000")
-row "kill −9 of the leader → next grant, $kills kills, p99" "–" "$seconds s" "–" "1.5 s" "0.8 s" "$(verdict less "$seconds" 1.5 0.8)"
+seconds=$(calculate "print $(quantile p99) / 1000")
+row "kill −9 of the leader → next grant, $kills kills, p99" "–" "$(rounded "$seconds") s" "–" "1.5 s" "0.8 s" \
+    "$(verdict less "$seconds" 1.5 0.8)"
 
 measure recovery --events "$events" --holds "$holds" --spawn 3
-seconds=$(calculate "printf \"%.2f\", $(quantile max) / 1000")
-row "restart of a node with $(whole "$events") events and $(whole "$holds") live holds" "–" "$seconds s" "–" "10 s" "3 s" \
-    "$(verdict less "$seconds" 10 3)"
+seconds=$(calculate "print $(quantile max) / 1000")
+row "restart of a node with $(whole "$events") events and $(whole "$holds") live holds" "–" "$(rounded "$seconds") s" \
+    "–" "10 s" "3 s" "$(verdict less "$seconds" 10 3)"
 
 sustained() { # WORK WORDS…
     measure batch --size 8192 --clients 2 --spawn 3 "${@:2}"
-    share=$(calculate "printf \"%.2f\", $(number the_last_minute_against_the_first)")
-    row "$1: last minute against the first" "–" "$share×, at $(whole "$(number throughput_per_second)")/s" "–" \
+    share=$(number the_last_minute_against_the_first)
+    row "$1: last minute against the first" "–" "$(rounded "$share")×, at $(whole "$(number throughput_per_second)")/s" "–" \
         "0.8×" "0.95×" "$(verdict more "$share" 0.8 0.95)"
 }
 
