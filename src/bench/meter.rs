@@ -31,7 +31,7 @@ pub struct Outcomes {
     pub refused: u64,
     /// No answer says what became of it.
     pub unknown: u64,
-    /// It reached no node.
+    /// No node has tried it: it reached none, was held back, or was refused for too much work to the last.
     pub unsent: u64,
     /// It should have begun, at the rate that was wanted, and there was nobody free to begin it.
     pub late: u64,
@@ -43,9 +43,9 @@ impl Outcomes {
         self.done + self.partial
     }
 
-    /// Everything that was asked for.
-    pub fn all(&self) -> u64 {
-        self.useful() + self.denied + self.refused + self.unknown + self.unsent + self.late
+    /// What was tried, or may have been. Under overload most is not, and would make the rest look cheap.
+    pub fn tried(&self) -> u64 {
+        self.useful() + self.denied + self.refused + self.unknown
     }
 
     pub(super) fn of_one(outcome: Outcome) -> Self {

@@ -101,7 +101,7 @@ fn node_json(node: &NodeUse, report: &Report) -> Value {
 
 /// None where there are no operations to speak of.
 fn per_operation(report: &Report, total: f64) -> Option<f64> {
-    report.throughput_of.map(|_| total / report.outcomes.all().max(1) as f64)
+    report.throughput_of.map(|_| total / report.outcomes.tried().max(1) as f64)
 }
 
 fn usage_json(usage: &Usage, report: &Report) -> Value {
@@ -269,7 +269,7 @@ mod tests {
             facts: vec![("work", "one reservation per call".to_owned())],
             measured: Duration::from_secs(2),
             throughput_of: Some("reservations"),
-            outcomes: Outcomes { done: 4_000, denied: 1_000, ..Outcomes::default() },
+            outcomes: Outcomes { done: 4_000, denied: 1_000, unsent: 300, late: 20, ..Outcomes::default() },
             calls: 5_000,
             latency_of: "of a call",
             latency,
@@ -293,7 +293,7 @@ mod tests {
         assert!(
             is_about(&json["latency_ms"]["p99.9"], 999.0) && is_about(&json["latency_ms"]["max"], 1_000.0)
         );
-        // Of five thousand operations, denials included.
+        // Of five thousand operations: with denials, without what was not sent.
         assert_eq!(json["nodes"][0]["cpu_us_per_operation"], 200.0);
         assert_eq!(json["nodes"][0]["written_bytes_per_operation"], 2.0);
         assert!(json["nodes"][1].get("cpu_seconds").is_none());
