@@ -307,7 +307,16 @@ mod tests {
     use tonic_types::StatusExt as _;
 
     use super::*;
+    use crate::client::ClientOptions;
+    use crate::client::new_request_id;
     use crate::proto::v1::ERROR_DOMAIN;
+
+    /// What a node says that has not tried it.
+    fn put_off(reason: &str, pause: Duration) -> Status {
+        let mut details = ErrorDetails::with_error_info(reason, ERROR_DOMAIN, HashMap::new());
+        details.set_retry_info(Some(pause));
+        Status::with_error_details(Code::Unavailable, "later", details)
+    }
 
     #[test]
     fn a_pause_is_shortened_to_no_less_than_half() {
@@ -328,11 +337,7 @@ mod tests {
 
     #[test]
     fn a_node_that_has_not_tried_it_says_so_and_when_to_come_again() {
-        let said = |reason| {
-            let mut details = ErrorDetails::with_error_info(reason, ERROR_DOMAIN, HashMap::new());
-            details.set_retry_info(Some(Duration::from_millis(100)));
-            Status::with_error_details(Code::Unavailable, "later", details)
-        };
+        let said = |reason| put_off(reason, Duration::from_millis(100));
         let failure = |status| Failure::of(&status, &Details::of(&status));
         for reason in ["OVERLOADED", "NOT_TRIED"] {
             assert!(matches!(failure(said(reason)), Failure::NotSent), "{reason}");
@@ -341,9 +346,29 @@ mod tests {
         assert!(matches!(failure(said("")), Failure::Ambiguous));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn after_a_long_pause_a_refused_command_is_tried_again_if_a_quarter_of_its_time_is_left() {
+        let timeout = Duration::from_secs(4);
+        let mut ends = [0, 0];
+        // Chance makes each pause take from half of the time to all of it.
+        for seed in 0..32 {
+            let options = ClientOptions { timeout, seed: Some(seed), ..Default::default() };
+            let client = Client::new(&["127.0.0.1:1".to_owned()], options).expect("an address");
+            let begin = Instant::now();
+            let node = async |_, _| match begin.elapsed() {
+                Duration::ZERO => Err(put_off("OVERLOADED", timeout)),
+                _ => Ok(Response::new(())),
+            };
+            let is_granted = client.call(Repeat::Command(new_request_id()), (), node).await.is_ok();
+            assert_eq!(is_granted, begin.elapsed() <= timeout * 3 / 4, "after {:?}", begin.elapsed());
+            ends[usize::from(is_granted)] += 1;
+        }
+        assert!(!ends.contains(&0), "{ends:?}");
+    }
+
     #[test]
     fn a_command_that_no_node_can_have_received_is_not_of_unknown_outcome() {
-        let command = Repeat::Command(super::super::new_request_id());
+        let command = Repeat::Command(new_request_id());
         assert!(matches!(gave_up(command, false, String::new()), ClientError::Unavailable { .. }));
         assert!(matches!(
             gave_up(command, true, String::new()),

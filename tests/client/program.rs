@@ -189,18 +189,22 @@ async fn a_request_id_is_refused_where_it_would_say_nothing() {
     assert_eq!(done.status.code(), Some(2), "{done:?}");
 }
 
+/// Those of the events that the program has printed, each as a line of JSON.
+fn revisions(done: &Output) -> Vec<u64> {
+    text(&done.stdout)
+        .lines()
+        .map(|line| serde_json::from_str::<serde_json::Value>(line).expect("one JSON object"))
+        .map(|event| event["revision"].as_u64().expect("a number"))
+        .collect()
+}
+
 #[tokio::test]
 async fn events_are_one_json_object_per_line() {
     let node = Node::start(vec![]).await;
     let done =
         quorate(&node, &["events", "list", "--from", "7", "--limit", "1500", "--output", "json"]).await;
     assert_eq!(done.status.code(), Some(0), "{done:?}");
-    let revisions: Vec<u64> = text(&done.stdout)
-        .lines()
-        .map(|line| serde_json::from_str::<serde_json::Value>(line).expect("one JSON object"))
-        .map(|event| event["revision"].as_u64().expect("a number"))
-        .collect();
-    assert_eq!(revisions, (7..1507).collect::<Vec<_>>());
+    assert_eq!(revisions(&done), (7..1507).collect::<Vec<_>>());
 }
 
 #[tokio::test]
@@ -222,12 +226,7 @@ async fn the_program_shows_what_a_watch_brings_until_it_has_caught_up() {
     let arguments = ["events", "tail", "--from", "7", "--until-caught-up", "--output", "json"];
     let done = quorate(&node, &arguments).await;
     assert_eq!(done.status.code(), Some(0), "{done:?}");
-    let revisions: Vec<u64> = text(&done.stdout)
-        .lines()
-        .map(|line| serde_json::from_str::<serde_json::Value>(line).expect("one JSON object"))
-        .map(|event| event["revision"].as_u64().expect("a number"))
-        .collect();
-    assert_eq!(revisions, [7, 8, 9]);
+    assert_eq!(revisions(&done), [7, 8, 9]);
     assert_eq!(node.watched_from(), [7]);
 }
 
