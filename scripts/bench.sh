@@ -80,8 +80,8 @@ whole() { LC_ALL=C awk -v number="$1" 'BEGIN {
     print text
 }'; }
 
-# For the eye alone: what is rounded up to a floor has not reached it.
-rounded() { calculate "printf \"%.2f\", $1"; }
+# For display only: verdicts take the value as it was measured.
+rounded() { calculate "printf \"%.3f\", $1"; }
 
 # "goal", "floor" or "below": more is better, or less.
 verdict() { # more|less VALUE FLOOR GOAL
