@@ -28,17 +28,13 @@ listen_of() {
 
 QUORATE_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-# Exported flags replace those of .cargo/config.toml: the build would be another one, and compile
-# everything once more.
-for quorate_flags in RUSTFLAGS CARGO_ENCODED_RUSTFLAGS CARGO_BUILD_RUSTFLAGS; do
-    if [[ -n ${!quorate_flags:-} ]]; then
-        quorate_flags="$quorate_flags is set and would replace the flags of .cargo/config.toml; run: unset $quorate_flags"
-        # The shell of somebody who tries things stays open.
-        [[ $- != *i* ]] || { echo "$quorate_flags" >&2 && return 1; }
-        die "$quorate_flags"
-    fi
-done
-unset quorate_flags
+# Exported flags replace those of .cargo/config.toml, which the simulation needs.
+if [[ -n ${CARGO_ENCODED_RUSTFLAGS+set} && $CARGO_ENCODED_RUSTFLAGS != *tokio_unstable* ]]; then
+    export CARGO_ENCODED_RUSTFLAGS=${CARGO_ENCODED_RUSTFLAGS:+$CARGO_ENCODED_RUSTFLAGS$'\x1f'}--cfg$'\x1f'tokio_unstable
+fi
+if [[ -n ${RUSTFLAGS+set} && $RUSTFLAGS != *tokio_unstable* ]]; then
+    export RUSTFLAGS="$RUSTFLAGS --cfg tokio_unstable"
+fi
 
 if [[ -z ${CARGO_TARGET_DIR:-} ]]; then
     CARGO_TARGET_DIR=${QUORATE_TARGET_DIR:-${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/quorate/target}
@@ -65,7 +61,7 @@ use_rocksdb() {
         rocksdb_versions
         sed -n '/^flags=(/,$p' "$QUORATE_ROOT/scripts/rocksdb.sh"
     } | sha256sum)
-    QUORATE_ROCKSDB=$CARGO_TARGET_DIR/rocksdb/${made_of:0:16}
+    QUORATE_ROCKSDB=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}/rocksdb/${made_of:0:16}
     if [[ -f $QUORATE_ROCKSDB/librocksdb.a ]]; then
         export ROCKSDB_LIB_DIR=$QUORATE_ROCKSDB ROCKSDB_STATIC=1
     else

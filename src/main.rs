@@ -55,11 +55,10 @@ fn start(arguments: &StartArgs) -> ExitCode {
         return fail(&error.to_string());
     }
     abort_on_panic();
-    // Without a LIFO slot a task that was just woken can be taken by any worker. Otherwise a worker
-    // that is busy with the disk would keep the consensus engine waiting.
+    // A task in a worker's LIFO slot cannot be stolen, so blocking work must go through `long_work`, which hands
+    // the slot over. Otherwise it would keep the consensus engine waiting.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(config.workers.unwrap_or_else(processors))
-        .disable_lifo_slot()
         .enable_all()
         .build();
     let runtime = match runtime {

@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# Builds the program of another commit with this checkout's release profile, and prints its path. The result is
+# cached by commit and profile.
+#
+#   scripts/build-commit.sh COMMIT
+set -euo pipefail
+# shellcheck source=scripts/env.sh
+source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
+cd "$QUORATE_ROOT"
+
+(($# == 1)) || die "usage: scripts/build-commit.sh COMMIT"
+commit=$(git rev-parse --verify --quiet "$1^{commit}") ||
+    die "there is no commit $1 here; a shallow clone needs: git fetch --unshallow"
+profile=$(sed -n '/^\[profile\.release\]/,/^$/p' Cargo.toml)
+cache=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}
+made_with=$({ echo "$profile ${RUSTFLAGS:-}" && rustc -V; } | cksum | cut -d ' ' -f 1)
+program=$cache/commits/$commit-$made_with/quorate
+
+if [[ ! -x $program ]]; then
+    set_up >&2
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    git archive "$commit" | tar -x -C "$work"
+    cd "$work"
+    # Built alike: its profiles give way to ours.
+    awk '/^\[/ { skip = /^\[profile\./ } !skip' Cargo.toml >manifest
+    printf '%s\n' "$profile" | cat manifest - >Cargo.toml
+    # Cargo would take one checkout's artefacts for the other's if both had the same name and version.
+    sed -i "/^name = \"quorate\"$/{n;s/^\(version = \"[^\"]*\)\"/\1+${commit:0:7}\"/;}" Cargo.toml Cargo.lock
+    echo "Building ${commit:0:7}." >&2
+    CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target cargo build --release --locked --quiet --bin quorate >&2
+    mkdir -p "${program%/*}"
+    cp target/release/quorate "$program.new"
+    mv "$program.new" "$program"
+fi
+echo "$program"
