@@ -23,7 +23,7 @@ Faults go on until each kind has happened, for at least 60 seconds, and until th
   --seed S         where all chance comes from; printed when it is not given
   --faults LIST    these kinds alone, joined by commas: "kill-leader,cut-follower"
   --power          the end of a process is a loss of power: what RocksDB had written and not synced
-                   is gone. The nodes are those of power/, which has files for it
+                   is gone. The nodes are those of tests/power, which has files for it
   --other REVISION another version of the program, built from that revision of git: nodes go back and
                    forth between the two, one at a time
   --loopback       no namespaces, no mounts: without the faults that need them
@@ -58,7 +58,7 @@ while (($# > 0)); do
         other=$2
         shift
         ;;
-    --power) export QUORATE_CHAOS_POWER=$CARGO_TARGET_DIR/release/quorate-power ;;
+    --power) export QUORATE_CHAOS_POWER=$CARGO_TARGET_DIR/debug/examples/quorate-power ;;
     --loopback) export QUORATE_CHAOS_LOOPBACK=yes ;;
     --keep) export QUORATE_CHAOS_KEEP=yes ;;
     -h | --help)

@@ -56,7 +56,7 @@ wait_until() { # SECONDS COMMAND…
 }
 
 etcd_peer() {
-    local program=$CARGO_TARGET_DIR/peers/release/quorate-peer-etcd node cluster endpoints line
+    local program=$CARGO_TARGET_DIR/peers/release/examples/quorate-peer-etcd node cluster endpoints line
     if ! command -v etcd >/dev/null; then
         say etcd_unary_64 "not installed"
         say etcd_unary_1 "not installed"
@@ -67,7 +67,7 @@ etcd_peer() {
         say etcd_unary_1 "protoc is not installed, which its client needs"
         return
     fi
-    cargo build --release --locked --quiet --manifest-path "$HERE/etcd/Cargo.toml" --target-dir "$CARGO_TARGET_DIR/peers" >&2
+    cargo build --release --examples --locked --quiet --manifest-path "$HERE/etcd/Cargo.toml" --target-dir "$CARGO_TARGET_DIR/peers" >&2
     cluster=n1=http://127.0.0.1:23801,n2=http://127.0.0.1:23802,n3=http://127.0.0.1:23803
     endpoints=http://127.0.0.1:23791,http://127.0.0.1:23792,http://127.0.0.1:23793
     for node in 1 2 3; do

@@ -11,6 +11,8 @@
 //!    ▲                │                                        │
 //!    └── outcome ─────┘◀───────────────────────────────────────┴─▶ event block, one atomic write
 //! ```
+//!
+//! With `default-features = false` the crate is [`client`] and [`proto`] alone, and needs no C or C++ compiler.
 
 // Only here and not in Cargo.toml: a test may unwrap, and its helpers are nobody's interface.
 #![forbid(unsafe_code)]
@@ -18,23 +20,44 @@
 #![warn(clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
-pub mod api;
-pub mod audit;
-pub mod bench;
-pub mod cli;
 pub mod client;
-pub mod clock;
-pub mod codec;
-pub mod config;
-pub mod ledger;
-pub mod long_work;
-pub mod net;
-pub mod node;
+mod describe;
 pub mod planted;
-pub mod projection;
 pub mod proto;
+
+#[cfg(feature = "server")]
+pub mod api;
+#[cfg(feature = "server")]
+pub mod audit;
+#[cfg(feature = "server")]
+pub mod bench;
+#[cfg(feature = "server")]
+pub mod cli;
+#[cfg(feature = "server")]
+pub mod clock;
+#[cfg(feature = "server")]
+pub mod codec;
+#[cfg(feature = "server")]
+pub mod config;
+#[cfg(feature = "server")]
+pub mod ledger;
+#[cfg(feature = "server")]
+pub mod long_work;
+#[cfg(feature = "server")]
+pub mod net;
+#[cfg(feature = "server")]
+pub mod node;
+#[cfg(feature = "server")]
+pub mod projection;
+#[cfg(feature = "server")]
+mod proof;
+#[cfg(feature = "server")]
 pub mod raft;
+#[cfg(feature = "server")]
 pub mod rng;
+#[cfg(feature = "server")]
 pub mod server;
+#[cfg(feature = "server")]
 pub mod store;
+#[cfg(feature = "server")]
 pub mod telemetry;

@@ -10,10 +10,12 @@ use std::path::Path;
 use std::path::PathBuf;
 
 /// Each top-level module with the modules of this crate that it may import.
-const IMPORTS: [(&str, &[&str]); 20] = [
+const IMPORTS: &[(&str, &[&str])] = &[
     ("planted", &[]),
     ("ledger", &[]),
     ("codec", &["ledger", "proto"]),
+    ("describe", &["proto"]),
+    ("proof", &["ledger", "codec"]),
     ("store", &["long_work"]),
     ("net", &[]),
     ("clock", &[]),
@@ -22,21 +24,25 @@ const IMPORTS: [(&str, &[&str]); 20] = [
     ("proto", &[]),
     ("long_work", &[]),
     ("raft", &["ledger", "codec", "store", "net", "proto", "clock", "long_work"]),
-    ("projection", &["ledger", "codec", "store", "proto"]),
+    ("projection", &["ledger", "codec", "proof", "describe", "store", "proto"]),
     ("rng", &[]),
     // What nodes relay to each other is protobuf, like what Raft sends.
-    ("node", &["raft", "projection", "ledger", "clock", "rng", "codec", "store", "proto", "long_work"]),
-    ("api", &["node", "projection", "codec", "ledger", "store", "proto", "long_work"]),
-    ("client", &["proto", "codec"]),
-    ("audit", &["ledger", "codec", "proto"]),
+    (
+        "node",
+        &["raft", "projection", "ledger", "clock", "rng", "codec", "proof", "store", "proto", "long_work"],
+    ),
+    ("api", &["node", "projection", "codec", "describe", "ledger", "store", "proto", "long_work"]),
+    ("client", &["proto", "describe"]),
+    ("audit", &["ledger", "codec", "proof", "proto"]),
     // A client that asks for much; it also measures the rules by themselves.
-    ("bench", &["client", "ledger"]),
-    ("cli", &["client", "audit", "bench", "codec", "proto", "config"]),
-    ("server", &ALL),
+    ("bench", &["client", "describe", "ledger"]),
+    ("cli", &["client", "audit", "bench", "codec", "proof", "describe", "proto", "config"]),
+    ("server", ALL),
 ];
 
 /// What the composition root wires together.
-const ALL: [&str; 18] = [
+const ALL: &[&str] = &[
+    "proof",
     "ledger",
     "codec",
     "store",
@@ -191,7 +197,8 @@ impl<'a> File<'a> {
     }
 
     fn check(&self, whole_file_is_test: bool) -> Vec<Violation> {
-        if ROOTS.contains(&self.name) {
+        // Old public paths point wherever their items have moved.
+        if ROOTS.contains(&self.name) || self.name.ends_with("/compat.rs") {
             return Vec::new();
         }
         let own = self.module()[0];

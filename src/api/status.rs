@@ -18,7 +18,7 @@ use super::call::Failure;
 use crate::codec::rejection::encode;
 use crate::codec::rejection::encode_blocking;
 use crate::codec::rejection::shorten;
-use crate::codec::tell;
+use crate::describe;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::rejection::Blocking;
@@ -61,12 +61,12 @@ pub(super) fn told(failure: &Failure, characters: usize) -> Told {
         Failure::Failed(error) => (error.kind.code(), failure_reason(error.kind)),
     };
     let message = match failure {
-        Failure::Malformed(error) => tell::sentence(&encode(&Rejection::Malformed(error.clone()))),
+        Failure::Malformed(error) => describe::sentence(&encode(&Rejection::Malformed(error.clone()))),
         Failure::Rejected { rejection, .. } => {
             let mut rejection = encode(rejection);
             // What is not told need not be put into words; a word takes more than what it tells of.
             shorten(&mut rejection, characters);
-            tell::sentence(&rejection)
+            describe::sentence(&rejection)
         }
         Failure::Failed(error) => error.problem.clone(),
     };
@@ -187,7 +187,7 @@ fn quota_failure(blocking: &[Blocking]) -> ErrorDetails {
     let mut details = ErrorDetails::new();
     for blocking in blocking.iter().take(MAX_VIOLATIONS) {
         let subject = format!("{}:{}", blocking.quota.scope, blocking.quota.resource);
-        let description = shortened(&tell::blocking_text(&encode_blocking(blocking), None), MAX_TEXT);
+        let description = shortened(&describe::blocking_text(&encode_blocking(blocking), None), MAX_TEXT);
         details.add_quota_failure_violation(shortened(&subject, MAX_TEXT), description);
     }
     details

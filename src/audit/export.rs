@@ -19,8 +19,8 @@ use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::event::Recorded;
 use crate::codec::json;
-use crate::codec::merkle;
-use crate::codec::merkle::Hash;
+use crate::proof::merkle;
+use crate::proof::merkle::Hash;
 use crate::proto::v1;
 use crate::proto::v1::export_record::Record;
 

@@ -15,17 +15,17 @@ use crate::codec::digest::StateDigest;
 use crate::codec::event;
 use crate::codec::event::Position;
 use crate::codec::event::Recorded;
-use crate::codec::merkle;
-use crate::codec::merkle::Hash;
-use crate::codec::merkle::Nodes;
-use crate::codec::note;
-use crate::codec::note::Checkpoint;
-use crate::codec::note::NoteSigner;
-use crate::codec::note::SignedNote;
 use crate::ledger;
 use crate::ledger::Request;
 use crate::ledger::RequestId;
 use crate::ledger::State;
+use crate::proof::merkle;
+use crate::proof::merkle::Hash;
+use crate::proof::merkle::Nodes;
+use crate::proof::signed_note;
+use crate::proof::signed_note::Checkpoint;
+use crate::proof::signed_note::NoteSigner;
+use crate::proof::signed_note::SignedNote;
 use crate::proto::v1;
 use crate::proto::v1::export_record::Record;
 use prost::Message as _;
@@ -33,7 +33,7 @@ use prost::Message as _;
 const NOW: u64 = 1_767_225_600_000;
 
 fn signer() -> NoteSigner {
-    NoteSigner::new(note::signer_name("main", 1), &[7; 32])
+    NoteSigner::new(signed_note::signer_name("main", 1), &[7; 32])
 }
 
 /// A ledger with its events, and its state after each log entry.
@@ -79,7 +79,7 @@ impl Ledger {
         let (_, time, state) =
             *self.states.iter().find(|state| state.0 == size).expect("the end of an entry");
         let root = merkle::root(&self.leaves(), size).unwrap();
-        Checkpoint { origin: note::origin("main"), size, root, time, state }
+        Checkpoint { origin: signed_note::origin("main"), size, root, time, state }
     }
 
     fn note(&self, size: u64) -> SignedNote {
@@ -96,7 +96,7 @@ impl Ledger {
         let edge = merkle::Edge::of(&leaves, from - 1).unwrap();
         let header = v1::ExportHeader {
             format: 1,
-            origin: note::origin("main"),
+            origin: signed_note::origin("main"),
             from_revision: from,
             edge: edge.nodes().iter().map(|hash| hash.0.to_vec()).collect(),
         };
@@ -226,7 +226,7 @@ fn without_a_key_that_of_the_export_is_believed_and_that_is_said() {
     let bytes = written(Form::Json, &ledger.records(1, ledger.size()));
     let report = verify(bytes.as_slice(), &[], &[], false).expect("it verifies");
     assert!(!report.is_trusted);
-    let other = NoteSigner::new(note::signer_name("main", 1), &[8; 32]).verifier();
+    let other = NoteSigner::new(signed_note::signer_name("main", 1), &[8; 32]).verifier();
     assert!(verify(bytes.as_slice(), &[other], &[], false).is_err());
 }
 
@@ -414,7 +414,7 @@ fn a_forged_checkpoint_is_refused() {
         problem(&records)
     };
     let right = ledger.checkpoint(size);
-    let forger = NoteSigner::new(note::signer_name("main", 1), &[9; 32]);
+    let forger = NoteSigner::new(signed_note::signer_name("main", 1), &[9; 32]);
     assert!(with_note(forger.sign(&right.to_string())).contains("none of the given keys has signed it"));
     let text = signer().sign(&right.to_string()).replace("time 1", "time 2");
     assert!(with_note(text).contains("is not of this text"));
@@ -425,7 +425,9 @@ fn a_forged_checkpoint_is_refused() {
         sign(Checkpoint { state: ledger.states[0].2, ..right.clone() }).contains("the state after event")
     );
     assert!(sign(Checkpoint { time: 1, ..right.clone() }).contains("the log time"));
-    assert!(sign(Checkpoint { origin: note::origin("other"), ..right.clone() }).contains("quorate/other"));
+    assert!(
+        sign(Checkpoint { origin: signed_note::origin("other"), ..right.clone() }).contains("quorate/other")
+    );
     assert!(sign(Checkpoint { size: size + 1, ..right.clone() }).contains("nothing shows"));
 }
 
@@ -450,7 +452,7 @@ fn checkpoints_from_before_must_fit() {
         refused(Checkpoint { state: ledger.states[0].2, ..before.clone() }).contains("state after event 6")
     );
     assert!(refused(Checkpoint { size: 99, ..before.clone() }).contains("99 events cannot be compared"));
-    let stranger = NoteSigner::new(note::signer_name("main", 2), &[2; 32]).sign(&before.to_string());
+    let stranger = NoteSigner::new(signed_note::signer_name("main", 2), &[2; 32]).sign(&before.to_string());
     assert!(verify(bytes.as_slice(), &keys, &[stranger.parse().expect("a note")], false).is_err());
 }
 

@@ -15,15 +15,15 @@ use super::replay::Replay;
 use crate::codec::block;
 use crate::codec::digest::StateDigest;
 use crate::codec::event::Recorded;
-use crate::codec::merkle;
-use crate::codec::merkle::Edge;
-use crate::codec::merkle::Hash;
-use crate::codec::note::Checkpoint;
-use crate::codec::note::NoteError;
-use crate::codec::note::NoteVerifier;
-use crate::codec::note::SignedNote;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
+use crate::proof::merkle;
+use crate::proof::merkle::Edge;
+use crate::proof::merkle::Hash;
+use crate::proof::signed_note::Checkpoint;
+use crate::proof::signed_note::NoteError;
+use crate::proof::signed_note::NoteVerifier;
+use crate::proof::signed_note::SignedNote;
 use crate::proto::v1;
 
 /// The format of exports that this program writes and reads.

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use tonic::Code;
 
 use crate::client::ClientError;
-use crate::client::tell;
 use crate::client::v1;
+use crate::describe;
 
 /// The longest latency that is told from longer ones: an hour, in nanoseconds.
 const LONGEST_NS: u64 = 3_600_000_000_000;
@@ -99,7 +99,7 @@ impl Outcome {
 
     pub(super) fn of_error(error: &ClientError) -> Self {
         match error {
-            ClientError::Rejected { rejection: Some(rejection), .. } if tell::is_denial(rejection) => {
+            ClientError::Rejected { rejection: Some(rejection), .. } if describe::is_denial(rejection) => {
                 Self::Denied
             }
             ClientError::Rejected { .. } | ClientError::Invalid { .. } => Self::Refused,
@@ -114,7 +114,7 @@ impl Outcome {
         match (&result.result, Code::from_i32(result.code)) {
             (Some(Answer::Reserve(response)), Code::Ok) => Self::of_reserve(response),
             (_, Code::Ok) => Self::Done,
-            (Some(Answer::Rejection(rejection)), _) if tell::is_denial(rejection) => Self::Denied,
+            (Some(Answer::Rejection(rejection)), _) if describe::is_denial(rejection) => Self::Denied,
             _ if result.reason.is_empty() && result.code != Code::InvalidArgument as i32 => Self::Unknown,
             _ => Self::Refused,
         }

@@ -34,12 +34,12 @@ use crate::client::v1;
 use crate::client::v1::export_record::Record;
 use crate::client::v1::get_proof_request::Of;
 use crate::codec::block;
-use crate::codec::merkle;
-use crate::codec::merkle::Hash;
-use crate::codec::note::Checkpoint;
-use crate::codec::note::NoteError;
-use crate::codec::note::NoteVerifier;
-use crate::codec::note::SignedNote;
+use crate::proof::merkle;
+use crate::proof::merkle::Hash;
+use crate::proof::signed_note::Checkpoint;
+use crate::proof::signed_note::NoteError;
+use crate::proof::signed_note::NoteVerifier;
+use crate::proof::signed_note::SignedNote;
 
 /// So many pages of an export are put into words while others come.
 const PAGES_UNDER_WAY: usize = 2;

@@ -22,10 +22,10 @@ use super::reserve::granted;
 use crate::client::ClientError;
 use crate::client::code_name;
 use crate::client::number_commands;
-use crate::client::tell;
 use crate::client::v1;
 use crate::client::v1::batch_result::Result as Answer;
 use crate::client::v1::rejection::Reason;
+use crate::describe;
 
 /// How many commands of an independent batch are sent at once.
 const CHUNK: usize = 1_000;
@@ -286,8 +286,8 @@ fn is_unknown(result: &v1::BatchResult) -> bool {
 fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64) -> String {
     match &result.result {
         Some(Answer::Rejection(rejection)) => {
-            let reasons = tell::reasons_at(rejection, Some(now_ms));
-            format!("{}: {}", tell::label(rejection), reasons.join(" | "))
+            let reasons = describe::reasons_at(rejection, Some(now_ms));
+            format!("{}: {}", describe::label(rejection), reasons.join(" | "))
         }
         Some(Answer::Reserve(response)) => {
             let reserve = match &command.command {
@@ -312,7 +312,7 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::tell::tests::denied;
+    use crate::describe::tests::denied;
 
     fn failed(code: Code, reason: &str) -> v1::BatchResult {
         v1::BatchResult { code: code as i32, reason: reason.into(), ..Default::default() }

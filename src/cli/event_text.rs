@@ -8,11 +8,11 @@ use super::policy::change_text;
 use super::policy::limit_text;
 use super::policy::policy_text;
 use super::times::utc;
-use crate::client::tell;
-use crate::client::tell::over_text;
 use crate::client::v1;
 use crate::client::v1::event::Body;
 use crate::client::v1::scheduled::Plan;
+use crate::describe;
+use crate::describe::over_text;
 
 /// One event in one line: revision, time, actor, what happened.
 pub(super) fn line(event: &v1::Event) -> String {
@@ -112,7 +112,7 @@ fn quota_event(event: &v1::Event, body: &Body) -> Option<String> {
         }
         Body::ScheduleFailed(failed) => {
             let name = quota(failed.scope_id, failed.resource_id);
-            let why = failed.rejection.as_ref().map(|rejection| tell::reasons(rejection).join(" | "));
+            let why = failed.rejection.as_ref().map(|rejection| describe::reasons(rejection).join(" | "));
             let why = why.unwrap_or_default();
             format!(
                 "dropped what {} scheduled for {name}: {why} (version {})",
@@ -246,9 +246,9 @@ fn refused(rejected: &v1::Rejected) -> String {
     match &rejected.rejection {
         Some(rejection) => format!(
             "{} {}: {}",
-            tell::label(rejection),
+            describe::label(rejection),
             rejected.command,
-            tell::reasons(rejection).join(" | ")
+            describe::reasons(rejection).join(" | ")
         ),
         None => format!("rejected {}", rejected.command),
     }
@@ -364,7 +364,7 @@ fn signed(change: &str) -> String {
 mod tests {
     use super::*;
     use crate::cli::policy::tests::amount;
-    use crate::client::tell::tests::denied;
+    use crate::describe::tests::denied;
 
     fn event(body: Body) -> v1::Event {
         v1::Event {

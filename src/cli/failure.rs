@@ -15,9 +15,9 @@ use crate::audit::AuditError;
 use crate::bench::BenchError;
 use crate::client::ClientError;
 use crate::client::code_name;
-use crate::client::tell;
 use crate::client::v1;
 use crate::client::v1::rejection::Reason;
+use crate::describe;
 
 pub(super) const ERROR: u8 = 1;
 pub(super) const USAGE: u8 = 2;
@@ -146,7 +146,7 @@ impl Failure {
 /// The exit code of a refusal.
 pub(super) fn rejected_code(code: Code, rejection: Option<&v1::Rejection>) -> u8 {
     match code {
-        _ if rejection.is_some_and(tell::is_denial) => DENIED,
+        _ if rejection.is_some_and(describe::is_denial) => DENIED,
         Code::InvalidArgument => USAGE,
         Code::Aborted | Code::AlreadyExists | Code::FailedPrecondition => CONFLICT,
         _ => ERROR,
@@ -154,13 +154,13 @@ pub(super) fn rejected_code(code: Code, rejection: Option<&v1::Rejection>) -> u8
 }
 
 fn explain(rejection: &v1::Rejection, now_ms: u64) -> String {
-    let label = tell::label(rejection);
-    let reasons = tell::reasons_at(rejection, Some(now_ms));
+    let label = describe::label(rejection);
+    let reasons = describe::reasons_at(rejection, Some(now_ms));
     let reasons: Vec<String> = reasons.iter().map(|reason| one_line(reason)).collect();
     match &rejection.reason {
         Some(Reason::Denied(denied)) => {
             let lines: String = reasons.iter().map(|reason| format!("  {reason}\n")).collect();
-            format!("{label}: {}\n{lines}", one_line(&tell::denial_headline(denied)))
+            format!("{label}: {}\n{lines}", one_line(&describe::denial_headline(denied)))
         }
         _ => reasons.iter().map(|reason| format!("{label}: {reason}\n")).collect(),
     }
@@ -211,9 +211,9 @@ mod tests {
     use tonic::Status;
 
     use super::*;
-    use crate::client::tell::tests::denied;
-    use crate::client::tell::tests::quota;
-    use crate::client::tell::tests::rejection;
+    use crate::describe::tests::denied;
+    use crate::describe::tests::quota;
+    use crate::describe::tests::rejection;
 
     fn rejected(code: Code, rejection: Option<v1::Rejection>) -> Failure {
         Failure::Client(ClientError::Rejected {

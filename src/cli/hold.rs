@@ -19,8 +19,8 @@ use super::reserve::warnings;
 use super::times::span;
 use super::times::utc;
 use super::times::utc_and_distance;
-use crate::client::tell::hold_state;
 use crate::client::v1;
+use crate::describe::hold_state;
 
 #[derive(Debug, Args)]
 pub(super) struct HoldName {

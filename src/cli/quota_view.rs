@@ -20,10 +20,10 @@ use super::read::ReadArgs;
 use super::times::distance;
 use super::times::span_text;
 use super::times::utc_and_distance;
-use crate::client::tell::lock_text;
-use crate::client::tell::rule_text;
 use crate::client::v1;
 use crate::client::v1::scheduled::Plan;
+use crate::describe::lock_text;
+use crate::describe::rule_text;
 
 #[derive(Debug, Args)]
 pub struct GetQuotaArgs {

@@ -11,8 +11,8 @@ use super::output::one_line;
 use super::output::replayed;
 use super::times::span;
 use super::times::utc_and_distance;
-use crate::client::tell::over_text;
 use crate::client::v1;
+use crate::describe::over_text;
 
 const EXAMPLES: &str = "\
 Examples:

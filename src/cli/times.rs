@@ -6,9 +6,9 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-pub(super) use crate::client::tell::distance;
-pub(super) use crate::client::tell::span_text;
-pub(super) use crate::client::tell::utc;
+pub(super) use crate::describe::distance;
+pub(super) use crate::describe::span_text;
+pub(super) use crate::describe::utc;
 
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;

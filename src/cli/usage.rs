@@ -373,7 +373,7 @@ impl DenialsArgs {
             let rows = response.denials.iter().map(|denial| {
                 let rule = match denial.rule() {
                     v1::Rule::Unspecified => "-".to_owned(),
-                    rule => crate::client::tell::rule_text(rule).to_owned(),
+                    rule => crate::describe::rule_text(rule).to_owned(),
                 };
                 vec![
                     denial.count.to_string(),

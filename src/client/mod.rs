@@ -37,10 +37,13 @@ pub use self::nodes::channel_settings;
 pub use self::read::Read;
 use self::retry::Jitter;
 use self::window::Window;
-/// What a rejection says, in words.
-pub use crate::codec::tell;
 /// The messages that the methods take and return.
 pub use crate::proto::v1;
+
+/// What a rejection says, in words.
+pub mod tell {
+    pub use crate::describe::*;
+}
 
 /// The most that one reply may weigh.
 pub const DECODE_LIMIT_BYTES: usize = 16 * 1024 * 1024;

@@ -4,13 +4,12 @@
 //! or a [`Malformed`] that names the field. Bytes from the log or the disk go through the same
 //! functions, but there a problem is [`Corrupt`]: a fault of this node.
 //!
-//! What is read by people is here too: `tell` says a rejection in words, for nodes and for clients.
-//!
 //! Knows nothing of rules, transport or storage engines.
 
 pub mod batch;
 pub mod block;
 pub mod command;
+mod compat;
 pub mod counted;
 pub mod digest;
 pub mod event;
@@ -21,8 +20,6 @@ pub mod json;
 pub mod keys;
 pub mod local;
 mod mask;
-pub mod merkle;
-pub mod note;
 pub mod number;
 pub mod packed;
 pub mod plan;
@@ -30,7 +27,6 @@ pub mod policy;
 pub mod rejection;
 pub mod rows;
 pub mod sha256;
-pub mod tell;
 #[cfg(test)]
 mod tests;
 pub mod verdict;
@@ -38,6 +34,8 @@ pub mod view;
 
 use std::fmt;
 
+#[doc(hidden)]
+pub use self::compat::*;
 use crate::ledger::Malformed;
 
 /// Bytes that should have been written by this program cannot be understood: a fault.

@@ -31,7 +31,7 @@ impl Sha256 {
 }
 
 /// Over all parts, one after the other.
-pub(super) fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+pub(crate) fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     let mut hasher = Sha256::default();
     parts.iter().for_each(|part| hasher.update(part));
     hasher.finish()
@@ -41,7 +41,7 @@ pub(super) fn sha256(parts: &[&[u8]]) -> [u8; 32] {
 const MANY: usize = 5;
 
 /// The hash of each message behind a beginning that they have in common.
-pub(super) fn sha256_of_each(beginning: &[u8], messages: &[&[u8]]) -> Vec<[u8; 32]> {
+pub(crate) fn sha256_of_each(beginning: &[u8], messages: &[&[u8]]) -> Vec<[u8; 32]> {
     static FASTER: LazyLock<Option<HashMany>> = LazyLock::new(|| faster().filter(is_right));
     let mut hashes = vec![[0; 32]; messages.len()];
     let hash_many = FASTER.filter(|_| messages.len() >= MANY).unwrap_or(one_by_one);

@@ -18,16 +18,16 @@ use tokio::time::timeout_at;
 use super::Error;
 use super::ErrorKind;
 use super::Node;
-use crate::codec::merkle;
-use crate::codec::merkle::Hash;
-use crate::codec::note;
-use crate::codec::note::Checkpoint;
 use crate::ledger::Revision;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::projection::ProjectionError;
 use crate::projection::proofs;
 use crate::projection::proofs::Tree;
+use crate::proof::merkle;
+use crate::proof::merkle::Hash;
+use crate::proof::signed_note;
+use crate::proof::signed_note::Checkpoint;
 use crate::raft::Member;
 use crate::raft::NodeId;
 
@@ -113,7 +113,7 @@ impl Node {
         let late = u64::from(planted(Bug::CheckpointOfAnotherSize));
         let root = self.with_tree(|tree| tree.root(digested.revision.saturating_sub(late)))?;
         Ok(Checkpoint {
-            origin: note::origin(self.cluster()),
+            origin: signed_note::origin(self.cluster()),
             size: digested.revision,
             root,
             time: digested.time,

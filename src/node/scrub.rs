@@ -12,12 +12,12 @@ use super::Node;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::event::stored::Stored;
-use crate::codec::merkle;
 use crate::ledger::Revision;
 use crate::long_work::aside;
 use crate::projection::ProjectionError;
 use crate::projection::proofs;
 use crate::projection::proofs::Tree;
+use crate::proof::merkle;
 
 /// How much is read at a time, unless one log entry led to more. That is little: no command should take longer
 /// because of it.

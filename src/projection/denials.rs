@@ -17,7 +17,7 @@ use super::views::Views;
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Happened;
 use crate::codec::local;
-use crate::codec::tell;
+use crate::describe;
 use crate::ledger::LogTime;
 use crate::ledger::Path;
 use crate::ledger::Revision;
@@ -98,7 +98,7 @@ fn kind_of(key: &[u8]) -> Option<Kind> {
 
 /// What a rejection is counted as: once for each quota that it names.
 fn kinds(rejection: &v1::Rejection) -> Vec<Kind> {
-    let reason = tell::label(rejection).to_owned();
+    let reason = describe::label(rejection).to_owned();
     let of = |rule: i32, scope: &str, resource: &str| Kind {
         reason: reason.clone(),
         rule: u8::try_from(rule).unwrap_or(0),

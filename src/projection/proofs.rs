@@ -14,13 +14,13 @@ use super::ProjectionError;
 use super::views::ViewBatch;
 use super::views::Views;
 use crate::codec::Corrupt;
-use crate::codec::merkle;
-use crate::codec::merkle::Edge;
-use crate::codec::merkle::Hash;
-use crate::codec::merkle::Nodes;
 use crate::ledger::Revision;
 use crate::planted::Bug;
 use crate::planted::planted;
+use crate::proof::merkle;
+use crate::proof::merkle::Edge;
+use crate::proof::merkle::Hash;
+use crate::proof::merkle::Nodes;
 use crate::store::Space;
 use crate::store::StateStore;
 

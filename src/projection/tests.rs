@@ -25,8 +25,6 @@ use crate::codec::event;
 use crate::codec::event::Position;
 use crate::codec::keys;
 use crate::codec::local;
-use crate::codec::merkle;
-use crate::codec::merkle::Edge;
 use crate::ledger;
 use crate::ledger::Command;
 use crate::ledger::HoldId;
@@ -40,6 +38,8 @@ use crate::projection::proofs::Tree;
 use crate::projection::runner::Next;
 use crate::projection::runner::Runner;
 use crate::projection::usage::Period;
+use crate::proof::merkle;
+use crate::proof::merkle::Edge;
 use crate::proto::storage::v1 as storage;
 use crate::proto::v1;
 use crate::proto::v1::event::Body;
@@ -535,7 +535,7 @@ fn check_denials(source: &Source) {
                 }
             }
             _ => {
-                let label = crate::codec::tell::label(rejection).to_owned();
+                let label = crate::describe::label(rejection).to_owned();
                 *expected.entry((label, String::new())).or_default() += 1;
             }
         }

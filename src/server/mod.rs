@@ -20,8 +20,6 @@ use tonic_health::server::HealthReporter;
 
 use crate::api;
 use crate::clock::Clock;
-use crate::codec::note;
-use crate::codec::note::NoteSigner;
 use crate::config::Config;
 use crate::net::Listener;
 use crate::net::Net;
@@ -31,6 +29,8 @@ use crate::node::newcomer;
 use crate::node::relay::RelayService;
 use crate::node::retention::Retention;
 use crate::planted;
+use crate::proof::signed_note;
+use crate::proof::signed_note::NoteSigner;
 use crate::proto::peer::v1::raft_server::RaftServer;
 use crate::proto::peer::v1::relay_server::RelayServer;
 use crate::proto::v1;
@@ -126,7 +126,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
             secret
         }
     };
-    let signer = NoteSigner::new(note::signer_name(&config.cluster, config.node_id), &secret);
+    let signer = NoteSigner::new(signed_note::signer_name(&config.cluster, config.node_id), &secret);
     let applied = Applied::open(state)?;
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));

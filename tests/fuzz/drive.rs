@@ -21,7 +21,7 @@ use super::mutate::Mutator;
 /// What is run.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// As in `fuzz/corpus` and in `fuzz/Cargo.toml`.
+    /// As in `corpus/` and `harness/`.
     pub name: &'static str,
     /// From bytes to a verdict.
     pub harness: fn(&[u8]),
@@ -67,7 +67,7 @@ pub fn corpus(name: &str) -> Vec<Vec<u8>> {
 
 /// Where the inputs of a target are kept.
 pub fn folder(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/corpus").join(name)
 }
 
 /// Runs a target on its corpus, and then on what can be made of it until the time is up.
@@ -144,7 +144,7 @@ impl<'a> Runner<'a> {
         panic!(
             "{name} does not stand an input of {} bytes (found as one of {}, with QUORATE_FUZZ_SEED={}): \
              {problem}\n{hex}\nIt is in {path}. To run it again:\n\
-             QUORATE_FUZZ_REPLAY={path} cargo test --release --test fuzz -- {name}",
+             QUORATE_FUZZ_REPLAY={path} cargo test --test fuzz -- {name}",
             small.len(),
             input.len(),
             self.seed,

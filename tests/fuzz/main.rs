@@ -1,15 +1,15 @@
-//! Fuzzing under plain tests: each harness runs on its kept inputs (`fuzz/corpus`) and then, for a
+//! Fuzzing under plain tests: each harness runs on its kept inputs (`corpus/`) and then, for a
 //! while, on what can be made of them.
 //!
 //! - `QUORATE_FUZZ_SECONDS`: how long each harness runs; 1 when nobody says.
 //! - `QUORATE_FUZZ_SEED`: what the inputs are made by; it is printed, and another one every time.
 //! - `QUORATE_FUZZ_REPLAY`: a file with one input, which is run instead.
 //!
-//! The harnesses are those of cargo-fuzz, too (`fuzz/`), which knows their coverage. Here what an
+//! The harnesses are those of cargo-fuzz, too (`scripts/fuzz.sh`), which knows their coverage. Here what an
 //! input led to stands for it (`harness::seen`): inputs that led to something new are changed
 //! further.
 //!
-//! `cargo test --release --test fuzz -- --ignored` makes the kept inputs anew (`corpus`).
+//! `cargo test --test fuzz -- --ignored` makes the kept inputs anew (`corpus`).
 
 mod corpus;
 mod drive;
@@ -51,14 +51,14 @@ targets! {
     sequence: Form::Bytes, up to 600;
 }
 
+/// `scripts/fuzz.sh` takes the folders of the corpus for the list of harnesses.
 #[test]
 fn every_harness_is_a_target_of_cargo_fuzz() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
-    let manifest = std::fs::read_to_string(root.join("Cargo.toml")).expect("the manifest");
-    for Target { name, .. } in TARGETS {
-        let path = format!("targets/{name}.rs");
-        assert!(manifest.contains(&format!("path = {path:?}")), "{name} is not in the manifest");
-        let target = std::fs::read_to_string(root.join(path)).expect("a target");
-        assert!(target.contains(&format!("harness::{name}::run(")), "{name} runs another harness");
-    }
+    let corpus = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/corpus");
+    let folders = std::fs::read_dir(corpus).expect("the corpus");
+    let mut folders: Vec<_> = folders.map(|folder| folder.expect("a folder").file_name()).collect();
+    let mut names: Vec<_> = TARGETS.iter().map(|target| target.name).collect();
+    folders.sort();
+    names.sort_unstable();
+    assert_eq!(folders, names);
 }

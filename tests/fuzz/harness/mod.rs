@@ -1,5 +1,5 @@
 //! One function per subject, from bytes to a verdict: it returns, or it panics. `tests/fuzz` runs
-//! them under plain tests, `fuzz/` under cargo-fuzz.
+//! them under plain tests, `scripts/fuzz.sh` under cargo-fuzz.
 //!
 //! The contract of a decoder: whatever the bytes are, it says what they mean or that they mean
 //! nothing. It never panics, it takes no more memory than what it was given is worth, and what it

@@ -25,9 +25,9 @@ use ed25519_dalek::Signer as _;
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::VerifyingKey;
 
-use super::digest::StateDigest;
 use super::merkle::Hash;
-use super::sha256::sha256;
+use crate::codec::digest::StateDigest;
+use crate::codec::sha256::sha256;
 use crate::ledger::LogTime;
 
 /// The signature type of Ed25519.

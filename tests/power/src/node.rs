@@ -58,7 +58,7 @@ fn run() -> Result<(), String> {
         net: Arc::new(TcpNet),
         rng: Arc::new(SystemRng),
     };
-    let runtime = tokio::runtime::Builder::new_multi_thread().disable_lifo_slot().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
     runtime.block_on(async {
         let told = signal(SignalKind::user_defined1());

@@ -1,6 +1,6 @@
 //! A node whose disk fails while it serves.
 
-#[path = "../../tests/cluster/harness.rs"]
+#[path = "../../cluster/harness.rs"]
 #[allow(dead_code)]
 mod harness;
 
@@ -32,7 +32,9 @@ fn reserve_one() -> v1::ReserveRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_whose_disk_fails_stops_and_then_has_all_that_it_acknowledged() {
     let directory = Directory::new();
-    let program = env!("CARGO_BIN_EXE_quorate-power").into();
+    // Cargo does not say where it builds examples.
+    let test = std::env::current_exe().expect("the path of this test");
+    let program = test.ancestors().nth(2).expect("the profile's folder").join("examples/quorate-power");
     let seat = Seat { program, ..Seat::here(directory.path()) };
     let settings = Settings { nodes: 1, ..Settings::default() };
     let mut cluster = Cluster::start_on(settings, vec![seat], Some(directory)).await.formed().await;
