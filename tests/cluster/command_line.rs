@@ -149,13 +149,13 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
     shell.failure("events tail --from 1000000", 1, &["revision 1000000", "the newest there is"]).await;
 }
 
-/// The lines of the tour in the README, each with the words behind its `#`.
+/// The lines of the tour in docs/cli.md, each with the words behind its `#`.
 fn tour() -> Vec<(String, String)> {
-    let readme = include_str!("../../README.md");
-    let block = readme
+    let page = include_str!("../../docs/cli.md");
+    let block = page
         .split("```")
         .find(|block| block.contains("quorate diff -f"))
-        .expect("the README has a tour of the rules");
+        .expect("the page has a tour of the rules");
     let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/");
     let line = |line: &str| {
         let words = line.strip_prefix("quorate ")?;
