@@ -6,9 +6,11 @@
 //! a restart a node serves reads only through a read index that it has applied again.
 
 mod acknowledged;
+mod applied;
 mod behind;
 pub mod decide;
 pub mod digest;
+mod entry;
 mod events;
 pub mod fault;
 pub mod fresh;

@@ -4,11 +4,13 @@
 use std::ops::RangeBounds;
 
 use super::behind::Behind;
+use super::entry::EntryId;
+use super::entry::LogPosition;
 use super::events::visit_from;
 use super::records;
+use super::state_machine::decode_position;
 use super::types::LogId;
 use super::types::StoredMembership;
-use super::wire;
 use crate::codec::Corrupt;
 use crate::codec::counted::Counted;
 use crate::codec::event;
@@ -30,17 +32,15 @@ use crate::store::StoreError;
 
 /// What a state store holds.
 #[derive(Debug)]
-pub struct Recovered {
+pub(crate) struct AppliedState {
     /// The ledger.
     pub state: State,
     /// Rows of it that are to follow.
     pub(super) behind: Behind,
     /// Whether rows lie under the keys of an earlier program, until the next checkpoint.
     pub(super) has_outdated_keys: bool,
-    /// The last log entry that is in it.
-    pub last_applied: Option<LogId>,
-    /// The last membership that is in it.
-    pub membership: StoredMembership,
+    /// The last log entry and the last membership that are in it.
+    pub position: LogPosition,
     /// The log time of the last entry that is in it; never behind that of its last event.
     pub time: LogTime,
 }
@@ -57,15 +57,15 @@ pub enum RecoveryError {
 }
 
 /// Loads the rows and folds the events after them.
-pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
+pub(crate) fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
     let (mut state, behind, has_outdated_keys) = load_rows(store)?;
     fold_events(store, &mut state)?;
     let Some(bytes) = store.get(Space::Meta, keys::APPLIED)? else {
         if state.revision() != 0 {
             return Err(Corrupt::new("the state", "it has events but does not say how far it came").into());
         }
-        let membership = StoredMembership::default();
-        return Ok(Recovered { state, behind, has_outdated_keys, last_applied: None, membership, time: 0 });
+        let position = LogPosition::default();
+        return Ok(AppliedState { state, behind, has_outdated_keys, position, time: 0 });
     };
     let applied: storage::Applied = local::message("the applied record", &bytes)?;
     if applied.revision != state.revision() {
@@ -73,13 +73,15 @@ pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
             format!("it says revision {}, its events end at {}", applied.revision, state.revision());
         return Err(Corrupt::new("the applied record", problem).into());
     }
-    Ok(Recovered {
+    Ok(AppliedState {
         time: applied.log_time_ms.max(state.time()),
         state,
         behind,
         has_outdated_keys,
-        last_applied: wire::decode_log_id(applied.log_id)?,
-        membership: wire::decode_stored_membership(applied.membership)?,
+        position: LogPosition {
+            last_applied: applied.log_id.map(EntryId::decode).transpose()?,
+            membership: applied.membership,
+        },
     })
 }
 
@@ -195,4 +197,25 @@ pub(super) fn fold_block(
         fold(state, &event);
     }
     Ok(())
+}
+
+/// The content of a state store, in the types of the consensus engine.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Recovered {
+    /// The ledger.
+    pub state: State,
+    /// The last log entry that is in it.
+    pub last_applied: Option<LogId>,
+    /// The last membership that is in it.
+    pub membership: StoredMembership,
+    /// The log time of the last entry that is in it; never behind that of its last event.
+    pub time: LogTime,
+}
+
+/// Loads the rows and folds the events after them.
+pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
+    let AppliedState { state, position, time, .. } = load(store)?;
+    let meta = decode_position(position)?;
+    Ok(Recovered { state, last_applied: meta.last_log_id, membership: meta.last_membership, time })
 }

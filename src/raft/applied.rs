@@ -1,0 +1,480 @@
+//! The applied state of a node: applies log entries to the ledger and writes what happened.
+//!
+//! Each entry becomes one atomic write of its events together with how far the state has come;
+//! then everyone who waits for progress is told, and the client gets its outcomes. The rows of
+//! the state follow every now and then, when nobody waits for them ([`Applied::checkpoint`]).
+
+use std::io;
+use std::sync::Arc;
+use std::sync::Mutex;
+use std::sync::MutexGuard;
+use std::sync::RwLock;
+use std::sync::RwLockReadGuard;
+use std::sync::RwLockWriteGuard;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use tokio::sync::watch;
+
+use super::decide::decide;
+use super::entry::EntryBody;
+use super::entry::EntryId;
+use super::entry::LogPosition;
+use super::events::visit_blocks;
+use super::fresh::Fresh;
+use super::fresh::FreshEvents;
+use super::records;
+use super::recovery::AppliedState;
+use crate::codec::batch;
+use crate::codec::batch::Reader;
+use crate::codec::counted;
+use crate::codec::event;
+use crate::codec::familiar::Familiar;
+use crate::codec::keys;
+use crate::codec::local;
+use crate::ledger;
+use crate::ledger::LogTime;
+use crate::ledger::Outcome;
+use crate::ledger::Request;
+use crate::ledger::Revision;
+use crate::ledger::State;
+use crate::ledger::rows::Changes;
+use crate::ledger::rows::RowKey;
+use crate::long_work::aside;
+use crate::long_work::wait_aside;
+use crate::planted::Bug;
+use crate::planted::planted;
+use crate::proto::storage::v1 as storage;
+use crate::store::Batch;
+use crate::store::Received;
+use crate::store::Snapshot;
+use crate::store::Space;
+use crate::store::StateStore;
+use crate::store::StoreError;
+
+/// Rows are written at the latest when this many changes have come together: those of some 8,000
+/// reservations. Commands and reads wait while they are written, so it is not many at a time; but an account
+/// that many of them touch is written once, so it is not few.
+const CHANGES_PER_CHECKPOINT: usize = 25_000;
+
+const NO_PANIC: &str = "a panic while applying ends the process";
+
+/// How far the state has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Progress {
+    /// The last applied log index; `None` before the first.
+    pub index: Option<u64>,
+    /// The last event.
+    pub revision: Revision,
+    /// The log time of the last entry: what comes is not older.
+    pub time: LogTime,
+    /// How many scopes there are.
+    pub scopes: usize,
+}
+
+/// What became of a batch of views.
+#[derive(Debug)]
+pub enum Written {
+    /// It is written.
+    Done,
+    /// Nothing was written: try again.
+    Busy(Batch),
+    /// Nothing was written: everything has been replaced since.
+    Gone,
+}
+
+/// What has been applied on this node; shared by the state machine, which alone writes, and
+/// everyone who reads.
+pub struct Applied {
+    store: Arc<dyn StateStore>,
+    current: RwLock<AppliedState>,
+    progress: watch::Sender<Progress>,
+    /// The newest events, for whoever folds them.
+    pub(super) fresh: FreshEvents,
+    /// Commands of earlier entries.
+    familiar: Mutex<Familiar<ledger::command::Reserve>>,
+    /// The newest snapshot of this run.
+    snapshot: Mutex<Option<(LogPosition, Arc<dyn Snapshot>)>>,
+    /// Raised before a snapshot replaces everything, and after: odd in between.
+    generation: AtomicU64,
+    /// How often rows were written in this run.
+    checkpoints: AtomicU64,
+    /// Held by whoever writes, and by nobody else while everything is replaced, so that what was made of the old
+    /// state never gets into the new store. Who writes does not wait for others who do: an entry takes long, and
+    /// the next follows at once, so that nobody else would ever have his turn.
+    writing: RwLock<()>,
+    /// Held while an entry is applied: a node that is busy with them writes rows between them, as many as there
+    /// are then, and not when it is time to.
+    applying: Mutex<()>,
+    /// True once a write, a replacement or an entry has failed halfway: what is in memory and what is stored have then
+    /// parted, and nothing may be written any more.
+    is_broken: AtomicBool,
+    /// Held by those who read stored rows in several steps: rows are not written meanwhile.
+    pub(super) rows: tokio::sync::RwLock<()>,
+    /// Held by whoever makes a keyframe.
+    pub(super) keyframing: tokio::sync::Mutex<()>,
+    /// The clock of this node, which applying must not know of.
+    #[cfg(feature = "planted-bugs")]
+    pub local_clock: std::sync::OnceLock<Arc<dyn crate::clock::Clock>>,
+}
+
+impl Applied {
+    /// A replica of `store`, from which `recovered` was loaded.
+    pub(crate) fn new(store: Arc<dyn StateStore>, recovered: AppliedState) -> Arc<Self> {
+        let progress = progress_of(&recovered);
+        Arc::new(Self {
+            store,
+            current: RwLock::new(recovered),
+            progress: watch::Sender::new(progress),
+            fresh: FreshEvents::default(),
+            familiar: Mutex::default(),
+            snapshot: Mutex::new(None),
+            generation: AtomicU64::new(0),
+            checkpoints: AtomicU64::new(0),
+            writing: RwLock::new(()),
+            applying: Mutex::default(),
+            is_broken: AtomicBool::new(false),
+            rows: tokio::sync::RwLock::new(()),
+            keyframing: tokio::sync::Mutex::new(()),
+            #[cfg(feature = "planted-bugs")]
+            local_clock: Default::default(),
+        })
+    }
+
+    /// Reads the state. Nothing may be awaited while the guard lives.
+    pub fn read(&self) -> StateGuard<'_> {
+        StateGuard(self.current())
+    }
+
+    /// The log time of the last entry.
+    pub fn log_time(&self) -> LogTime {
+        self.current().time
+    }
+
+    /// What a request would lead to at a time, or at that of the last entry if that is later: decides
+    /// it, lets `look` see the state after it, what was decided and the revision there is, and leaves
+    /// everything as it was. Whoever reads or applies waits meanwhile.
+    pub fn preview_with<T>(
+        &self,
+        time: LogTime,
+        request: &Request,
+        look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
+    ) -> T {
+        let mut current = self.current_mut();
+        let time = time.max(current.time);
+        let revision = current.state.revision();
+        ledger::preview_with(&mut current.state, time, request, |state, applied| {
+            look(state, applied, revision)
+        })
+    }
+
+    /// The last applied entry and membership.
+    pub(crate) fn position(&self) -> LogPosition {
+        self.current().position.clone()
+    }
+
+    /// Tells of every step forward.
+    pub fn progress(&self) -> watch::Receiver<Progress> {
+        self.progress.subscribe()
+    }
+
+    /// Where received snapshots go.
+    pub fn store(&self) -> &Arc<dyn StateStore> {
+        &self.store
+    }
+
+    /// Another number whenever everything has been replaced by a snapshot: what was read under the one
+    /// before may not be there any more. It is odd while it is being replaced.
+    pub fn generation(&self) -> u64 {
+        self.generation.load(Ordering::SeqCst)
+    }
+
+    /// Events up to here were removed.
+    pub fn compacted_at(&self) -> Revision {
+        self.current().state.compacted_at()
+    }
+
+    /// Visits the event blocks from the one with the event `from` on, in order, until `visit` returns
+    /// false.
+    pub fn blocks(&self, from: Revision, visit: &mut dyn FnMut(&[u8]) -> bool) -> Result<(), StoreError> {
+        visit_blocks(&*self.store, from, visit)
+    }
+
+    /// Writes what was made of events of a generation, as one. Does not wait: it gives the batch back
+    /// when everything is being replaced.
+    pub fn write_views(&self, generation: u64, batch: Batch) -> Result<Written, StoreError> {
+        let Ok(writing) = self.writing.try_read() else {
+            return Ok(Written::Busy(batch));
+        };
+        if self.generation() != generation {
+            return Ok(Written::Gone);
+        }
+        self.write(&writing, batch)?;
+        Ok(Written::Done)
+    }
+
+    /// The revision of the rows that are written.
+    pub fn checkpointed(&self) -> Result<Revision, StoreError> {
+        let corrupt = |problem: &dyn std::fmt::Display| StoreError::new("read the checkpoint", problem);
+        let Some(bytes) = self.store.get(Space::Meta, keys::CHECKPOINT)? else {
+            return Ok(0);
+        };
+        let payload = local::payload("the checkpoint", &bytes).map_err(|error| corrupt(&error))?;
+        keys::number(payload).ok_or_else(|| corrupt(&"it is no number"))
+    }
+
+    /// How often rows were written since this was opened, by whomever.
+    pub fn checkpoints(&self) -> u64 {
+        self.checkpoints.load(Ordering::SeqCst)
+    }
+
+    /// Writes the rows that changed, if any did. They are durable with the next flush. Does nothing
+    /// while a snapshot is being installed: that brings rows of its own. Nor while rows are read, or an entry is
+    /// applied.
+    pub fn checkpoint(&self) -> Result<bool, StoreError> {
+        let (Ok(_applying), Ok(writing)) = (self.applying.try_lock(), self.writing.try_read()) else {
+            return Ok(false);
+        };
+        let mut current = self.current_mut();
+        match current.state.changed_count() {
+            0 => Ok(false),
+            // Few changes may be the turn of many rows.
+            _ => aside(|| self.write_rows(&writing, &mut current)),
+        }
+    }
+
+    /// The one way of writes into the store: after a failure there are no more.
+    fn write(&self, _writing: &RwLockReadGuard<'_, ()>, batch: Batch) -> Result<(), StoreError> {
+        if self.is_broken.load(Ordering::SeqCst) {
+            return Err(StoreError::new("write the state", "an earlier write has failed"));
+        }
+        let result = self.store.write(batch);
+        if result.is_err() {
+            self.is_broken.store(true, Ordering::SeqCst);
+        }
+        result
+    }
+
+    /// False when rows are being read.
+    fn write_rows(
+        &self,
+        writing: &RwLockReadGuard<'_, ()>,
+        current: &mut AppliedState,
+    ) -> Result<bool, StoreError> {
+        let Ok(_unread) = self.rows.try_write() else {
+            return Ok(false);
+        };
+        let AppliedState { state, behind, has_outdated_keys, .. } = current;
+        let Changes { rows: mut changed, counted } = state.take_changes();
+        let turn = behind.take_turn(state, counted);
+        if !turn.rows.is_empty() {
+            // Holds and requests are most of them, and stand behind all accounts.
+            let accounts = changed.partition_point(|key| *key < RowKey::Transfer(0));
+            let mut first = [&changed[..accounts], &turn.rows].concat();
+            first.sort();
+            first.dedup();
+            changed.splice(..accounts, first);
+        }
+        let mut batch = Batch { ops: Vec::with_capacity(changed.len() / 16) };
+        if std::mem::take(has_outdated_keys) {
+            records::write_anew(state, &mut batch);
+        }
+        turn.outdated.into_iter().for_each(|revision| batch.delete(Space::Rows, keys::counted(revision)));
+        if !turn.counted.is_empty() {
+            let record = counted::encode(&turn.counted);
+            batch.put(Space::Rows, keys::counted(state.revision()), record);
+        }
+        records::write(state, &changed, &mut batch);
+        let mut revision = vec![keys::FORMAT];
+        revision.extend_from_slice(&state.revision().to_be_bytes());
+        batch.put(Space::Meta, keys::CHECKPOINT, revision);
+        self.write(writing, batch)?;
+        self.checkpoints.fetch_add(1, Ordering::SeqCst);
+        Ok(true)
+    }
+
+    // Whoever holds one of these may do so for long: what waits for him does that aside, too.
+
+    fn writing(&self) -> RwLockReadGuard<'_, ()> {
+        match self.writing.try_read() {
+            Ok(writing) => writing,
+            Err(_) => wait_aside(|| self.writing.read()).expect(NO_PANIC),
+        }
+    }
+
+    fn applying(&self) -> MutexGuard<'_, ()> {
+        match self.applying.try_lock() {
+            Ok(applying) => applying,
+            Err(_) => wait_aside(|| self.applying.lock()).expect(NO_PANIC),
+        }
+    }
+
+    /// Waits until nobody writes.
+    fn replacing(&self) -> RwLockWriteGuard<'_, ()> {
+        match self.writing.try_write() {
+            Ok(replacing) => replacing,
+            Err(_) => wait_aside(|| self.writing.write()).expect(NO_PANIC),
+        }
+    }
+
+    fn current(&self) -> RwLockReadGuard<'_, AppliedState> {
+        match self.current.try_read() {
+            Ok(current) => current,
+            Err(_) => wait_aside(|| self.current.read()).expect(NO_PANIC),
+        }
+    }
+
+    fn current_mut(&self) -> RwLockWriteGuard<'_, AppliedState> {
+        match self.current.try_write() {
+            Ok(current) => current,
+            Err(_) => wait_aside(|| self.current.write()).expect(NO_PANIC),
+        }
+    }
+
+    /// Applies one entry: decide, evolve, write. Returns the outcomes for the client, and whether it is time to
+    /// write rows.
+    pub(crate) fn apply_entry(
+        &self,
+        id: EntryId,
+        body: EntryBody<'_>,
+    ) -> Result<(Vec<Outcome>, bool), io::Error> {
+        // Whoever reads does not wait for this, nor for the first part: an atomic batch may be all of the entry.
+        let payload = match &body {
+            EntryBody::Batch(packed) => Some(batch::unpack(packed)?),
+            EntryBody::Blank | EntryBody::Membership(_) => None,
+        };
+        let mut familiar = self.familiar.lock().expect(NO_PANIC);
+        let reader = payload.as_deref().map(|bytes| Reader::open(bytes, Some(&mut familiar))).transpose()?;
+        let (_applying, writing) = (self.applying(), self.writing());
+        let mut current = self.current_mut();
+        // That none is left out is seen to where they are read (`Log::check_complete`).
+        assert!(Some(id) > current.position.last_applied, "entries are applied in order, each once");
+        let mut batch = Batch::default();
+        let mut outcomes = Vec::new();
+        let mut fresh = None;
+        if let EntryBody::Membership(membership) = body {
+            current.position.membership = Some(membership);
+        }
+        if let Some(reader) = reader {
+            let mut stamp = reader.part().stamp;
+            #[cfg(feature = "planted-bugs")]
+            if planted(Bug::ExpiryByLocalClock) {
+                stamp.time = self.local_clock.get().expect("the server tells it").now_ms();
+            }
+            // Also over entries that lead to no event.
+            current.time = current.time.max(stamp.time);
+            stamp.time = current.time;
+            let first = current.state.revision() + 1;
+            let position = event::Position { term: id.term, index: id.index };
+            // A part of it may have been decided then, of which no event is stored: no row of that must be.
+            let broken = |_: &_| self.is_broken.store(true, Ordering::SeqCst);
+            let decided = decide(&mut current.state, stamp, reader, position).inspect_err(broken)?;
+            outcomes = decided.outcomes;
+            if let Some(block) = decided.block.map(Bytes::from) {
+                batch.put(Space::Events, keys::block(first), block.clone());
+                fresh = Some(Fresh { first, block });
+            }
+        }
+        current.position.last_applied = Some(id);
+        if planted(Bug::StateInTwoBatches) {
+            self.write(&writing, std::mem::take(&mut batch))?;
+        }
+        put_applied(&mut batch, &current);
+        self.write(&writing, batch)?;
+        self.fresh.push(fresh);
+        let has_many_changes = current.state.changed_count() >= CHANGES_PER_CHECKPOINT;
+        let progress = progress_of(&current);
+        drop(current);
+        self.progress.send_replace(progress);
+        Ok((outcomes, has_many_changes))
+    }
+
+    /// Announces an entry before it is applied, for [`Bug::PublishedBeforeBatch`] alone.
+    pub(crate) fn publish_early(&self, index: u64) {
+        self.progress.send_modify(|progress| progress.index = Some(index));
+    }
+
+    /// Replaces everything by a received snapshot, announced at `position`. Readers see the old state until the new
+    /// one is complete. `recover` loads and checks the new store; if it fails, all further writes fail.
+    pub(crate) fn install(
+        &self,
+        received: Received,
+        position: LogPosition,
+        recover: impl FnOnce(&dyn StateStore) -> Result<AppliedState, io::Error>,
+    ) -> Result<(), io::Error> {
+        let replacing = self.replacing();
+        self.is_broken.store(true, Ordering::SeqCst);
+        self.generation.fetch_add(1, Ordering::SeqCst);
+        self.fresh.clear();
+        self.store.install(received)?;
+        if planted(Bug::SnapshotWithoutRequests) {
+            let mut batch = Batch::default();
+            batch.delete_range(Space::Requests, keys::ROWS.0, keys::ROWS.1);
+            self.store.write(batch)?;
+        }
+        let recovered = recover(&*self.store)?;
+        let progress = progress_of(&recovered);
+        *self.current_mut() = recovered;
+        self.generation.fetch_add(1, Ordering::SeqCst);
+        let taken = self.store.snapshot()?;
+        self.is_broken.store(false, Ordering::SeqCst);
+        drop(replacing);
+        self.keep_snapshot(position, taken);
+        self.progress.send_replace(progress);
+        Ok(())
+    }
+
+    /// Copies the store as it is between two entries.
+    pub(crate) fn take_snapshot(&self) -> (LogPosition, Result<Arc<dyn Snapshot>, StoreError>) {
+        let current = self.current();
+        let position = current.position.clone();
+        let earlier = if planted(Bug::SnapshotLabelledLater) { self.newest_snapshot() } else { None };
+        let taken = earlier.map_or_else(|| self.store.snapshot(), |(_, copy)| Ok(copy));
+        drop(current);
+        if let Ok(snapshot) = &taken {
+            self.keep_snapshot(position.clone(), Arc::clone(snapshot));
+        }
+        (position, taken)
+    }
+
+    /// The newest snapshot that this node has made, or has made of one that it received.
+    pub(crate) fn newest_snapshot(&self) -> Option<(LogPosition, Arc<dyn Snapshot>)> {
+        self.snapshot.lock().expect("nothing panics while it holds the snapshot").clone()
+    }
+
+    fn keep_snapshot(&self, position: LogPosition, copy: Arc<dyn Snapshot>) {
+        *self.snapshot.lock().expect("nothing panics while it holds the snapshot") = Some((position, copy));
+    }
+}
+
+/// The state, locked for reading.
+pub struct StateGuard<'a>(RwLockReadGuard<'a, AppliedState>);
+
+impl std::ops::Deref for StateGuard<'_> {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.0.state
+    }
+}
+
+fn progress_of(current: &AppliedState) -> Progress {
+    Progress {
+        index: current.position.last_applied.map(|id| id.index),
+        revision: current.state.revision(),
+        time: current.time,
+        scopes: current.state.scope_count(),
+    }
+}
+
+fn put_applied(batch: &mut Batch, current: &AppliedState) {
+    let applied = storage::Applied {
+        log_id: current.position.last_applied.map(EntryId::encode),
+        membership: current.position.membership.clone(),
+        revision: current.state.revision(),
+        log_time_ms: current.time,
+    };
+    batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
+}
