@@ -7,9 +7,9 @@
 //! The way of a command, and the module of each step:
 //!
 //! ```text
-//! client ─▶ api ─▶ node ─▶ raft log (quorum, fsync) ─▶ raft state machine ─▶ ledger::apply
-//!    ▲                │                                        │
-//!    └── outcome ─────┘◀───────────────────────────────────────┴─▶ event block, one atomic write
+//! client ─▶ api ─▶ node ─▶ raft log (quorum, fsync) ─▶ replica ─▶ ledger::apply
+//!    ▲                │                                   │
+//!    └── outcome ─────┘◀──────────────────────────────────┴─▶ event block, one atomic write
 //! ```
 //!
 //! With `default-features = false` the crate is [`client`] and [`proto`] alone, and needs no C or C++ compiler.
@@ -53,6 +53,8 @@ pub mod projection;
 mod proof;
 #[cfg(feature = "server")]
 pub mod raft;
+#[cfg(feature = "server")]
+mod replica;
 #[cfg(feature = "server")]
 pub mod rng;
 #[cfg(feature = "server")]

@@ -2,7 +2,7 @@
 //!
 //! Where there are a million accounts, most reservations change one that no other does for long, and to write a row
 //! somewhere among all the others takes longer than to decide. So only what is counted there is written at once, that
-//! of all accounts in one record, and the rows follow in the order of their keys (`raft::behind`). Until then they
+//! of all accounts in one record, and the rows follow in the order of their keys (`replica::write_behind`). Until then they
 //! are behind: whoever reads rows has them completed here.
 //!
 //! Such a record has rows of accounts that end with the sequence. It rises with every change of what is counted, so

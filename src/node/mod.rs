@@ -84,14 +84,14 @@ use crate::planted::Bug;
 use crate::planted::planted;
 use crate::projection::ProjectionError;
 use crate::proof::signed_note::NoteSigner;
-use crate::raft::Applied;
 use crate::raft::Faults;
 use crate::raft::Member;
 use crate::raft::NodeId;
 use crate::raft::Peers;
 use crate::raft::Raft;
-use crate::raft::state_machine::Progress;
-use crate::raft::state_machine::StateGuard;
+use crate::replica::Progress;
+use crate::replica::Replica;
+use crate::replica::StateGuard;
 use crate::rng::Rng;
 use crate::store::Medium;
 
@@ -215,7 +215,7 @@ pub struct Parts {
     /// The consensus engine.
     pub raft: Raft,
     /// What it has applied.
-    pub applied: Arc<Applied>,
+    pub applied: Arc<Replica>,
     /// Its connections.
     pub peers: Arc<Peers>,
     /// Where its faults go.

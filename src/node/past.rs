@@ -21,7 +21,7 @@ use super::Node;
 use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::long_work::aside;
-use crate::raft::past::PastError;
+use crate::replica::point_in_time::PastError;
 
 /// How many states are kept: each takes as much memory as the node's own.
 const KEPT: usize = 2;

@@ -25,9 +25,9 @@ use crate::projection::runner::Next;
 use crate::projection::runner::Progress;
 use crate::projection::runner::Runner;
 use crate::projection::views::Views;
-use crate::raft;
-use crate::raft::Applied;
 use crate::raft::Faults;
+use crate::replica;
+use crate::replica::Replica;
 use crate::store::Batch;
 use crate::store::StateStore;
 use crate::store::StoreError;
@@ -45,11 +45,11 @@ const GATHER: Duration = Duration::from_millis(50);
 const BUSY: Duration = Duration::from_millis(1);
 
 /// Where a node has its projections take their events from.
-pub fn journal(applied: &Arc<Applied>) -> Arc<dyn Journal> {
+pub fn journal(applied: &Arc<Replica>) -> Arc<dyn Journal> {
     Arc::new(Stored(Arc::clone(applied)))
 }
 
-struct Stored(Arc<Applied>);
+struct Stored(Arc<Replica>);
 
 impl Journal for Stored {
     fn generation(&self) -> u64 {
@@ -82,9 +82,9 @@ impl Journal for Stored {
 
     fn write(&self, generation: u64, batch: Batch) -> Result<Written, StoreError> {
         Ok(match self.0.write_views(generation, batch)? {
-            raft::Written::Done => Written::Done,
-            raft::Written::Busy(batch) => Written::Busy(batch),
-            raft::Written::Gone => Written::Gone,
+            replica::Written::Done => Written::Done,
+            replica::Written::Busy(batch) => Written::Busy(batch),
+            replica::Written::Gone => Written::Gone,
         })
     }
 
@@ -106,7 +106,7 @@ pub(super) struct Worker {
     progress: watch::Sender<Vec<Progress>>,
     wanted: watch::Receiver<Revision>,
     rebuild: mpsc::Receiver<&'static str>,
-    events: watch::Receiver<raft::state_machine::Progress>,
+    events: watch::Receiver<replica::Progress>,
     faults: Faults,
 }
 
@@ -127,7 +127,7 @@ impl Worker {
 
 /// Takes up the projections of a node.
 pub(super) fn open(
-    applied: &Arc<Applied>,
+    applied: &Arc<Replica>,
     faults: &Faults,
 ) -> Result<(Projections, Worker), ProjectionError> {
     let runner = Runner::open(journal(applied), projection::all())?;

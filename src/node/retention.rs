@@ -18,7 +18,7 @@ use crate::ledger::RequestId;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::projection;
-use crate::raft::Written;
+use crate::replica::Written;
 use crate::store::Batch;
 use crate::store::Space;
 

@@ -20,8 +20,8 @@ use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::planted::Bug;
 use crate::planted::planted;
-use crate::raft::state_machine::Progress;
-use crate::raft::state_machine::StateGuard;
+use crate::replica::Progress;
+use crate::replica::StateGuard;
 
 /// How new an answer must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,24 +6,14 @@
 //! a restart a node serves reads only through a read index that it has applied again.
 
 mod acknowledged;
-mod applied;
-mod behind;
-pub mod decide;
-pub mod digest;
-mod entry;
-mod events;
+mod compat;
 pub mod fault;
-pub mod fresh;
 pub mod identity;
-pub mod keyframe;
 pub mod log_store;
 pub mod network;
 mod pace;
-pub mod past;
 pub mod peers;
 mod purge;
-pub mod records;
-pub mod recovery;
 pub mod runtime;
 pub mod service;
 pub mod snapshot;
@@ -36,13 +26,12 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-pub use events::OpenBlock;
+#[doc(hidden)]
+pub use compat::*;
 pub use fault::Faults;
 pub use log_store::Log;
 pub use peers::Peers;
-pub use state_machine::Applied;
 pub use state_machine::StateMachine;
-pub use state_machine::Written;
 pub use types::Member;
 pub use types::NodeId;
 pub use types::Payload;

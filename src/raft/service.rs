@@ -17,7 +17,6 @@ use super::Raft;
 use super::acknowledged;
 use super::fault::Faults;
 use super::snapshot::SnapshotData;
-use super::state_machine::Applied;
 use super::types::SnapshotMeta;
 use super::types::Vote;
 use super::wire;
@@ -26,6 +25,7 @@ use crate::codec::sha256::Sha256;
 use crate::long_work::aside;
 use crate::proto::peer::v1 as peer;
 use crate::proto::peer::v1::raft_server;
+use crate::replica::Replica;
 use crate::store::Received;
 use crate::store::SnapshotFile;
 use crate::store::SnapshotReceiver;
@@ -35,13 +35,13 @@ use crate::store::StoreError;
 pub struct RaftService {
     raft: Raft,
     log: Log,
-    applied: Arc<Applied>,
+    applied: Arc<Replica>,
     faults: Faults,
 }
 
 impl RaftService {
     /// For this node.
-    pub fn new(raft: Raft, log: Log, applied: Arc<Applied>, faults: Faults) -> Self {
+    pub fn new(raft: Raft, log: Log, applied: Arc<Replica>, faults: Faults) -> Self {
         Self { raft, log, applied, faults }
     }
 

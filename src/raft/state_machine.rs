@@ -12,16 +12,8 @@ use openraft::storage::EntryResponder;
 use openraft::storage::RaftStateMachine;
 use tokio::task::yield_now;
 
-pub use super::applied::Applied;
-pub use super::applied::Progress;
-pub use super::applied::StateGuard;
-pub use super::applied::Written;
-use super::entry::EntryBody;
-use super::entry::EntryId;
-use super::entry::LogPosition;
-use super::recovery;
-use super::recovery::AppliedState;
-use super::recovery::RecoveryError;
+#[doc(hidden)]
+pub use super::compat::in_state_machine::*;
 use super::snapshot;
 use super::snapshot::Builder;
 use super::snapshot::SnapshotData;
@@ -40,6 +32,13 @@ use crate::long_work::aside;
 use crate::long_work::aside_if;
 use crate::planted::Bug;
 use crate::planted::planted;
+use crate::replica::Replica;
+use crate::replica::entry::EntryBody;
+use crate::replica::entry::EntryId;
+use crate::replica::entry::LogPosition;
+use crate::replica::recovery;
+use crate::replica::recovery::AppliedState;
+use crate::replica::recovery::RecoveryError;
 use crate::store;
 use crate::store::StateStore;
 use crate::store::StoreError;
@@ -55,7 +54,7 @@ fn is_long(entry: &Entry) -> bool {
 }
 
 /// What the consensus engine drives.
-pub struct StateMachine(pub Arc<Applied>);
+pub struct StateMachine(pub Arc<Replica>);
 
 impl StateMachine {
     fn apply_entry(&self, entry: Entry) -> Result<(Vec<Outcome>, bool), io::Error> {
@@ -162,7 +161,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 }
 
 // Here and not with the type, because only the engine can validate the stored membership.
-impl Applied {
+impl Replica {
     /// Recovers what a store holds.
     pub fn open(store: Arc<dyn StateStore>) -> Result<Arc<Self>, RecoveryError> {
         let recovered = recover(&*store)?;

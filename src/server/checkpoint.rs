@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::MissedTickBehavior;
 
-use crate::raft::Applied;
-use crate::raft::recovery::RecoveryError;
+use crate::replica::Replica;
+use crate::replica::recovery::RecoveryError;
 use crate::store::StoreError;
 
 /// Goes on until the store fails. A keyframe is not made before there are so many events since the last.
-pub(super) async fn run(applied: &Applied, interval: Duration, keyframe_events: u64) -> RecoveryError {
+pub(super) async fn run(applied: &Replica, interval: Duration, keyframe_events: u64) -> RecoveryError {
     let mut due = tokio::time::interval(interval);
     due.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut flushed = 0;
@@ -23,14 +23,14 @@ pub(super) async fn run(applied: &Applied, interval: Duration, keyframe_events: 
 }
 
 /// The last one before the node stops, so that the next start has nothing to fold.
-pub(super) async fn finish(applied: &Applied) -> Result<(), StoreError> {
+pub(super) async fn finish(applied: &Replica) -> Result<(), StoreError> {
     applied.checkpoint()?;
     applied.store().flush().await
 }
 
 /// `flushed` counts the checkpoints that are durable. On a busy node few are written here: whoever applies entries
 /// writes them in between.
-async fn checkpoint(applied: &Applied, flushed: &mut u64, keyframe_events: u64) -> Result<(), RecoveryError> {
+async fn checkpoint(applied: &Replica, flushed: &mut u64, keyframe_events: u64) -> Result<(), RecoveryError> {
     applied.checkpoint()?;
     let written = applied.checkpoints();
     if std::mem::replace(flushed, written) < written {
@@ -56,7 +56,7 @@ mod tests {
     async fn rows_that_somebody_else_has_written_become_durable_too() {
         let disk = Disk::new(1);
         let store = SimulatedStore::new(Arc::clone(&disk)).open().expect("an empty disk").state;
-        let applied = Applied::open(store).expect("an empty ledger");
+        let applied = Replica::open(store).expect("an empty ledger");
         assert!(applied.checkpoint().expect("what is built in is written"));
         assert_eq!(disk.durable(Space::Rows), []);
         checkpoint(&applied, &mut 0, u64::MAX).await.expect("the disk works");

@@ -35,7 +35,6 @@ use crate::proto::peer::v1::raft_server::RaftServer;
 use crate::proto::peer::v1::relay_server::RelayServer;
 use crate::proto::v1;
 use crate::raft;
-use crate::raft::Applied;
 use crate::raft::Faults;
 use crate::raft::Log;
 use crate::raft::Member;
@@ -47,6 +46,7 @@ use crate::raft::identity::Identity;
 use crate::raft::peers::MAX_MESSAGE_BYTES;
 use crate::raft::peers::Recognize;
 use crate::raft::service::RaftService;
+use crate::replica::Replica;
 use crate::rng::Rng;
 use crate::store::Opened;
 use crate::store::Store;
@@ -93,7 +93,7 @@ pub enum ServerError {
     Log(#[from] raft::log_store::OpenError),
     /// The state cannot be recovered.
     #[error(transparent)]
-    Recovery(#[from] raft::recovery::RecoveryError),
+    Recovery(#[from] crate::replica::recovery::RecoveryError),
     /// What is made of the events cannot be taken up.
     #[error("take up the projections: {0}")]
     Projections(#[from] crate::projection::ProjectionError),
@@ -127,7 +127,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
         }
     };
     let signer = NoteSigner::new(signed_note::signer_name(&config.cluster, config.node_id), &secret);
-    let applied = Applied::open(state)?;
+    let applied = Replica::open(state)?;
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
     let log = Log::open(log)?;

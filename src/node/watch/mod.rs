@@ -42,8 +42,8 @@ use crate::codec::event::filter::Filter;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::proto::v1;
-use crate::raft::OpenBlock;
-use crate::raft::state_machine::Progress;
+use crate::replica::Progress;
+use crate::replica::events::OpenBlock;
 
 /// How long to wait while everything is replaced by a snapshot.
 const REPLACED: Duration = Duration::from_millis(10);

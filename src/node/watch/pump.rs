@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::NoEvents;
 use crate::ledger::Revision;
 use crate::node::Node;
-use crate::raft::state_machine::Progress;
+use crate::replica::Progress;
 
 /// How long to let more come together before watchers are woken again.
 const PAUSE: Duration = Duration::from_millis(2);

@@ -2,7 +2,33 @@
 //!
 //! Each entry becomes one atomic write of its events together with how far the state has come;
 //! then everyone who waits for progress is told, and the client gets its outcomes. The rows of
-//! the state follow every now and then, when nobody waits for them ([`Applied::checkpoint`]).
+//! the state follow every now and then, when nobody waits for them ([`Replica::checkpoint`]).
+//!
+//! | file | subject |
+//! |---|---|
+//! | `entry` | log entries and positions, as the consensus adapter hands them over |
+//! | `decide` | from the bytes of an entry to those of its events |
+//! | `events` | reads stored events |
+//! | `recent_events` | hands just-applied events to the projections in memory |
+//! | `records` | the spaces in which rows are stored |
+//! | `write_behind` | schedules deferred writes of account rows |
+//! | `recovery` | from stored rows and events back to the state |
+//! | `keyframe` | copies of all rows at past revisions |
+//! | `point_in_time` | rebuilds the state at an earlier revision |
+//! | `digest` | the digest of the stored rows |
+//!
+//! Knows nothing of the consensus engine, the network or other nodes.
+
+pub(crate) mod decide;
+pub(crate) mod digest;
+pub(crate) mod entry;
+pub(crate) mod events;
+pub(crate) mod keyframe;
+pub(crate) mod point_in_time;
+pub(crate) mod recent_events;
+pub(crate) mod records;
+pub(crate) mod recovery;
+mod write_behind;
 
 use std::io;
 use std::sync::Arc;
@@ -18,15 +44,14 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use tokio::sync::watch;
 
-use super::decide::decide;
-use super::entry::EntryBody;
-use super::entry::EntryId;
-use super::entry::LogPosition;
-use super::events::visit_blocks;
-use super::fresh::Fresh;
-use super::fresh::FreshEvents;
-use super::records;
-use super::recovery::AppliedState;
+use self::decide::decide;
+use self::entry::EntryBody;
+use self::entry::EntryId;
+use self::entry::LogPosition;
+use self::events::visit_blocks;
+use self::recent_events::Fresh;
+use self::recent_events::FreshEvents;
+use self::recovery::AppliedState;
 use crate::codec::batch;
 use crate::codec::batch::Reader;
 use crate::codec::counted;
@@ -87,12 +112,12 @@ pub enum Written {
 
 /// What has been applied on this node; shared by the state machine, which alone writes, and
 /// everyone who reads.
-pub struct Applied {
+pub struct Replica {
     store: Arc<dyn StateStore>,
     current: RwLock<AppliedState>,
     progress: watch::Sender<Progress>,
     /// The newest events, for whoever folds them.
-    pub(super) fresh: FreshEvents,
+    fresh: FreshEvents,
     /// Commands of earlier entries.
     familiar: Mutex<Familiar<ledger::command::Reserve>>,
     /// The newest snapshot of this run.
@@ -112,15 +137,15 @@ pub struct Applied {
     /// parted, and nothing may be written any more.
     is_broken: AtomicBool,
     /// Held by those who read stored rows in several steps: rows are not written meanwhile.
-    pub(super) rows: tokio::sync::RwLock<()>,
+    rows: tokio::sync::RwLock<()>,
     /// Held by whoever makes a keyframe.
-    pub(super) keyframing: tokio::sync::Mutex<()>,
+    keyframing: tokio::sync::Mutex<()>,
     /// The clock of this node, which applying must not know of.
     #[cfg(feature = "planted-bugs")]
     pub local_clock: std::sync::OnceLock<Arc<dyn crate::clock::Clock>>,
 }
 
-impl Applied {
+impl Replica {
     /// A replica of `store`, from which `recovered` was loaded.
     pub(crate) fn new(store: Arc<dyn StateStore>, recovered: AppliedState) -> Arc<Self> {
         let progress = progress_of(&recovered);

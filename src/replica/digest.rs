@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::Replica;
 use super::records;
-use super::state_machine::Applied;
 use crate::codec::Corrupt;
 use crate::codec::counted::Counted;
 use crate::codec::digest::DigestOfRows;
@@ -59,7 +59,7 @@ impl Rows {
     }
 }
 
-impl Applied {
+impl Replica {
     /// The digest of the state after `least` or a later event, which must have been applied.
     pub async fn digest(&self, least: Revision) -> Result<Digested, io::Error> {
         loop {

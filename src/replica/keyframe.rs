@@ -10,15 +10,15 @@
 //!
 //! Requests are left out: nobody reads them, and they are most of the rows.
 
-use super::behind::Behind;
-use super::past::PastError;
-use super::past::ROWS_PER_STEP;
-use super::past::Steps;
-use super::past::Stop;
+use super::Replica;
+use super::point_in_time::PastError;
+use super::point_in_time::ROWS_PER_STEP;
+use super::point_in_time::Steps;
+use super::point_in_time::Stop;
 use super::records;
 use super::recovery::RecoveryError;
 use super::recovery::revision_of_rows;
-use super::state_machine::Applied;
+use super::write_behind::Behind;
 use crate::codec::Corrupt;
 use crate::codec::counted::Counted;
 use crate::codec::keys;
@@ -50,7 +50,7 @@ pub struct Keyframe {
     pub rows: u64,
 }
 
-impl Applied {
+impl Replica {
     /// Makes a keyframe of the rows of the last checkpoint, if one is due: not before there are so many
     /// events since the last one. Says whether it did.
     pub async fn keyframe(&self, events: u64) -> Result<bool, RecoveryError> {
@@ -92,9 +92,9 @@ impl Applied {
     }
 }
 
-async fn copy_rows(applied: &Applied, events: u64) -> Result<bool, Stop> {
-    let steps = Steps::begin(applied).await;
-    let store = &**applied.store();
+async fn copy_rows(replica: &Replica, events: u64) -> Result<bool, Stop> {
+    let steps = Steps::begin(replica).await;
+    let store = &**replica.store();
     let Some(revision) = revision_of_rows(store)? else {
         return Ok(false);
     };

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::io;
 use std::ops::Range;
 
-use super::Applied;
-use super::fresh::Fresh;
+use super::Replica;
+use super::recent_events::Fresh;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::keys;
@@ -21,7 +21,7 @@ const PAGE_BYTES: usize = 256 << 10;
 
 const WHAT: &str = "the event stream";
 
-impl Applied {
+impl Replica {
     /// Events from a revision on, in order and without a gap: at most `limit`, and fewer when they are
     /// large. They begin later when those before were removed. What is left of the block in which they
     /// end stays in `open`.
@@ -60,7 +60,7 @@ impl Applied {
         Ok(blocks)
     }
 
-    /// As [`Applied::blocks`], as they are stored: abridged, or packed by an earlier program.
+    /// As [`Replica::blocks`], as they are stored: abridged, or packed by an earlier program.
     pub fn stored_blocks(
         &self,
         from: Revision,

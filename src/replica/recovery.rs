@@ -3,14 +3,11 @@
 
 use std::ops::RangeBounds;
 
-use super::behind::Behind;
 use super::entry::EntryId;
 use super::entry::LogPosition;
 use super::events::visit_from;
 use super::records;
-use super::state_machine::decode_position;
-use super::types::LogId;
-use super::types::StoredMembership;
+use super::write_behind::Behind;
 use crate::codec::Corrupt;
 use crate::codec::counted::Counted;
 use crate::codec::event;
@@ -197,25 +194,4 @@ pub(super) fn fold_block(
         fold(state, &event);
     }
     Ok(())
-}
-
-/// The content of a state store, in the types of the consensus engine.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Recovered {
-    /// The ledger.
-    pub state: State,
-    /// The last log entry that is in it.
-    pub last_applied: Option<LogId>,
-    /// The last membership that is in it.
-    pub membership: StoredMembership,
-    /// The log time of the last entry that is in it; never behind that of its last event.
-    pub time: LogTime,
-}
-
-/// Loads the rows and folds the events after them.
-pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
-    let AppliedState { state, position, time, .. } = load(store)?;
-    let meta = decode_position(position)?;
-    Ok(Recovered { state, last_applied: meta.last_log_id, membership: meta.last_membership, time })
 }

@@ -12,7 +12,8 @@ use std::time::Duration;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use super::behind::Behind;
+use super::Replica;
+use super::Written;
 use super::events::visit_blocks;
 use super::keyframe;
 use super::records;
@@ -20,8 +21,7 @@ use super::recovery::RecoveryError;
 use super::recovery::Rows;
 use super::recovery::fold_block;
 use super::recovery::revision_of_rows;
-use super::state_machine::Applied;
-use super::state_machine::Written;
+use super::write_behind::Behind;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::counted::Counted;
@@ -95,7 +95,7 @@ impl From<Corrupt> for Stop {
     }
 }
 
-impl Applied {
+impl Replica {
     /// The state exactly as it was after a revision, which must have been applied. It is made of an
     /// earlier one, when there is one that serves. It is to be read: what was decided about requests
     /// is not in it.
@@ -126,28 +126,28 @@ impl Applied {
 
 /// Steps that belong together, since they see one and the same store.
 pub(super) struct Steps<'a> {
-    applied: &'a Applied,
+    replica: &'a Replica,
     generation: u64,
 }
 
 impl<'a> Steps<'a> {
-    pub(super) async fn begin(applied: &'a Applied) -> Self {
+    pub(super) async fn begin(replica: &'a Replica) -> Self {
         loop {
-            let generation = applied.generation();
+            let generation = replica.generation();
             if generation.is_multiple_of(2) {
-                return Self { applied, generation };
+                return Self { replica, generation };
             }
             sleep(WAIT).await;
         }
     }
 
     fn store(&self) -> &dyn StateStore {
-        &**self.applied.store()
+        &**self.replica.store()
     }
 
     /// What came of a step, if it saw the same store as those before it; then others have their turn.
     pub(super) async fn step<T, E: Into<Stop>>(&self, result: Result<T, E>) -> Result<T, Stop> {
-        if self.applied.generation() != self.generation {
+        if self.replica.generation() != self.generation {
             return Err(Stop::Replaced);
         }
         let result = result.map_err(Into::into)?;
@@ -158,7 +158,7 @@ impl<'a> Steps<'a> {
     /// Writes what was made of what the store held.
     pub(super) async fn write(&self, mut batch: Batch) -> Result<(), Stop> {
         loop {
-            match self.applied.write_views(self.generation, batch)? {
+            match self.replica.write_views(self.generation, batch)? {
                 Written::Done => return self.step(Ok::<_, Stop>(())).await,
                 Written::Gone => return Err(Stop::Replaced),
                 Written::Busy(unwritten) => batch = unwritten,
@@ -174,7 +174,7 @@ impl<'a> Steps<'a> {
             let folded = fold_some(self.store(), &mut state, revision);
             // What comes next may have been removed while it was read: then something later serves.
             let goes_on = folded.is_ok() && state.revision() > before;
-            if !goes_on && self.applied.removed_through()? > state.revision() {
+            if !goes_on && self.replica.removed_through()? > state.revision() {
                 return Err(Stop::Replaced);
             }
             self.step(folded).await?;
@@ -189,12 +189,12 @@ impl<'a> Steps<'a> {
     /// Some state at or before a revision, with all events in between still there.
     async fn base(&self, revision: Revision, earlier: Option<State>) -> Result<State, Stop> {
         // From here on, until everything is loaded, rows stay as they are, and keyframes where they are.
-        let _pinned = self.applied.rows.read().await;
-        if revision < self.applied.compacted_at() {
+        let _pinned = self.replica.rows.read().await;
+        if revision < self.replica.compacted_at() {
             return Err(self.compacted());
         }
         // What was let go of and is still there leads on.
-        let removed = self.applied.removed_through()?;
+        let removed = self.replica.removed_through()?;
         let serves = |base: Revision| (removed..=revision).contains(&base);
         let rows = revision_of_rows(self.store())?.filter(|rows| serves(*rows));
         let keyframe = match rows {
@@ -262,16 +262,16 @@ impl<'a> Steps<'a> {
     }
 
     async fn revision_at(&self, time: LogTime) -> Result<Revision, Stop> {
-        let compacted_at = self.applied.compacted_at();
+        let compacted_at = self.replica.compacted_at();
         // What comes after `high` was decided later, what comes up to `low` was not.
-        let (mut low, mut high) = (compacted_at, self.applied.read().revision());
+        let (mut low, mut high) = (compacted_at, self.replica.read().revision());
         while low < high {
             let middle = low + (high - low).div_ceil(2);
             let found = time_of(self.store(), middle);
             match self.step(found).await? {
                 Some(decided) if decided + u64::from(planted(Bug::AsOfTimeOffByOne)) <= time => low = middle,
                 Some(_) => high = middle - 1,
-                None if self.applied.compacted_at() >= middle => return Err(self.compacted()),
+                None if self.replica.compacted_at() >= middle => return Err(self.compacted()),
                 None => {
                     let problem = format!("there is no event {middle}");
                     return Err(Corrupt::new("the event stream", problem).into());
@@ -298,8 +298,8 @@ impl<'a> Steps<'a> {
 
     /// The first revision that can be had.
     fn earliest(&self) -> Result<Revision, RecoveryError> {
-        let compacted_at = self.applied.compacted_at();
-        let removed = self.applied.removed_through()?;
+        let compacted_at = self.replica.compacted_at();
+        let removed = self.replica.removed_through()?;
         if removed == 0 {
             return Ok(compacted_at);
         }
