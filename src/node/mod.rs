@@ -28,27 +28,18 @@
 //! (no leader, a leader that is going) is tried again until the caller's deadline, and then
 //! reported as *unknown*, never as done or not done.
 
-mod candidacy;
-pub mod cluster;
+mod background;
+mod compat;
 pub mod deadline;
-mod export;
-mod forward;
-mod members;
-pub mod newcomer;
-mod past;
-mod project;
+mod disk_space;
+mod membership;
 pub mod proofs;
-mod propose;
 mod read;
 pub mod relay;
-pub mod retention;
 mod retry;
-mod room;
-mod scrub;
-mod tick;
 mod time;
-mod view;
 pub mod watch;
+mod write;
 
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
@@ -63,12 +54,24 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-pub use self::project::journal;
-use self::read::ReadPoint;
-use self::retention::Retention;
+use self::background::election_delay;
+use self::background::joint_consensus;
+pub(crate) use self::background::retention::Retention;
+use self::background::scrub;
+use self::background::tick;
+#[doc(hidden)]
+pub use self::compat::*;
+pub(crate) use self::membership::empty_disk_check;
+use self::read::consistency;
+pub use self::read::consistency::Read;
+pub use self::read::consistency::View;
+use self::read::events;
+use self::read::point_in_time;
+use self::read::projections;
+pub use self::read::projections::journal;
+use self::read::read_index;
+use self::read::read_index::ReadPoint;
 use self::retry::Retry;
-pub use self::view::Read;
-pub use self::view::View;
 use crate::clock::Clock;
 use crate::codec::batch;
 use crate::codec::batch::Prepared;
@@ -184,7 +187,7 @@ fn after_an_attempt(result: Result<Outcome, Error>) -> Result<Outcome, Error> {
 
 /// What so many commands are answered that have no outcome, for what kept the first of them from having one. Those
 /// that were tried may take effect; the others never will.
-fn left_open(
+fn errors_for_undecided(
     error: &Error,
     tried: usize,
     commands: usize,
@@ -239,42 +242,42 @@ pub struct Parts {
 /// One node.
 pub struct Node {
     parts: Parts,
-    proposals: propose::Queue,
-    reads: read::Queue,
+    proposals: write::Queue,
+    reads: read_index::Queue,
     time: time::Time,
-    room: room::Room,
-    freshness: view::Freshness,
-    past: past::Past,
+    room: disk_space::DiskSpace,
+    freshness: consistency::Freshness,
+    past: point_in_time::Past,
     progress: tokio::sync::watch::Receiver<Progress>,
     watches: watch::Watches,
-    exporting: export::Exporting,
+    exporting: events::Exporting,
     /// One preview at a time.
     previews: Semaphore,
     /// One at a time has log time pass a time: the next may find it done.
     passing: Mutex<()>,
-    projections: project::Projections,
+    projections: projections::Projections,
     checkpoints: proofs::Checkpoints,
 }
 
 impl Node {
     /// Begins to work; the tasks are added to `tasks` and end when the node is dropped.
     pub fn start(parts: Parts, tasks: &mut JoinSet<()>) -> Result<Arc<Self>, ProjectionError> {
-        let (proposals, proposed) = propose::queue();
-        let (reads, waiting) = read::queue();
-        let (past, wanted) = past::Past::new();
+        let (proposals, proposed) = write::queue();
+        let (reads, waiting) = read_index::queue();
+        let (past, wanted) = point_in_time::Past::new();
         let time = time::Time::new(parts.max_clock_step_ms);
-        let room = room::Room::new(parts.reserve_bytes);
+        let room = disk_space::DiskSpace::new(parts.reserve_bytes);
         let progress = parts.applied.progress();
         let watches = watch::Watches::new(*progress.borrow());
         let previews = Semaphore::new(1);
-        let (projections, worker) = project::open(&parts.applied, &parts.faults)?;
+        let (projections, worker) = projections::open(&parts.applied, &parts.faults)?;
         let node = Arc::new(Self {
             parts,
             proposals,
             reads,
             time,
             room,
-            freshness: view::Freshness::default(),
+            freshness: consistency::Freshness::default(),
             past,
             progress,
             watches,
@@ -284,18 +287,18 @@ impl Node {
             projections,
             checkpoints: Default::default(),
         });
-        tasks.spawn(project::run(worker));
+        tasks.spawn(projections::run(worker));
         tasks.spawn(proofs::compare(Arc::downgrade(&node)));
         tasks.spawn(scrub::run(Arc::downgrade(&node)));
-        tasks.spawn(retention::run(Arc::downgrade(&node)));
-        tasks.spawn(propose::run(Arc::downgrade(&node), proposed));
-        tasks.spawn(read::run(Arc::downgrade(&node), waiting));
-        tasks.spawn(past::run(Arc::downgrade(&node), wanted));
+        tasks.spawn(background::retention::run(Arc::downgrade(&node)));
+        tasks.spawn(write::run(Arc::downgrade(&node), proposed));
+        tasks.spawn(read_index::run(Arc::downgrade(&node), waiting));
+        tasks.spawn(point_in_time::run(Arc::downgrade(&node), wanted));
         tasks.spawn(tick::run(Arc::downgrade(&node)));
-        tasks.spawn(candidacy::run(Arc::downgrade(&node)));
+        tasks.spawn(election_delay::run(Arc::downgrade(&node)));
         tasks.spawn(watch::pump::run(Arc::downgrade(&node)));
-        tasks.spawn(room::run(Arc::downgrade(&node)));
-        tasks.spawn(members::run(Arc::downgrade(&node)));
+        tasks.spawn(disk_space::run(Arc::downgrade(&node)));
+        tasks.spawn(joint_consensus::run(Arc::downgrade(&node)));
         Ok(node)
     }
 
@@ -319,7 +322,7 @@ impl Node {
         look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
     ) -> Result<T, Error> {
         // What it could not do is no answer to what it would do.
-        propose::check_size(&batch::encoded(request))?;
+        write::check_size(&batch::encoded(request))?;
         let time = self.linearize(deadline).await?;
         // While one is looked at nothing is applied on this node: they take turns, so that entries
         // come in between.
@@ -351,9 +354,9 @@ impl Node {
         let count = requests.len();
         let mut refused = BTreeMap::new();
         let mut left = VecDeque::with_capacity(count);
-        let mut looks = propose::LOOKS;
+        let mut looks = write::LOOKS;
         for (position, request) in requests.into_iter().enumerate() {
-            match propose::check_size(&request.bytes) {
+            match write::check_size(&request.bytes) {
                 Ok(()) => left.push_back(self.asked(request, &mut looks).await),
                 Err(error) => drop(refused.insert(position, error)),
             }
@@ -372,7 +375,7 @@ impl Node {
             let (waiting, place) = match admitted.take() {
                 Some(admitted) => admitted,
                 None => {
-                    let first = propose::group_of(&left);
+                    let first = write::group_of(&left);
                     match self.proposals.take_place(left.iter().take(first)) {
                         Ok(place) => (first, place),
                         Err(error) => break Some(error),
@@ -381,7 +384,7 @@ impl Node {
             };
             // What is sent again has the same ids, and what was decided is not sent again.
             let group: VecDeque<_> = left.iter().take(waiting).cloned().collect();
-            let propose::Decided { outcomes: decided, error, tried: tried_now } =
+            let write::Decided { outcomes: decided, error, tried: tried_now } =
                 self.proposals.propose(group, &place, deadline, false).await;
             let done = decided.len();
             left.drain(..done);
@@ -403,7 +406,7 @@ impl Node {
         if outcomes.len() == count {
             return outcomes;
         }
-        let open = undecided.map(|error| left_open(&error, tried, left.len()));
+        let open = undecided.map(|error| errors_for_undecided(&error, tried, left.len()));
         let mut outcomes = outcomes.into_iter().chain(open.into_iter().flatten());
         let result = |position| match refused.remove(&position) {
             Some(error) => Err(error),
@@ -500,7 +503,8 @@ mod tests {
             (Untried, 0, [Untried; 3]),
         ] {
             let error = Error::new(kind, "something is in the way");
-            let kinds = left_open(&error, tried, 3).map(|result| result.expect_err("it has no outcome").kind);
+            let kinds = errors_for_undecided(&error, tried, 3)
+                .map(|result| result.expect_err("it has no outcome").kind);
             assert_eq!(kinds.collect::<Vec<_>>(), told, "{kind:?}, {tried} tried");
         }
     }

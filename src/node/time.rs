@@ -50,12 +50,12 @@ const LARGEST_DRIFT: u128 = 1_000;
 struct Timekeeper {
     /// How far the own clock may be from the count, in milliseconds.
     bound: u64,
-    reign: Option<Reign>,
+    reign: Option<TermClock>,
 }
 
 /// One time of leading.
 #[derive(Debug)]
-struct Reign {
+struct TermClock {
     term: u64,
     /// The count: it stood here …
     base: LogTime,
@@ -116,7 +116,7 @@ impl Timekeeper {
         let middle = if lower.saturating_add(self.bound) < last { higher } else { lower };
         let middle = if planted(Bug::OwnClockBelieved) { own } else { middle };
         let base = middle.max(last);
-        self.reign = Some(Reign { term, base, since: moment, latest: base, refusal: Refusal::None });
+        self.reign = Some(TermClock { term, base, since: moment, latest: base, refusal: Refusal::None });
     }
 
     /// What time it is at a monotonic moment, given the last log time and the own clock.

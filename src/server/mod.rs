@@ -25,9 +25,9 @@ use crate::net::Listener;
 use crate::net::Net;
 use crate::node;
 use crate::node::Node;
-use crate::node::newcomer;
+use crate::node::Retention;
+use crate::node::empty_disk_check;
 use crate::node::relay::RelayService;
-use crate::node::retention::Retention;
 use crate::planted;
 use crate::proof::signed_note;
 use crate::proof::signed_note::NoteSigner;
@@ -87,7 +87,7 @@ pub enum ServerError {
     Identity(#[from] raft::identity::IdentityError),
     /// Its data was lost.
     #[error(transparent)]
-    LostData(#[from] newcomer::LostData),
+    LostData(#[from] empty_disk_check::LostData),
     /// The log cannot be used.
     #[error("open the log: {0}")]
     Log(#[from] raft::log_store::OpenError),
@@ -116,7 +116,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
     let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
     let connections = Peers::new(Arc::clone(&parts.net), &config.cluster, config.node_id);
     if !identity.owns(&*log)? {
-        newcomer::check(&connections, config.node_id, &members(&config)).await?;
+        empty_disk_check::check(&connections, config.node_id, &members(&config)).await?;
     }
     let secret = match raft::identity::signing_key(&*log)? {
         Some(secret) => secret,

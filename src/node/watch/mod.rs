@@ -4,17 +4,17 @@
 //! |---|---|
 //! | `tail` | the newest events, decoded once for all who watch |
 //! | `pump` | fills the tail and wakes who waits, so that the applying of entries has one listener |
-//! | `opening` | the state with which a watch may begin |
-//! | `given` | which state that is: never many at a time |
+//! | `initial_snapshot` | the state with which a watch may begin |
+//! | `snapshot_pool` | which state that is: never many at a time |
 //! | `watcher` | one reader: a place in the stream, and what to say next |
 //!
 //! Nothing is kept for a reader but its place. One that is near the head takes from the tail; one that
 //! is further behind reads pages from the disk, one reader at a time, so that however many there are
 //! and however slow, they cost no more than one.
 
-mod given;
-mod opening;
+mod initial_snapshot;
 pub(super) mod pump;
+mod snapshot_pool;
 mod tail;
 mod watcher;
 
@@ -27,10 +27,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use self::given::Choice;
-use self::given::Given;
-use self::given::Shown;
-use self::opening::Opening;
+use self::initial_snapshot::InitialSnapshot;
+use self::snapshot_pool::Choice;
+use self::snapshot_pool::Shown;
+use self::snapshot_pool::SnapshotPool;
 use self::tail::Tail;
 pub use self::watcher::Item;
 pub use self::watcher::Message;
@@ -102,7 +102,7 @@ pub(super) struct Watches {
     /// milliseconds, and Raft needs the others.
     reading: tokio::sync::Mutex<OpenBlock>,
     /// The states with which watches have begun.
-    given: tokio::sync::Mutex<Given>,
+    given: tokio::sync::Mutex<SnapshotPool>,
 }
 
 /// How far watchers were told to look.
@@ -140,7 +140,7 @@ impl Node {
                 self.newest()
             }
             Start::Snapshot => {
-                let opening = Opening::new(self.opening_state(deadline).await?);
+                let opening = InitialSnapshot::new(self.opening_state(deadline).await?);
                 return Ok(Watcher::opened(Arc::clone(self), opening, wanted));
             }
             Start::Revision(from) => {

@@ -7,8 +7,8 @@ use tokio::time::Instant;
 use tokio::time::timeout_at;
 
 use super::Head;
+use super::InitialSnapshot;
 use super::NoEvents;
-use super::Opening;
 use super::Wanted;
 use super::tail::Found;
 use crate::codec::event;
@@ -65,7 +65,7 @@ pub struct Watcher {
     /// When something was said last.
     spoke: Instant,
     /// The state, until all of it was said.
-    opening: Option<Opening>,
+    opening: Option<InitialSnapshot>,
 }
 
 impl Watcher {
@@ -75,7 +75,7 @@ impl Watcher {
     }
 
     /// A watcher that tells a state first, and then what came after it.
-    pub(super) fn opened(node: Arc<Node>, opening: Opening, wanted: Wanted) -> Self {
+    pub(super) fn opened(node: Arc<Node>, opening: InitialSnapshot, wanted: Wanted) -> Self {
         let mut watcher = Self::new(node, opening.revision(), wanted);
         watcher.opening = Some(opening);
         watcher

@@ -9,12 +9,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use super::Node;
 use crate::codec::batch::Prepared;
 use crate::codec::block;
 use crate::codec::keys;
 use crate::ledger::Command;
 use crate::ledger::RequestId;
+use crate::node::Node;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::projection;
@@ -49,7 +49,7 @@ pub struct Retention {
 }
 
 /// Looks until the node is gone.
-pub(super) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(node: Weak<Node>) {
     let mut last: Option<Instant> = None;
     loop {
         sleep(LOOK).await;
@@ -72,7 +72,7 @@ pub(super) async fn run(node: Weak<Node>) {
 
 impl Node {
     /// As the leader: has events let go of that are too old or too many. Whether some were.
-    async fn let_go(&self, is_long_ago: bool) -> Result<bool, super::Error> {
+    async fn let_go(&self, is_long_ago: bool) -> Result<bool, crate::node::Error> {
         let Retention { max_age_ms, max_count } = self.parts.retention;
         if !self.parts.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
             return Ok(false);

@@ -13,9 +13,9 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use super::FIRST_PAUSE;
-use super::LONGEST_PAUSE;
-use super::Node;
+use crate::node::FIRST_PAUSE;
+use crate::node::LONGEST_PAUSE;
+use crate::node::Node;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -44,7 +44,7 @@ enum Due {
 }
 
 /// Ticks until the node is gone.
-pub(super) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(node: Weak<Node>) {
     let Some((mut progress, mut leadership)) =
         node.upgrade().map(|node| (node.progress.clone(), node.parts.raft.server_metrics()))
     else {

@@ -8,18 +8,19 @@
 //! | file | subject |
 //! |---|---|
 //! | `queue` | where commands wait, and how many may |
-//! | `gather` | when the next entry is made |
-//! | `turns` | which become it: actors take turns |
+//! | `batcher` | when the next entry is made |
+//! | `fair_queue` | which become it: actors take turns |
 //! | `speed` | how fast they are decided |
-//! | `refused` | when those who find no room should come again |
+//! | `retry_after` | when those who find no room should come again |
 
-mod gather;
+mod batcher;
+mod fair_queue;
+pub(super) mod forward;
 mod queue;
-mod refused;
+mod retry_after;
 mod speed;
 #[cfg(test)]
 mod tests;
-mod turns;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,8 +31,9 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio::time::timeout;
 
-pub(super) use self::gather::Slot;
-pub(super) use self::gather::run;
+pub(super) use self::batcher::Slot;
+pub(super) use self::batcher::run;
+pub(super) use self::fair_queue::Part;
 pub(super) use self::queue::Asked;
 pub(super) use self::queue::Decided;
 pub(super) use self::queue::Pending;
@@ -39,7 +41,6 @@ pub(super) use self::queue::Queue;
 pub(super) use self::queue::check_size;
 pub(super) use self::queue::group_of;
 pub(super) use self::queue::queue;
-pub(super) use self::turns::Part;
 use super::Error;
 use super::Node;
 use crate::codec::batch;
@@ -103,7 +104,7 @@ impl Node {
 
     /// What a whole call of an actor ends with: a refusal for too much work says when to come again.
     pub fn put_off(&self, actor: &str, error: Error) -> Error {
-        self.proposals.put_off(actor, error)
+        self.proposals.with_retry_after(actor, error)
     }
 
     /// A command, with how much work it is. That is an estimate. `looks` are left to whoever makes many.

@@ -21,12 +21,12 @@ const MOST_ACTORS: usize = if cfg!(test) { 3 } else { 16_384 };
 
 /// When the line of each actor ends. It is known by the hash of its name, which nobody has checked yet.
 #[derive(Debug, Default)]
-pub(super) struct Refused {
+pub(super) struct RetryPacer {
     by_actor: BTreeMap<u64, Instant>,
     by_end: BTreeSet<(Instant, u64)>,
 }
 
-impl Refused {
+impl RetryPacer {
     /// How long one more call of an actor should wait, when each takes so long to be decided.
     pub(super) fn add(&mut self, actor: &str, call: Duration) -> Duration {
         let (actor, now) = (FxBuildHasher.hash_one(actor), Instant::now());
@@ -57,7 +57,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn each_waits_for_those_before_him_and_nobody_for_those_of_long_ago() {
-        let (mut refused, call) = (Refused::default(), LONGEST / 4);
+        let (mut refused, call) = (RetryPacer::default(), LONGEST / 4);
         assert_eq!([(); 6].map(|()| refused.add("anna", call)), [1, 2, 3, 4, 4, 4].map(|calls| call * calls));
         advance(call * 3).await;
         assert_eq!(refused.add("anna", call), call * 2);
@@ -67,7 +67,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn who_is_seldom_refused_waits_for_one_call_of_each_other_actor() {
-        let (mut refused, call) = (Refused::default(), LONGEST / 100);
+        let (mut refused, call) = (RetryPacer::default(), LONGEST / 100);
         (0..1_000).for_each(|_| _ = refused.add("greedy", call));
         let pauses = ["anna", "anna", "bert", "carl", "carl", "greedy"].map(|actor| refused.add(actor, call));
         // There is no room for a line of the fourth.

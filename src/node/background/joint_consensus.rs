@@ -14,14 +14,14 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 use tokio::time::timeout;
 
-use super::Node;
+use crate::node::Node;
 use crate::raft::types::LogId;
 
 /// How long whoever began a change has to finish it, and how long finishing it may take.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
-pub(super) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(node: Weak<Node>) {
     // It does not change with every entry.
     let Some(mut metrics) = node.upgrade().map(|node| node.parts.raft.server_metrics()) else {
         return;

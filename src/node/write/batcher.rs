@@ -12,8 +12,8 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::MAX_COMMANDS;
+use super::fair_queue::FairQueue;
 use super::queue::Pending;
-use super::turns::Turns;
 use crate::node::Node;
 
 /// How many log entries may be under way: one on its way to disk while the next is replicated.
@@ -35,7 +35,7 @@ type Waiting = mpsc::UnboundedReceiver<Pending>;
 pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: Waiting) {
     let slots = Arc::new(Semaphore::new(IN_FLIGHT as usize));
     let mut under_way = JoinSet::new();
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     loop {
         let slot = Arc::clone(&slots).acquire_owned().await.expect("nobody closes it");
         while under_way.try_join_next().is_some() {}
@@ -66,7 +66,7 @@ pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: Waiting) {
 }
 
 /// Takes what has come, and says whether there was any. How much that can be is bounded where it is admitted.
-fn take_waiting(turns: &mut Turns, waiting: &mut Waiting) -> bool {
+fn take_waiting(turns: &mut FairQueue, waiting: &mut Waiting) -> bool {
     let mut has_come = false;
     while let Ok(pending) = waiting.try_recv() {
         turns.push(pending);
@@ -77,7 +77,7 @@ fn take_waiting(turns: &mut Turns, waiting: &mut Waiting) -> bool {
 
 /// Takes what has come, and lets those go first who are just about to send more: the answers to an entry
 /// go out together, and what follows them comes together.
-async fn take_ready(turns: &mut Turns, waiting: &mut Waiting) {
+async fn take_ready(turns: &mut FairQueue, waiting: &mut Waiting) {
     loop {
         take_waiting(turns, waiting);
         yield_now().await;
@@ -88,7 +88,7 @@ async fn take_ready(turns: &mut Turns, waiting: &mut Waiting) {
 }
 
 /// Takes what comes until it is worth an entry, or nothing else is under way any more.
-async fn take_until(turns: &mut Turns, waiting: &mut Waiting, slots: &Semaphore) {
+async fn take_until(turns: &mut FairQueue, waiting: &mut Waiting, slots: &Semaphore) {
     while turns.commands() < WORTH_AN_ENTRY {
         tokio::select! {
             _ = slots.acquire_many(IN_FLIGHT - 1) => return,

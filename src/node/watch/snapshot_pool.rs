@@ -55,7 +55,7 @@ impl Shown {
 
 /// The newest last, each with when it was made.
 #[derive(Debug, Default)]
-pub(super) struct Given(Vec<(Instant, Weak<Shown>)>);
+pub(super) struct SnapshotPool(Vec<(Instant, Weak<Shown>)>);
 
 /// With which state a watch is to begin.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ pub(super) enum Choice {
     Later,
 }
 
-impl Given {
+impl SnapshotPool {
     /// Chooses at a time; events up to `horizon` were let go of.
     pub(super) fn choose(&mut self, now: Instant, horizon: Revision) -> Choice {
         self.0.retain(|(_, state)| state.strong_count() > 0);
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn there_are_never_more_states_than_two_however_long_they_are_read() {
-        let (mut given, begin) = (Given::default(), Instant::now());
+        let (mut given, begin) = (SnapshotPool::default(), Instant::now());
         let mut read = Vec::new();
         for number in 0..10 {
             let now = begin + SERVES * number;
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn what_nobody_reads_on_is_taken_back_for_others() {
-        let (mut given, begin) = (Given::default(), Instant::now());
+        let (mut given, begin) = (SnapshotPool::default(), Instant::now());
         let read = [state(), state()];
         read.iter().for_each(|state| given.add(begin, state));
         let later = begin + PATIENCE * 2;
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn those_who_begin_soon_after_one_another_share_a_state() {
-        let (mut given, begin) = (Given::default(), Instant::now());
+        let (mut given, begin) = (SnapshotPool::default(), Instant::now());
         assert!(matches!(given.choose(begin, 0), Choice::New));
         let state = state();
         given.add(begin, &state);

@@ -11,11 +11,11 @@ use tokio::time::sleep;
 use tokio::time::sleep_until;
 use tokio::time::timeout_at;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
 use crate::ledger::Revision;
 use crate::long_work::aside_if;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
 use crate::projection;
 use crate::projection::About;
 use crate::projection::Journal;
@@ -94,14 +94,14 @@ impl Journal for Stored {
 }
 
 /// What the rest of the node sees of its projections.
-pub(super) struct Projections {
+pub(in crate::node) struct Projections {
     progress: watch::Receiver<Vec<Progress>>,
     wanted: watch::Sender<Revision>,
     rebuild: mpsc::Sender<&'static str>,
 }
 
 /// The side that works.
-pub(super) struct Worker {
+pub(in crate::node) struct Worker {
     runner: Runner,
     progress: watch::Sender<Vec<Progress>>,
     wanted: watch::Receiver<Revision>,
@@ -126,7 +126,7 @@ impl Worker {
 }
 
 /// Takes up the projections of a node.
-pub(super) fn open(
+pub(in crate::node) fn open(
     applied: &Arc<Replica>,
     faults: &Faults,
 ) -> Result<(Projections, Worker), ProjectionError> {
@@ -149,7 +149,7 @@ async fn gather(wanted: &mut watch::Receiver<Revision>) {
 }
 
 /// Folds until the node is gone.
-pub(super) async fn run(mut worker: Worker) {
+pub(in crate::node) async fn run(mut worker: Worker) {
     // When what was folded last is to be written, if it is not written yet.
     let mut due: Option<Instant> = None;
     loop {
@@ -278,7 +278,7 @@ impl Node {
     }
 
     /// Whether a projection is being made.
-    pub(super) fn is_catching_up(&self, name: &str) -> bool {
+    pub(in crate::node) fn is_catching_up(&self, name: &str) -> bool {
         let progress = self.projections.progress.borrow();
         progress.iter().any(|progress| progress.about.name == name && progress.is_catching_up)
     }

@@ -13,10 +13,10 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 
-use super::Node;
+use crate::node::Node;
 
 /// Lets the node stand when the others have had time to elect one of themselves.
-pub(super) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(node: Weak<Node>) {
     let Some((raft, rest)) = node.upgrade().map(|node| (node.parts.raft.clone(), node.silence())) else {
         return;
     };

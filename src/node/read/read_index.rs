@@ -11,10 +11,10 @@ use tokio::time::Instant;
 use tokio::time::timeout;
 use tokio::time::timeout_at;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
 use crate::ledger::LogTime;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -26,33 +26,37 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 
 /// From where on a read shows everything that was acknowledged before it began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReadPoint {
+pub(in crate::node) struct ReadPoint {
     /// The log index that must have been applied.
-    pub(super) index: u64,
+    pub(in crate::node) index: u64,
     /// What the leader believed the time to be.
-    pub(super) time: LogTime,
+    pub(in crate::node) time: LogTime,
     /// When the leader was asked: of what was acknowledged before, nothing is missing.
-    pub(super) asked: Instant,
+    pub(in crate::node) asked: Instant,
 }
 
 /// A read that waits for its index.
-pub(super) struct Waiting {
+pub(in crate::node) struct Waiting {
     /// It comes from another node that took this one for the leader.
     relayed: bool,
     reply: oneshot::Sender<Result<ReadPoint, Error>>,
 }
 
 /// Where reads wait.
-pub(super) struct Queue(mpsc::Sender<Waiting>);
+pub(in crate::node) struct Queue(mpsc::Sender<Waiting>);
 
-pub(super) fn queue() -> (Queue, mpsc::Receiver<Waiting>) {
+pub(in crate::node) fn queue() -> (Queue, mpsc::Receiver<Waiting>) {
     let (sender, receiver) = mpsc::channel(QUEUE);
     (Queue(sender), receiver)
 }
 
 impl Queue {
     /// What a read must have applied that begins now.
-    pub(super) async fn read_index(&self, deadline: Instant, relayed: bool) -> Result<ReadPoint, Error> {
+    pub(in crate::node) async fn read_index(
+        &self,
+        deadline: Instant,
+        relayed: bool,
+    ) -> Result<ReadPoint, Error> {
         let (reply, index) = oneshot::channel();
         self.0.try_send(Waiting { relayed, reply }).map_err(|_| {
             let problem = format!("{QUEUE} reads are waiting; this node is overloaded: try again later");
@@ -67,7 +71,7 @@ impl Queue {
 }
 
 /// Asks once for all reads that came while the last question was under way.
-pub(super) async fn run(node: Weak<Node>, mut waiting: mpsc::Receiver<Waiting>) {
+pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: mpsc::Receiver<Waiting>) {
     let mut gathered = Vec::new();
     while waiting.recv_many(&mut gathered, QUEUE).await > 0 {
         let Some(node) = node.upgrade() else {
@@ -118,7 +122,7 @@ impl Node {
     }
 
     /// The read index, for another node that took this one for the leader.
-    pub(super) async fn read_index_relayed(&self, deadline: Instant) -> Result<ReadPoint, Error> {
+    pub(in crate::node) async fn read_index_relayed(&self, deadline: Instant) -> Result<ReadPoint, Error> {
         self.reads.read_index(deadline, true).await
     }
 }

@@ -19,23 +19,23 @@ use tokio::time::timeout_at;
 use tonic::Status;
 use tonic::Streaming;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
-use super::deadline::answer_within;
-use super::propose::ATTEMPT;
-use super::propose::Asked;
-use super::propose::Decided;
-use super::propose::Part;
-use super::propose::Pending;
-use super::propose::Slot;
-use super::relay::answer;
-use super::relay::timed;
+use super::ATTEMPT;
+use super::Asked;
+use super::Decided;
+use super::Part;
+use super::Pending;
+use super::Slot;
 use crate::codec::Corrupt;
 use crate::codec::batch::Prepared;
 use crate::codec::verdict;
 use crate::ledger;
 use crate::ledger::Outcome;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
+use crate::node::deadline::answer_within;
+use crate::node::relay::answer;
+use crate::node::relay::timed;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::peer::v1 as peer;
@@ -52,12 +52,12 @@ const LONGEST_TOGETHER: Duration = Duration::from_millis(50);
 const ON_ITS_WAY: Duration = Duration::from_secs(1);
 
 /// What the leader answers.
-pub(super) type Replies = Pin<Box<dyn Stream<Item = Result<peer::ForwardReply, Status>> + Send>>;
+pub(in crate::node) type Replies = Pin<Box<dyn Stream<Item = Result<peer::ForwardReply, Status>> + Send>>;
 
 impl Node {
     /// Has commands decided by the leader, and gives each group what became of its own. Others may follow when `slot` is
     /// given back.
-    pub(super) async fn forward(&self, parts: Vec<Part>, slot: Slot) {
+    pub(in crate::node) async fn forward(&self, parts: Vec<Part>, slot: Slot) {
         let deadline = Instant::now() + ATTEMPT + ON_ITS_WAY;
         let message = peer::ForwardRequest { groups: parts.iter().map(|part| self.encode(part)).collect() };
         let mut waiting: Vec<_> = parts.into_iter().map(Some).collect();
@@ -171,10 +171,13 @@ fn give(Part { group, requests }: Part, decided: forward_reply::Decided) -> Opti
 }
 
 /// What one caller sent, and until when it waits.
-pub(super) type Sent = (Vec<Prepared>, Instant);
+pub(in crate::node) type Sent = (Vec<Prepared>, Instant);
 
 /// The groups of a request that may take until a deadline.
-pub(super) fn decode(groups: Vec<forward_request::Group>, deadline: Instant) -> Result<Vec<Sent>, Corrupt> {
+pub(in crate::node) fn decode(
+    groups: Vec<forward_request::Group>,
+    deadline: Instant,
+) -> Result<Vec<Sent>, Corrupt> {
     let group = |group: forward_request::Group| {
         let own = answer_within(Instant::now(), Duration::from_millis(group.timeout_ms)).min(deadline);
         Ok((Prepared::decode_all(group.requests)?, own))
@@ -183,7 +186,7 @@ pub(super) fn decode(groups: Vec<forward_request::Group>, deadline: Instant) -> 
 }
 
 /// Decides groups of commands as the leader.
-pub(super) async fn decide(node: Arc<Node>, groups: Vec<Sent>) -> Replies {
+pub(in crate::node) async fn decide(node: Arc<Node>, groups: Vec<Sent>) -> Replies {
     let decide = |(group, (requests, deadline))| {
         let node = Arc::clone(&node);
         async move { (group, node.decide_relayed(requests, deadline).await) }
@@ -292,7 +295,7 @@ mod tests {
     use crate::ledger::Granted;
     use crate::ledger::RequestId;
     use crate::ledger::command::Release;
-    use crate::node::propose;
+    use crate::node::write;
 
     fn asked(number: u64) -> Arc<Asked> {
         let (id, command) = (RequestId::made_at(number, 0), Command::Release(Release::all(1)));
@@ -367,7 +370,7 @@ mod tests {
             (vec![1], None, vec![], Some("1 commands when it was asked 3"), 3),
             (vec![1, 2, 3, 4], None, vec![], Some("4 commands when it was asked 3"), 3),
         ] {
-            let (queue, mut waiting) = propose::queue();
+            let (queue, mut waiting) = write::queue();
             let requests: VecDeque<_> = (1..=3).map(asked).collect();
             let place = queue.take_place(requests.iter()).expect("there is room");
             let proposed = queue.propose(requests, &place, Instant::now() + ATTEMPT, false);

@@ -8,15 +8,15 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
-use super::watch::NoEvents;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::event::stored::Stored;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
+use crate::node::watch::NoEvents;
 use crate::projection::ProjectionError;
 use crate::proto::v1;
 
@@ -67,7 +67,7 @@ impl Block {
 /// page. It is not read and made whole for each. What happened stays what it is, so that this is never
 /// old; one block stays when an export is broken off.
 #[derive(Debug, Default)]
-pub(super) struct Exporting(Mutex<Kept>);
+pub(in crate::node) struct Exporting(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
@@ -143,12 +143,12 @@ impl Node {
     }
 
     /// Whether everything is being replaced by a snapshot, or was since a generation.
-    pub(super) fn is_replaced_since(&self, generation: u64) -> bool {
+    pub(in crate::node) fn is_replaced_since(&self, generation: u64) -> bool {
         !generation.is_multiple_of(2) || self.parts.applied.generation() != generation
     }
 
     /// Waits a moment for a snapshot to be in place.
-    pub(super) async fn rest(&self, deadline: Instant) -> Result<(), Error> {
+    pub(in crate::node) async fn rest(&self, deadline: Instant) -> Result<(), Error> {
         if Instant::now() >= deadline {
             return Err(Error::unavailable(
                 "a snapshot is being installed here; ask another node or try again",
@@ -262,7 +262,7 @@ impl Node {
     }
 
     /// The last event before a time, of those from `after` to `newest`; `after` when there is none.
-    pub(super) async fn last_before(
+    pub(in crate::node) async fn last_before(
         &self,
         time: LogTime,
         after: Revision,

@@ -50,7 +50,7 @@ struct Disk {
 }
 
 /// What a node knows of room.
-pub(super) struct Room {
+pub(super) struct DiskSpace {
     reserve_bytes: u64,
     seen: Mutex<Seen>,
 }
@@ -71,7 +71,7 @@ pub(super) struct Told {
     pub problem: Option<String>,
 }
 
-impl Room {
+impl DiskSpace {
     pub(super) fn new(reserve_bytes: u64) -> Self {
         Self { reserve_bytes, seen: Mutex::default() }
     }
@@ -294,13 +294,13 @@ mod tests {
 
     #[test]
     fn room_is_lost_at_the_reserve_and_found_an_eighth_above_it() {
-        let room = Room::new(800);
+        let room = DiskSpace::new(800);
         assert!(!room.is_nearly_full(800, false));
         assert!(room.is_nearly_full(799, false));
         assert!(room.is_nearly_full(899, true));
         assert!(!room.is_nearly_full(900, true));
-        assert!(!Room::new(0).is_nearly_full(0, false), "no reserve is never touched");
-        assert!(!Room::new(0).is_nearly_full(0, true));
+        assert!(!DiskSpace::new(0).is_nearly_full(0, false), "no reserve is never touched");
+        assert!(!DiskSpace::new(0).is_nearly_full(0, true));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::given::Shown;
+use super::snapshot_pool::Shown;
 use crate::codec::event::filter::Filter;
 use crate::codec::view;
 use crate::ledger::HoldId;
@@ -26,7 +26,7 @@ const MOST_LOOKED_AT: usize = 10_000;
 const MOST_BYTES: usize = 256 << 10;
 
 /// What is left to be said of a state.
-pub(super) struct Opening {
+pub(super) struct InitialSnapshot {
     state: Arc<Shown>,
     next: Next,
 }
@@ -76,7 +76,7 @@ impl Part {
     }
 }
 
-impl Opening {
+impl InitialSnapshot {
     pub(super) fn new(state: Arc<Shown>) -> Self {
         Self { state, next: Next::Resources }
     }

@@ -12,12 +12,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::replica::Progress;
@@ -59,11 +59,11 @@ impl Deref for View<'_> {
 
 /// Since when the state of this node is known to show everything that was acknowledged anywhere.
 #[derive(Debug, Default)]
-pub(super) struct Freshness(Mutex<Option<Instant>>);
+pub(in crate::node) struct Freshness(Mutex<Option<Instant>>);
 
 impl Freshness {
     /// The state shows everything that was acknowledged before this moment.
-    pub(super) fn note(&self, moment: Instant) {
+    pub(in crate::node) fn note(&self, moment: Instant) {
         let mut known = self.0.lock().expect("nothing panics while it holds a moment");
         *known = (*known).max(Some(moment));
     }
@@ -202,7 +202,11 @@ impl Node {
     }
 
     /// Has log time pass a time, if need be by an entry that does nothing else. It must be past.
-    pub(super) async fn pass_as_leader(&self, time: LogTime, deadline: Instant) -> Result<(), Error> {
+    pub(in crate::node) async fn pass_as_leader(
+        &self,
+        time: LogTime,
+        deadline: Instant,
+    ) -> Result<(), Error> {
         let Ok(_turn) = timeout_at(deadline, self.passing.lock()).await else {
             return Err(Error::unavailable("others wait for the same; try again"));
         };
@@ -231,7 +235,7 @@ impl Node {
     }
 
     /// Waits until this node has applied enough, or says how far it has come.
-    pub(super) async fn wait_for(
+    pub(in crate::node) async fn wait_for(
         &self,
         enough: impl FnMut(&Progress) -> bool,
         deadline: Instant,

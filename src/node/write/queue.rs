@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use super::refused::Refused;
+use super::retry_after::RetryPacer;
 use super::speed::Speed;
 use crate::codec::batch::Prepared;
 use crate::ledger::Outcome;
@@ -77,7 +77,7 @@ impl From<Error> for Decided {
 /// What became of a group so far. Its caller has it, too: when its deadline passes, what is decided is decided, and
 /// what nobody has begun with is never tried.
 #[derive(Clone, Default)]
-pub(super) struct Fate(Arc<Mutex<Told>>);
+pub(super) struct ProposalHandle(Arc<Mutex<Told>>);
 
 #[derive(Default)]
 struct Told {
@@ -89,7 +89,7 @@ struct Told {
     is_over: bool,
 }
 
-impl Fate {
+impl ProposalHandle {
     fn add(&self, outcomes: impl Iterator<Item = Result<Outcome, Error>>) {
         self.lock().outcomes.extend(outcomes);
     }
@@ -109,7 +109,7 @@ impl Fate {
 }
 
 /// Held by the caller of a group as long as he waits.
-struct Waiting(Fate);
+struct Waiting(ProposalHandle);
 
 impl Drop for Waiting {
     fn drop(&mut self) {
@@ -124,7 +124,7 @@ impl Drop for Waiting {
 pub(in crate::node) struct Pending {
     /// Those that were not taken out yet.
     pub(in crate::node) requests: VecDeque<Arc<Asked>>,
-    pub(super) fate: Fate,
+    pub(super) handle: ProposalHandle,
     pub(super) came: Instant,
     pub(in crate::node) deadline: Instant,
     /// Its place among the groups of its actor; none as long as it has not come there.
@@ -160,7 +160,7 @@ impl Pending {
 
     /// Takes out the next commands to be tried. Nothing when nobody waits for them any more: then they must not be.
     pub(in crate::node) fn take_out(&mut self, commands: usize) -> Option<VecDeque<Arc<Asked>>> {
-        let mut told = self.fate.lock();
+        let mut told = self.handle.lock();
         if told.is_over {
             return None;
         }
@@ -176,7 +176,7 @@ impl Pending {
         outcomes: impl Iterator<Item = Result<Outcome, Error>>,
         error: Option<Error>,
     ) -> Option<Self> {
-        self.fate.add(outcomes);
+        self.handle.add(outcomes);
         if error.is_none() && !self.requests.is_empty() {
             return Some(self);
         }
@@ -186,7 +186,7 @@ impl Pending {
 
     /// Notes that the last commands that were taken out were not tried after all.
     pub(in crate::node) fn were_not_tried(&self, commands: usize) {
-        self.fate.lock().begun -= commands;
+        self.handle.lock().begun -= commands;
     }
 
     /// Says what was decided, and why the others were not.
@@ -308,7 +308,7 @@ pub(in crate::node) struct Queue {
     groups: mpsc::UnboundedSender<Pending>,
     pub(super) taken: Arc<Mutex<Taken>>,
     pub(in crate::node) speed: Speed,
-    refused: Mutex<Refused>,
+    refused: Mutex<RetryPacer>,
 }
 
 pub(in crate::node) fn queue() -> (Queue, mpsc::UnboundedReceiver<Pending>) {
@@ -387,10 +387,10 @@ impl Queue {
         let count = requests.len();
         let (began, behind) = (Instant::now(), place.as_ref().map_or(Load::default(), |place| place.behind));
         let (reply, decided) = oneshot::channel();
-        let fate = Fate::default();
+        let handle = ProposalHandle::default();
         let pending = Pending {
             requests,
-            fate: fate.clone(),
+            handle: handle.clone(),
             came: began,
             deadline,
             number: None,
@@ -401,12 +401,12 @@ impl Queue {
         // When nobody takes it, nobody answers either.
         drop(self.groups.send(pending));
         // Who goes away before there is an answer no longer waits, either.
-        let fate = Waiting(fate);
+        let handle = Waiting(handle);
         let answered = timeout_at(deadline, decided).await;
         if answered.is_err() {
             self.speed.missed(behind, began.elapsed());
         }
-        let (outcomes, tried) = fate.0.end();
+        let (outcomes, tried) = handle.0.end();
         let error = match answered {
             Ok(Ok(error)) => error,
             Ok(Err(_)) => Some(Error::unavailable("this node is stopping")),
@@ -464,7 +464,7 @@ impl Queue {
 
     /// The error that a call ends with. If it is refused for too much work, that says when to come again; the call is
     /// taken to be like those that wait, since most are refused unread.
-    pub(in crate::node) fn put_off(&self, actor: &str, error: Error) -> Error {
+    pub(in crate::node) fn with_retry_after(&self, actor: &str, error: Error) -> Error {
         if error.kind != ErrorKind::Overloaded {
             return error;
         }

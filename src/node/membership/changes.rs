@@ -14,9 +14,9 @@ use tokio::time::timeout;
 use tokio::time::timeout_at;
 use tonic::Request;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
 use crate::proto::v1;
 use crate::raft::Member;
 use crate::raft::NodeId;
@@ -105,7 +105,12 @@ impl Node {
         v1::StatusResponse { cluster: self.parts.cluster.clone(), nodes }
     }
 
-    pub(super) async fn status_of(&self, id: NodeId, member: &Member, digest: bool) -> v1::NodeStatus {
+    pub(in crate::node) async fn status_of(
+        &self,
+        id: NodeId,
+        member: &Member,
+        digest: bool,
+    ) -> v1::NodeStatus {
         if id == self.parts.id {
             return self.own_status(digest).await;
         }
@@ -195,10 +200,10 @@ impl Node {
             return self.add_node_as_leader(request, deadline).await;
         }
         let mut client = self.leader_client()?;
-        relayed(client.add_node(super::relay::timed(request, deadline)).await)
+        relayed(client.add_node(crate::node::relay::timed(request, deadline)).await)
     }
 
-    pub(super) async fn add_node_as_leader(
+    pub(in crate::node) async fn add_node_as_leader(
         &self,
         request: v1::AddNodeRequest,
         deadline: Instant,
@@ -240,10 +245,10 @@ impl Node {
             return self.promote_node_as_leader(request, deadline).await;
         }
         let mut client = self.leader_client()?;
-        relayed(client.promote_node(super::relay::timed(request, deadline)).await)
+        relayed(client.promote_node(crate::node::relay::timed(request, deadline)).await)
     }
 
-    pub(super) async fn promote_node_as_leader(
+    pub(in crate::node) async fn promote_node_as_leader(
         &self,
         request: v1::PromoteNodeRequest,
         deadline: Instant,
@@ -275,10 +280,10 @@ impl Node {
             return self.remove_node_as_leader(request, deadline).await;
         }
         let mut client = self.leader_client()?;
-        relayed(client.remove_node(super::relay::timed(request, deadline)).await)
+        relayed(client.remove_node(crate::node::relay::timed(request, deadline)).await)
     }
 
-    pub(super) async fn remove_node_as_leader(
+    pub(in crate::node) async fn remove_node_as_leader(
         &self,
         request: v1::RemoveNodeRequest,
         deadline: Instant,
@@ -308,10 +313,10 @@ impl Node {
             return self.transfer_as_leader(request, deadline).await;
         }
         let mut client = self.leader_client()?;
-        relayed(client.transfer_leadership(super::relay::timed(request, deadline)).await)
+        relayed(client.transfer_leadership(crate::node::relay::timed(request, deadline)).await)
     }
 
-    pub(super) async fn transfer_as_leader(
+    pub(in crate::node) async fn transfer_as_leader(
         &self,
         request: v1::TransferLeadershipRequest,
         deadline: Instant,
@@ -368,7 +373,7 @@ impl Node {
     }
 
     /// How the other voters are, as far as they can be reached.
-    pub(super) async fn statuses_of_others(&self) -> Vec<(NodeId, v1::NodeStatus)> {
+    pub(in crate::node) async fn statuses_of_others(&self) -> Vec<(NodeId, v1::NodeStatus)> {
         let others = self.voters().into_iter().filter(|id| *id != self.parts.id);
         let others: Vec<_> = others.filter_map(|id| Some((id, self.member(id)?))).collect();
         let statuses = join_all(others.iter().map(|(id, member)| self.status_of(*id, member, false))).await;
@@ -442,7 +447,7 @@ impl Node {
         self.progress.borrow().index.unwrap_or(0)
     }
 
-    pub(super) fn member(&self, id: NodeId) -> Option<Member> {
+    pub(in crate::node) fn member(&self, id: NodeId) -> Option<Member> {
         let metrics = self.parts.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.get_node(&id).cloned()
@@ -476,7 +481,7 @@ impl Node {
         Ok(())
     }
 
-    pub(super) fn voters(&self) -> BTreeSet<NodeId> {
+    pub(in crate::node) fn voters(&self) -> BTreeSet<NodeId> {
         let metrics = self.parts.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.voter_ids().collect()
@@ -505,7 +510,7 @@ fn change_error(error: ChangeError) -> Error {
 }
 
 fn relayed<T>(result: Result<T, tonic::Status>) -> Result<(), Error> {
-    result.map(drop).map_err(|status| super::relay::answer(&status))
+    result.map(drop).map_err(|status| crate::node::relay::answer(&status))
 }
 
 fn encode_member(id: NodeId, member: &Member) -> v1::Member {

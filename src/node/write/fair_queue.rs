@@ -47,7 +47,7 @@ struct Line {
 
 /// All that wait for an entry.
 #[derive(Default)]
-pub(super) struct Turns {
+pub(super) struct FairQueue {
     /// By turn; of those that have the same who came first.
     lines: BTreeMap<(u64, u64), Line>,
     /// Where the line of an actor is.
@@ -63,7 +63,7 @@ pub(super) struct Turns {
     commands: usize,
 }
 
-impl Turns {
+impl FairQueue {
     /// How many commands wait.
     pub(super) fn commands(&self) -> usize {
         self.commands
@@ -101,7 +101,7 @@ impl Turns {
         let time = Instant::now();
         let tick = |group| Part { group, requests: VecDeque::new() };
         let mut parts: Vec<_> = self.ticks.drain(..).map(tick).collect();
-        let mut room = Room::default();
+        let mut room = DiskSpace::default();
         while !room.is_full
             && let Some(((mut turn, came), mut line)) = self.lines.pop_first()
         {
@@ -149,13 +149,13 @@ impl Turns {
 
 /// How much of an entry is taken.
 #[derive(Clone, Copy, Default)]
-struct Room {
+struct DiskSpace {
     work: usize,
     bytes: usize,
     is_full: bool,
 }
 
-impl Room {
+impl DiskSpace {
     /// How many commands of a group there is room for, and what is taken then.
     fn with(&self, group: &Pending) -> (usize, Self) {
         let (mut count, mut after) = (0, *self);

@@ -15,12 +15,12 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use super::Error;
-use super::ErrorKind;
-use super::Node;
 use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::long_work::aside;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Node;
 use crate::replica::point_in_time::PastError;
 
 /// How many states are kept: each takes as much memory as the node's own.
@@ -30,19 +30,19 @@ const KEPT: usize = 2;
 const QUEUE: usize = 1_024;
 
 /// Somebody who waits for a state.
-pub(super) struct Wanted {
+pub(in crate::node) struct Wanted {
     revision: Revision,
     reply: oneshot::Sender<Result<Arc<State>, Error>>,
 }
 
 /// The states that are there, and where others are asked for.
-pub(super) struct Past {
+pub(in crate::node) struct Past {
     wanted: mpsc::Sender<Wanted>,
     kept: Kept,
 }
 
 impl Past {
-    pub(super) fn new() -> (Self, mpsc::Receiver<Wanted>) {
+    pub(in crate::node) fn new() -> (Self, mpsc::Receiver<Wanted>) {
         let (wanted, receiver) = mpsc::channel(QUEUE);
         (Self { wanted, kept: Kept::default() }, receiver)
     }
@@ -89,7 +89,7 @@ impl Kept {
 }
 
 /// Puts states together until the node is gone.
-pub(super) async fn run(node: Weak<Node>, mut wanted: mpsc::Receiver<Wanted>) {
+pub(in crate::node) async fn run(node: Weak<Node>, mut wanted: mpsc::Receiver<Wanted>) {
     while let Some(Wanted { revision, reply }) = wanted.recv().await {
         // Whoever asks again finds it sooner when nobody before him waits for nothing.
         if reply.is_closed() {
@@ -105,7 +105,11 @@ pub(super) async fn run(node: Weak<Node>, mut wanted: mpsc::Receiver<Wanted>) {
 
 impl Node {
     /// The state as it was after a revision, which has been applied.
-    pub(super) async fn past(&self, revision: Revision, deadline: Instant) -> Result<Arc<State>, Error> {
+    pub(in crate::node) async fn past(
+        &self,
+        revision: Revision,
+        deadline: Instant,
+    ) -> Result<Arc<State>, Error> {
         if let Some(state) = self.past.kept.find(revision) {
             return Ok(state);
         }
@@ -137,7 +141,7 @@ impl Node {
     }
 
     /// Why there is nothing to see. That the store cannot be read is a fault.
-    pub(super) fn explain(&self, error: PastError) -> Error {
+    pub(in crate::node) fn explain(&self, error: PastError) -> Error {
         match error {
             PastError::Compacted { earliest } => Error::new(ErrorKind::Compacted { earliest }, error),
             PastError::Failed(error) => {

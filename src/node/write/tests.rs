@@ -2,8 +2,8 @@
 
 use tokio::sync::oneshot;
 
+use super::fair_queue::FairQueue;
 use super::queue::*;
-use super::turns::Turns;
 use super::*;
 use crate::ledger::Command;
 use crate::ledger::Request;
@@ -34,7 +34,7 @@ struct Group {
 }
 
 /// What a caller waits for.
-struct Answer(Fate, oneshot::Receiver<Option<Error>>);
+struct Answer(ProposalHandle, oneshot::Receiver<Option<Error>>);
 
 impl Answer {
     fn told(self) -> Decided {
@@ -58,10 +58,10 @@ fn groups(shapes: &[(u64, usize)]) -> (Vec<Pending>, Vec<Group>) {
 
 fn pending(requests: VecDeque<Arc<Asked>>) -> (Pending, Answer) {
     let (reply, answer) = oneshot::channel();
-    let (fate, came) = (Fate::default(), Instant::now());
+    let (handle, came) = (ProposalHandle::default(), Instant::now());
     let deadline = came + ATTEMPT;
-    let answer = Answer(fate.clone(), answer);
-    (Pending { requests, fate, came, deadline, number: None, stays: false, reply, _place: None }, answer)
+    let answer = Answer(handle.clone(), answer);
+    (Pending { requests, handle, came, deadline, number: None, stays: false, reply, _place: None }, answer)
 }
 
 /// Carries groups, with the results of `decide`; returns how many commands each entry had.
@@ -69,7 +69,7 @@ fn carry(
     groups: Vec<Pending>,
     mut decide: impl FnMut(&[Arc<Asked>]) -> Result<Results, Error>,
 ) -> Vec<usize> {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     groups.into_iter().for_each(|group| turns.push(group));
     let mut entries = Vec::new();
     loop {
@@ -163,7 +163,7 @@ async fn what_is_decided_when_the_deadline_passes_is_told() {
     let place = queue.take_place(requests.iter()).expect("there is room");
     let proposed = queue.propose(requests, &place, Instant::now() + Duration::from_millis(50), false);
     let carry = async {
-        let mut turns = Turns::default();
+        let mut turns = FairQueue::default();
         turns.push(waiting.recv().await.expect("a group"));
         let parts = turns.next(Duration::ZERO);
         assert_eq!(parts[0].requests.len(), 1, "the others wait for the next entry");
@@ -178,7 +178,7 @@ async fn what_is_decided_when_the_deadline_passes_is_told() {
 #[tokio::test(start_paused = true)]
 async fn what_waits_when_the_deadline_passes_is_never_tried() {
     let (queue, mut waiting) = queue();
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     for is_begun in [false, true] {
         let deadline = Instant::now() + Duration::from_millis(50);
         let requests: VecDeque<_> = (1..=3).map(|number| asked(number, 10)).collect();
@@ -200,7 +200,7 @@ async fn what_waits_when_its_caller_goes_away_is_never_tried() {
     let (queue, mut waiting) = queue();
     let requests: VecDeque<_> = [asked(1, 10)].into();
     let place = queue.take_place(requests.iter()).expect("there is room");
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     tokio::select! {
         biased;
         _ = queue.propose(requests, &place, Instant::now() + ATTEMPT, false) => unreachable!("nobody answers"),
@@ -242,7 +242,7 @@ async fn what_would_be_decided_too_late_is_refused_at_once() {
 #[tokio::test(start_paused = true)]
 async fn who_is_refused_is_put_off_for_as_long_as_a_call_like_those_that_wait_takes() {
     let (queue, _receiver) = queue();
-    let pause = |kind| queue.put_off("alice", Error::new(kind, "not now")).pause.as_millis();
+    let pause = |kind| queue.with_retry_after("alice", Error::new(kind, "not now")).pause.as_millis();
     let admit = |commands| queue.admit(&"alice".into(), load(commands, 10)).expect("there is room");
     let (_large, small) = (admit(3_000), admit(1_000));
     assert_eq!(pause(ErrorKind::Overloaded), 0, "nobody knows how long that takes");
@@ -320,13 +320,13 @@ fn group_by(actor: &str, first: u64, commands: u64, effort: usize) -> Pending {
 }
 
 /// The first command of each group in the next entry.
-fn firsts(turns: &mut Turns) -> Vec<u64> {
+fn firsts(turns: &mut FairQueue) -> Vec<u64> {
     turns.next(Duration::ZERO).iter().map(|part| part.requests[0].prepared.request.id.time_ms()).collect()
 }
 
 #[test]
 fn what_is_taken_at_a_time_is_bounded_in_bytes() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     let (pending, _answers) = groups(&[(1, MAX_BYTES / 2); 3]);
     pending.into_iter().for_each(|pending| turns.push(pending));
     assert_eq!(firsts(&mut turns), [1, 2]);
@@ -335,7 +335,7 @@ fn what_is_taken_at_a_time_is_bounded_in_bytes() {
 
 #[test]
 fn who_sends_little_does_not_wait_for_who_sends_much() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     // However it is sent: many at once, or each alone.
     turns.push(group_by("alice", 1, 3, MAX_COMMANDS));
     (4..1_000).for_each(|number| turns.push(group_by("alice", number, 1, MAX_COMMANDS)));
@@ -355,7 +355,7 @@ fn who_sends_little_does_not_wait_for_who_sends_much() {
 
 #[test]
 fn who_sends_much_at_once_has_a_turn_however_many_others_send_little() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     (1..=2).for_each(|number| turns.push(group_by("alice", number, 1, MAX_COMMANDS)));
     let entries = (1_001..=1_004).map(|number| {
         turns.push(group_by("bob", number, 1, 1));
@@ -366,7 +366,7 @@ fn who_sends_much_at_once_has_a_turn_however_many_others_send_little() {
 
 #[test]
 fn who_comes_beside_one_who_sends_much_is_next() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     (1..=3).for_each(|number| turns.push(group_by("alice", number, 1, MAX_COMMANDS)));
     assert_eq!(firsts(&mut turns), [1]);
     turns.push(group_by("bob", 1_001, 1, 1));
@@ -384,7 +384,7 @@ fn who_comes_beside_one_who_sends_much_is_next() {
 
 #[test]
 fn what_was_begun_first_goes_on_first() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     [1, 101].into_iter().for_each(|first| turns.push(group_by("alice", first, 2, MAX_COMMANDS)));
     let begun: Vec<_> = (0..2).map(|_| turns.next(Duration::ZERO).remove(0).group).collect();
     begun.into_iter().for_each(|group| turns.push(group));
@@ -393,7 +393,7 @@ fn what_was_begun_first_goes_on_first() {
 
 #[test]
 fn what_came_too_late_is_not_proposed_and_costs_no_turn() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     let (mut late, answer) = pending((1..=100).map(|number| asked(number, 10)).collect());
     late.deadline = Instant::now();
     turns.push(late);
@@ -406,7 +406,7 @@ fn what_came_too_late_is_not_proposed_and_costs_no_turn() {
 
 #[test]
 fn nobody_pays_for_what_was_long_ago() {
-    let mut turns = Turns::default();
+    let mut turns = FairQueue::default();
     turns.push(group_by("alice", 1, 100, 1));
     assert_eq!(firsts(&mut turns), [1]);
     turns.push(group_by("alice", 101, 1, 1));
@@ -428,7 +428,7 @@ fn a_command_larger_than_a_log_entry_may_be_is_refused() {
 async fn what_has_waited_until_its_answer_would_be_late_makes_room_for_what_has_not() {
     let kinds = async |waited: Duration, entry: Duration| {
         let (group, Answer(_, mut answer)) = pending([asked(1, 10)].into());
-        let mut turns = Turns::default();
+        let mut turns = FairQueue::default();
         turns.push(group);
         tokio::time::advance(waited).await;
         let parts = turns.next(entry);

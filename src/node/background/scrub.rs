@@ -7,13 +7,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use super::Error;
-use super::Node;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::event::stored::Stored;
 use crate::ledger::Revision;
 use crate::long_work::aside;
+use crate::node::Error;
+use crate::node::Node;
 use crate::projection::ProjectionError;
 use crate::projection::proofs;
 use crate::projection::proofs::Tree;
@@ -36,7 +36,7 @@ const SHORT_REST: Duration = Duration::from_secs(1);
 const LONG_REST: Duration = Duration::from_secs(600);
 
 /// Reads until the node is gone.
-pub(super) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(node: Weak<Node>) {
     let mut after = 0;
     while let Some(node) = node.upgrade() {
         let began = Instant::now();
