@@ -28,6 +28,13 @@ pub(super) fn answer_within(from: Instant, timeout: Duration) -> Instant {
     from + timeout - (timeout / 10).min(MARGIN)
 }
 
+/// A request that gives up at a deadline, and says so to the other side.
+pub(super) fn timed<T>(message: T, deadline: Instant) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(deadline.saturating_duration_since(Instant::now()));
+    request
+}
+
 /// How long a caller waits.
 pub fn timeout(headers: &http::HeaderMap, default: Duration) -> Duration {
     let said = headers.get("grpc-timeout").and_then(|value| value.to_str().ok()).and_then(parse_timeout);

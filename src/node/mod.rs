@@ -1,27 +1,21 @@
 //! One node at work: it proposes commands, forwards what only the leader can do, and answers reads
 //! from its own state.
 //!
-//! | file | subject |
+//! [`Node`] is a facade: it wires the parts together and delegates to them. Each part owns its state and knows only
+//! parts above it in this table; `relay` alone knows the facade.
+//!
+//! | module | subject |
 //! |---|---|
-//! | `propose` | many callers' commands become one log entry, or one call to the leader |
-//! | `forward` | that call |
-//! | `time` | what time it is: the stamp of every entry |
-//! | `tick` | an entry when something is due and nobody sends a command |
-//! | `read` | read index, once for all who wait |
-//! | `project` | keeps the projections up to date |
-//! | `proofs` | checkpoints and proofs; nodes compare what they have |
-//! | `retention` | lets go of old events |
-//! | `export` | events in full |
-//! | `scrub` | reads what is stored, before somebody needs it |
+//! | `error`, `deadline`, `context`, `retry` | shared by all: failures, handles, leader lookup, retries |
+//! | `time` | the skew-checked time with which the leader stamps entries |
+//! | `disk_space` | the low-disk watermark |
+//! | `write/` | the write path: admission, batching, proposing, forwarding |
+//! | `read/` | the read path: consistency levels, earlier states, projections, stored events |
 //! | `watch/` | events as they come, for many readers |
-//! | `view` | how new an answer must be, and the state that is |
-//! | `past` | states of the past, and which are kept |
-//! | `newcomer` | a member whose data is gone |
-//! | `cluster` | status, membership, leadership |
-//! | `members` | finishes changes of the members that were left in the middle |
-//! | `candidacy` | a node that has just started lets others be elected |
-//! | `retry` | again, until the deadline |
-//! | `room` | disks that are nearly full |
+//! | `proofs` | signed checkpoints and Merkle proofs |
+//! | `membership/` | status, membership changes, leadership transfer |
+//! | `snapshot` | a Raft snapshot on request |
+//! | `background/` | tasks that no caller waits for |
 //! | `relay` | what nodes ask of each other on behalf of clients |
 //!
 //! A request may be sent again at any time: its id makes that safe. So whatever is unclear here
@@ -30,182 +24,87 @@
 
 mod background;
 mod compat;
+mod context;
 pub mod deadline;
 mod disk_space;
+mod error;
 mod membership;
 pub mod proofs;
 mod read;
 pub mod relay;
 mod retry;
+mod snapshot;
 mod time;
 pub mod watch;
 mod write;
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::sync::Mutex;
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use tokio::time::timeout_at;
 
-use self::background::election_delay;
-use self::background::joint_consensus;
+use self::background::Background;
+use self::background::disk_monitor::DiskMonitor;
+use self::background::election_delay::ElectionDelay;
+use self::background::joint_consensus::JointConsensus;
+use self::background::retention::Compactor;
 pub(crate) use self::background::retention::Retention;
-use self::background::scrub;
-use self::background::tick;
+use self::background::scrub::Scrubber;
+use self::background::tick::Ticker;
+use self::background::tree_check::TreeCheck;
 #[doc(hidden)]
 pub use self::compat::*;
+use self::context::Context;
+use self::disk_space::DiskSpace;
+pub use self::error::Error;
+pub use self::error::ErrorKind;
+use self::membership::Membership;
 pub(crate) use self::membership::empty_disk_check;
-use self::read::consistency;
+use self::membership::status::ClusterStatus;
+use self::proofs::Claim;
+use self::proofs::Proof;
+use self::proofs::Prover;
+use self::read::ReadPath;
 pub use self::read::consistency::Read;
 pub use self::read::consistency::View;
-use self::read::events;
-use self::read::point_in_time;
-use self::read::projections;
+use self::read::event_tree::EventTree;
+use self::read::events::EventReader;
+use self::read::events::Page;
+use self::read::point_in_time::PastStates;
+use self::read::projections::Projections;
 pub use self::read::projections::journal;
-use self::read::read_index;
-use self::read::read_index::ReadPoint;
-use self::retry::Retry;
+use self::read::read_index::ReadIndex;
+use self::time::LeaderClock;
+use self::watch::NoEvents;
+use self::watch::Wanted;
+use self::watch::Watcher;
+use self::watch::Watches;
+use self::write::WritePath;
 use crate::clock::Clock;
-use crate::codec::batch;
 use crate::codec::batch::Prepared;
 use crate::ledger;
 use crate::ledger::LogTime;
 use crate::ledger::Outcome;
-use crate::ledger::Rejection;
 use crate::ledger::Request;
 use crate::ledger::Revision;
 use crate::ledger::State;
-use crate::ledger::outcome::Verdict;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::projection::About;
 use crate::projection::ProjectionError;
+use crate::projection::runner::Progress;
+use crate::proof::signed_note::Checkpoint;
 use crate::proof::signed_note::NoteSigner;
+use crate::proto::v1;
 use crate::raft::Faults;
 use crate::raft::Member;
 use crate::raft::NodeId;
 use crate::raft::Peers;
 use crate::raft::Raft;
-use crate::replica::Progress;
 use crate::replica::Replica;
 use crate::replica::StateGuard;
 use crate::rng::Rng;
 use crate::store::Medium;
-
-/// The first pause before something is tried again.
-const FIRST_PAUSE: Duration = Duration::from_millis(10);
-
-/// The longest such pause.
-const LONGEST_PAUSE: Duration = Duration::from_millis(200);
-
-/// Why a node could not do what it was asked.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{problem}")]
-pub struct Error {
-    /// Of which kind it is.
-    pub kind: ErrorKind,
-    /// For people: what, and what to do.
-    pub problem: String,
-    /// To ask again sooner is in vain, as far as this node knows.
-    pub pause: Duration,
-}
-
-/// Kinds of failure that are no decision of the ledger.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ErrorKind {
-    /// Nothing was decided as far as this node knows; the same request may be sent again.
-    Unavailable,
-    /// Too much is waiting already: it was not tried.
-    Overloaded,
-    /// Its turn did not come before its deadline, or there was nobody to decide it: it was not tried, and never will
-    /// be.
-    Untried,
-    /// The cluster is not in a state for this.
-    Refused,
-    /// What was asked for makes no sense.
-    Invalid,
-    /// The history does not go back so far.
-    Compacted {
-        /// The first revision that can be read.
-        earliest: Revision,
-    },
-    /// It has not happened yet.
-    NotYet,
-    /// A disk is nearly full: what takes or adds was not tried.
-    NoRoom {
-        /// Whose disk.
-        node: NodeId,
-        /// What is left on it.
-        free_bytes: u64,
-    },
-    /// This node is broken and about to stop.
-    Fault,
-}
-
-impl Error {
-    /// An error of a kind.
-    pub fn new(kind: ErrorKind, problem: impl fmt::Display) -> Self {
-        Self { kind, problem: problem.to_string(), pause: Duration::ZERO }
-    }
-
-    fn too_late() -> Self {
-        let problem = "the deadline passed before it was the turn of the command, and it was not tried: much is \
-                       waiting, or no majority of nodes stores what is decided";
-        Self::new(ErrorKind::Untried, problem)
-    }
-
-    fn unavailable(problem: impl fmt::Display) -> Self {
-        Self::new(ErrorKind::Unavailable, problem)
-    }
-
-    /// The refusal of a request of which an earlier attempt had no answer: it holds for the last one alone.
-    fn after_an_attempt(self) -> Self {
-        Self::unavailable(format!("whether an earlier attempt takes effect is unknown; since then {self}"))
-    }
-}
-
-/// What a request is answered of which an earlier attempt had no answer. That its id is too old by now does not say
-/// that nothing was done.
-fn after_an_attempt(result: Result<Outcome, Error>) -> Result<Outcome, Error> {
-    let expired = |verdict: &Verdict| {
-        matches!(verdict.as_ref().map_err(|rejection| &**rejection), Err(Rejection::RequestIdExpired { .. }))
-    };
-    match result {
-        Err(refused) => Err(refused.after_an_attempt()),
-        Ok(outcome) if expired(&outcome.verdict) => {
-            Err(Error::unavailable("its request id has expired").after_an_attempt())
-        }
-        decided => decided,
-    }
-}
-
-/// What so many commands are answered that have no outcome, for what kept the first of them from having one. Those
-/// that were tried may take effect; the others never will.
-fn errors_for_undecided(
-    error: &Error,
-    tried: usize,
-    commands: usize,
-) -> impl Iterator<Item = Result<Outcome, Error>> + use<> {
-    let of_tried = match error.kind {
-        ErrorKind::Unavailable => error.clone(),
-        _ => error.clone().after_an_attempt(),
-    };
-    let of_others = match error.kind {
-        ErrorKind::Unavailable if tried > 0 => {
-            Error::new(ErrorKind::Untried, "it was not tried: what became of those before it is unknown")
-        }
-        ErrorKind::Unavailable => Error::new(ErrorKind::Untried, format!("it was not tried: {error}")),
-        _ => error.clone(),
-    };
-    (0..commands)
-        .map(move |position| Err(if position < tried { of_tried.clone() } else { of_others.clone() }))
-}
+use crate::store::StateStore;
 
 /// What a node is made of.
 pub struct Parts {
@@ -241,105 +140,140 @@ pub struct Parts {
 
 /// One node.
 pub struct Node {
-    parts: Parts,
-    proposals: write::Queue,
-    reads: read_index::Queue,
-    time: time::Time,
-    room: disk_space::DiskSpace,
-    freshness: consistency::Freshness,
-    past: point_in_time::Past,
-    progress: tokio::sync::watch::Receiver<Progress>,
-    watches: watch::Watches,
-    exporting: events::Exporting,
-    /// One preview at a time.
-    previews: Semaphore,
-    /// One at a time has log time pass a time: the next may find it done.
-    passing: Mutex<()>,
-    projections: projections::Projections,
-    checkpoints: proofs::Checkpoints,
+    context: Arc<Context>,
+    writes: Arc<WritePath>,
+    reads: Arc<ReadPath>,
+    projections: Arc<Projections>,
+    events: Arc<EventReader>,
+    tree: Arc<EventTree>,
+    watches: Arc<Watches>,
+    prover: Arc<Prover>,
+    membership: Membership,
+    _background: Background,
 }
 
 impl Node {
     /// Begins to work; the tasks are added to `tasks` and end when the node is dropped.
     pub fn start(parts: Parts, tasks: &mut JoinSet<()>) -> Result<Arc<Self>, ProjectionError> {
-        let (proposals, proposed) = write::queue();
-        let (reads, waiting) = read_index::queue();
-        let (past, wanted) = point_in_time::Past::new();
-        let time = time::Time::new(parts.max_clock_step_ms);
-        let room = disk_space::DiskSpace::new(parts.reserve_bytes);
-        let progress = parts.applied.progress();
-        let watches = watch::Watches::new(*progress.borrow());
-        let previews = Semaphore::new(1);
-        let (projections, worker) = projections::open(&parts.applied, &parts.faults)?;
-        let node = Arc::new(Self {
-            parts,
-            proposals,
-            reads,
-            time,
-            room,
-            freshness: consistency::Freshness::default(),
-            past,
-            progress,
-            watches,
-            exporting: Default::default(),
-            previews,
-            passing: Mutex::new(()),
-            projections,
-            checkpoints: Default::default(),
+        let context = Arc::new(Context {
+            id: parts.id,
+            cluster: parts.cluster,
+            configured_members: parts.members,
+            raft: parts.raft,
+            progress: parts.applied.progress(),
+            replica: parts.applied,
+            peers: parts.peers,
+            faults: parts.faults,
+            clock: parts.clock,
+            rng: parts.rng,
         });
-        tasks.spawn(projections::run(worker));
-        tasks.spawn(proofs::compare(Arc::downgrade(&node)));
-        tasks.spawn(scrub::run(Arc::downgrade(&node)));
-        tasks.spawn(background::retention::run(Arc::downgrade(&node)));
-        tasks.spawn(write::run(Arc::downgrade(&node), proposed));
-        tasks.spawn(read_index::run(Arc::downgrade(&node), waiting));
-        tasks.spawn(point_in_time::run(Arc::downgrade(&node), wanted));
-        tasks.spawn(tick::run(Arc::downgrade(&node)));
-        tasks.spawn(election_delay::run(Arc::downgrade(&node)));
-        tasks.spawn(watch::pump::run(Arc::downgrade(&node)));
-        tasks.spawn(disk_space::run(Arc::downgrade(&node)));
-        tasks.spawn(joint_consensus::run(Arc::downgrade(&node)));
-        Ok(node)
+        let clock = Arc::new(LeaderClock::new(context.clone(), parts.max_clock_step_ms));
+        let disk = Arc::new(DiskSpace::new(parts.reserve_bytes));
+        let (writes, proposed) = WritePath::new(context.clone(), clock.clone(), disk.clone());
+
+        let (index, waiting) = ReadIndex::new(context.clone(), clock.clone());
+        let (past, wanted) = PastStates::new(context.clone());
+        let reads = Arc::new(ReadPath::new(
+            context.clone(),
+            clock.clone(),
+            writes.clone(),
+            index.clone(),
+            past.clone(),
+        ));
+        let watches = Arc::new(Watches::new(context.clone(), reads.clone()));
+        let events = Arc::new(EventReader::new(context.clone(), reads.clone()));
+        let (projections, projector) = read::projections::open(context.clone())?;
+        let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));
+
+        let verifier_key = parts.signer.verifier().to_string();
+        let prover = Arc::new(Prover::new(
+            context.clone(),
+            reads.clone(),
+            projections.clone(),
+            tree.clone(),
+            parts.signer,
+        ));
+        let status = ClusterStatus::new(context.clone(), clock.clone(), disk.clone(), verifier_key);
+        let membership = Membership::new(&context, status, &tree);
+
+        let background = Background {
+            tree_check: Arc::new(TreeCheck::new(context.clone(), tree.clone())),
+            scrubber: Arc::new(Scrubber::new(context.clone(), projections.clone())),
+            compactor: Arc::new(Compactor::new(
+                context.clone(),
+                parts.retention,
+                clock.clone(),
+                writes.clone(),
+                events.clone(),
+                projections.clone(),
+            )),
+            ticker: Arc::new(Ticker::new(context.clone(), clock, writes.clone())),
+            election_delay: Arc::new(ElectionDelay::new(context.clone())),
+            disk_monitor: Arc::new(DiskMonitor::new(
+                context.clone(),
+                parts.medium,
+                disk,
+                membership.status.clone(),
+                membership.leadership.clone(),
+            )),
+            joint_consensus: Arc::new(JointConsensus::new(context.clone())),
+        };
+
+        // A different order changes the run of every simulation seed.
+        tasks.spawn(read::projections::run(projector));
+        tasks.spawn(background::tree_check::run(Arc::downgrade(&background.tree_check)));
+        tasks.spawn(background::scrub::run(Arc::downgrade(&background.scrubber)));
+        tasks.spawn(background::retention::run(Arc::downgrade(&background.compactor)));
+        tasks.spawn(write::batcher::run(Arc::downgrade(&writes), proposed));
+        tasks.spawn(read::read_index::run(Arc::downgrade(&index), waiting));
+        tasks.spawn(read::point_in_time::run(Arc::downgrade(&past), wanted));
+        tasks.spawn(background::tick::run(Arc::downgrade(&background.ticker)));
+        tasks.spawn(background::election_delay::run(Arc::downgrade(&background.election_delay)));
+        tasks.spawn(watch::pump::run(Arc::downgrade(&watches)));
+        tasks.spawn(background::disk_monitor::run(Arc::downgrade(&background.disk_monitor)));
+        tasks.spawn(background::joint_consensus::run(Arc::downgrade(&background.joint_consensus)));
+        Ok(Arc::new(Self {
+            context,
+            writes,
+            reads,
+            projections,
+            events,
+            tree,
+            watches,
+            prover,
+            membership,
+            _background: background,
+        }))
     }
 
     /// Its number.
     pub fn id(&self) -> NodeId {
-        self.parts.id
+        self.context.id
+    }
+
+    /// The name of the cluster.
+    pub fn cluster(&self) -> &str {
+        &self.context.cluster
+    }
+
+    /// The public key that checks what this node signs.
+    pub fn verifier_key(&self) -> String {
+        self.membership.status.verifier_key().to_owned()
     }
 
     /// Reads the state as this node has it. Nothing may be awaited while the guard lives.
     pub fn state(&self) -> StateGuard<'_> {
-        self.parts.applied.read()
+        self.context.state()
     }
 
-    /// What a request would lead to now, after everything that was acknowledged anywhere before the
-    /// call, at the time that the leader believes. `look` sees the state after it, what was
-    /// decided and the revision there is; then everything is as it was before.
-    pub async fn preview_with<T>(
-        &self,
-        request: &Request,
-        deadline: Instant,
-        look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
-    ) -> Result<T, Error> {
-        // What it could not do is no answer to what it would do.
-        write::check_size(&batch::encoded(request))?;
-        let time = self.linearize(deadline).await?;
-        // While one is looked at nothing is applied on this node: they take turns, so that entries
-        // come in between.
-        let turn = self.previews.acquire();
-        let Ok(Ok(_turn)) = timeout_at(deadline, turn).await else {
-            return Err(Error::unavailable(
-                "too many previews are waiting; try again later, or another node",
-            ));
-        };
-        Ok(self.parts.applied.preview_with(time, request, look))
+    /// Events up to this revision were let go of; 0 for none.
+    pub fn compacted_at(&self) -> Revision {
+        self.context.compacted_at()
     }
 
     /// Has a request decided, by this node or through the leader, and returns its outcome.
     pub async fn decide(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
-        let actor = Arc::clone(&request.request.actor);
-        let mut results = self.decide_all(vec![request], deadline).await;
-        results.pop().expect("every request has a result").map_err(|error| self.put_off(&actor, error))
+        self.writes.decide(request, deadline).await
     }
 
     /// Has requests decided in their order, together as far as possible; returns one result for
@@ -351,176 +285,193 @@ impl Node {
         requests: Vec<Prepared>,
         deadline: Instant,
     ) -> Vec<Result<Outcome, Error>> {
-        let count = requests.len();
-        let mut refused = BTreeMap::new();
-        let mut left = VecDeque::with_capacity(count);
-        let mut looks = write::LOOKS;
-        for (position, request) in requests.into_iter().enumerate() {
-            match write::check_size(&request.bytes) {
-                Ok(()) => left.push_back(self.asked(request, &mut looks).await),
-                Err(error) => drop(refused.insert(position, error)),
-            }
-        }
-        let mut outcomes = Vec::with_capacity(left.len());
-        let mut retry = Retry::until(deadline, self);
-        // How many at the front have a place in the queue, and that place. They keep it until all of them are
-        // decided: without a leader there would be no end of those who wait.
-        let mut admitted = None;
-        // How many at the front were tried and have no outcome yet.
-        let mut tried = 0;
-        let undecided = loop {
-            if left.is_empty() {
-                break None;
-            }
-            let (waiting, place) = match admitted.take() {
-                Some(admitted) => admitted,
-                None => {
-                    let first = write::group_of(&left);
-                    match self.proposals.take_place(left.iter().take(first)) {
-                        Ok(place) => (first, place),
-                        Err(error) => break Some(error),
-                    }
-                }
-            };
-            // What is sent again has the same ids, and what was decided is not sent again.
-            let group: VecDeque<_> = left.iter().take(waiting).cloned().collect();
-            let write::Decided { outcomes: decided, error, tried: tried_now } =
-                self.proposals.propose(group, &place, deadline, false).await;
-            let done = decided.len();
-            left.drain(..done);
-            outcomes.extend(decided.into_iter().enumerate().map(|(position, result)| match result {
-                result if position < tried => after_an_attempt(result),
-                result => result,
-            }));
-            admitted = (waiting > done).then_some((waiting - done, place));
-            tried = tried.saturating_sub(done).max(tried_now);
-            match error {
-                None => retry = Retry::until(deadline, self),
-                Some(error) => {
-                    if let Err(error) = retry.pause(error).await {
-                        break Some(error);
-                    }
-                }
-            }
-        };
-        if outcomes.len() == count {
-            return outcomes;
-        }
-        let open = undecided.map(|error| errors_for_undecided(&error, tried, left.len()));
-        let mut outcomes = outcomes.into_iter().chain(open.into_iter().flatten());
-        let result = |position| match refused.remove(&position) {
-            Some(error) => Err(error),
-            None => outcomes.next().expect("each has an outcome, or none"),
-        };
-        (0..count).map(result).collect()
+        self.writes.decide_all(requests, deadline).await
+    }
+
+    /// Whether one more command of an actor is likely to be decided in time, by how long its caller waits in all and
+    /// has waited. Else it is refused before it costs anything.
+    pub fn has_time(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Error> {
+        self.writes.has_time(actor, timeout, waited)
+    }
+
+    /// Whether so many commands of an actor may find a place in the queue. Else they are refused before they are read.
+    pub fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
+        self.writes.has_room(actor, commands)
+    }
+
+    /// What a whole call of an actor ends with: a refusal for too much work says when to come again.
+    pub fn put_off(&self, actor: &str, error: Error) -> Error {
+        self.writes.with_retry_after(actor, error)
     }
 
     /// Waits until this node's state shows everything that was acknowledged anywhere before the
     /// call. Returns what the leader believed the time to be.
     pub async fn linearize(&self, deadline: Instant) -> Result<LogTime, Error> {
-        if planted(Bug::ReadWithoutReadIndex) {
-            return Ok(self.parts.applied.log_time());
-        }
-        let ReadPoint { index, time, asked } =
-            self.until(deadline, || self.reads.read_index(deadline, false)).await?;
-        let is_applied =
-            |progress: &Progress| progress.index >= Some(index) || planted(Bug::ReadBeforeApplied);
-        self.wait_for(is_applied, deadline, |progress| {
-            let here = progress.index.map_or_else(|| "nothing".to_owned(), |index| index.to_string());
-            format!(
-                "this node has applied {here} and not log index {index} in time; ask another node or try again"
-            )
-        })
-        .await?;
-        self.freshness.note(if planted(Bug::FreshnessFromAnswer) { Instant::now() } else { asked });
-        Ok(time)
+        self.reads.linearize(deadline).await
     }
 
-    /// Tries until it works, the deadline passes, or trying again makes no sense.
-    async fn until<T, F: Future<Output = Result<T, Error>>>(
+    /// A state that is as new as `read` says.
+    pub async fn view(&self, read: Read, deadline: Instant) -> Result<View<'_>, Error> {
+        self.reads.view(read, deadline).await
+    }
+
+    /// Waits until this node can answer what is as new as `read` says. Returns the revision when it is
+    /// to be answered as it was then; it has been applied.
+    pub async fn reach(&self, read: Read, deadline: Instant) -> Result<Option<Revision>, Error> {
+        self.reads.reach(read, deadline).await
+    }
+
+    /// Everything as it is now, or newer, and stays so: as of one revision, which is what it says, and
+    /// no older than what was acknowledged anywhere before the call.
+    pub async fn frozen(&self, deadline: Instant) -> Result<Arc<State>, Error> {
+        self.reads.frozen(deadline).await
+    }
+
+    /// What a request would lead to now, after everything that was acknowledged anywhere before the
+    /// call, at the time that the leader believes. `look` sees the state after it, what was
+    /// decided and the revision there is; then everything is as it was before.
+    pub async fn preview_with<T>(
         &self,
+        request: &Request,
         deadline: Instant,
-        attempt: impl Fn() -> F,
+        look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
     ) -> Result<T, Error> {
-        let mut retry = Retry::until(deadline, self);
-        loop {
-            match attempt().await {
-                Ok(done) => return Ok(done),
-                Err(error) => retry.pause(error).await?,
-            }
-        }
+        self.reads.preview_with(request, deadline, look).await
     }
 
-    /// The leader this node knows of.
-    fn leader(&self) -> Option<(NodeId, Member)> {
-        // Whoever is woken by another leader finds it here: these come before those that change with every
-        // entry.
-        let metrics = self.parts.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let leader = metrics.current_leader?;
-        let member = metrics.membership_config.get_node(&leader)?.clone();
-        Some((leader, member))
+    /// How far the projections of this node are.
+    pub fn projections(&self) -> Vec<Progress> {
+        self.projections.progress()
     }
 
-    /// The leader, which must not be this node.
-    fn other_leader(&self) -> Result<(NodeId, Member), Error> {
-        match self.leader() {
-            Some((leader, member)) if leader != self.parts.id => Ok((leader, member)),
-            _ => Err(self.no_leader()),
-        }
+    /// Waits until a projection shows an event. Returns the revision that it shows.
+    pub async fn projected(
+        &self,
+        name: &'static str,
+        revision: Revision,
+        deadline: Instant,
+    ) -> Result<Revision, Error> {
+        self.projections.projected(name, revision, deadline).await
     }
 
-    /// Why there is nobody to decide anything, and what to do about it.
-    fn no_leader(&self) -> Error {
-        let formed = {
-            let metrics = self.parts.raft.server_metrics();
-            let metrics = metrics.borrow_watched();
-            metrics.membership_config.nodes().next().is_some()
-        };
-        Error::unavailable(if formed {
-            "there is no leader at the moment; one is elected as soon as a majority of nodes is up"
-        } else {
-            "this node belongs to no cluster yet; when all members run, form it with: quorate cluster init"
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::ledger::Grant;
-    use crate::ledger::Granted;
-
-    #[test]
-    fn only_what_was_tried_is_of_unknown_outcome() {
-        use ErrorKind::Overloaded;
-        use ErrorKind::Unavailable;
-        use ErrorKind::Untried;
-        for (kind, tried, told) in [
-            (Unavailable, 2, [Unavailable, Unavailable, Untried]),
-            (Unavailable, 0, [Untried; 3]),
-            (Overloaded, 1, [Unavailable, Overloaded, Overloaded]),
-            (Untried, 0, [Untried; 3]),
-        ] {
-            let error = Error::new(kind, "something is in the way");
-            let kinds = errors_for_undecided(&error, tried, 3)
-                .map(|result| result.expect_err("it has no outcome").kind);
-            assert_eq!(kinds.collect::<Vec<_>>(), told, "{kind:?}, {tried} tried");
-        }
+    /// Reads what a projection has written, as of one revision, which is at least this one; returns that,
+    /// too. What cannot be read is a fault.
+    pub async fn read_views<T>(
+        &self,
+        about: About,
+        least: Revision,
+        deadline: Instant,
+        read: impl Fn(&dyn StateStore) -> Result<T, ProjectionError>,
+    ) -> Result<(T, Revision), Error> {
+        self.projections.read_views(about, least, deadline, read).await
     }
 
-    #[test]
-    fn after_an_attempt_without_an_answer_no_refusal_says_that_nothing_was_done() {
-        let decided = |verdict| Ok(Outcome { revision: 7, replayed: false, verdict });
-        let expired = Rejection::RequestIdExpired { oldest_accepted_ms: 1 };
-        let no_room = Error::new(ErrorKind::NoRoom { node: 1, free_bytes: 0 }, "no room");
-        for refused in [decided(Err(Box::new(expired))), Err(no_room)] {
-            let told = after_an_attempt(refused).expect_err("nobody knows");
-            assert_eq!(told.kind, ErrorKind::Unavailable);
-            assert!(told.problem.contains("is unknown"), "{told}");
-        }
-        for known in [Ok(Grant::plain(Granted::Done)), Err(Box::new(Rejection::UnknownHold(3)))] {
-            assert_eq!(after_an_attempt(decided(known.clone())), decided(known));
-        }
+    /// Has this node make a projection anew.
+    pub async fn rebuild(&self, name: &str) -> Result<(), Error> {
+        self.projections.rebuild(name).await
+    }
+
+    /// A page of the events from `from` (0 for the first there is) to the end of the log entry with
+    /// `to` (0 for everything acknowledged before the call).
+    pub async fn export(&self, from: Revision, to: Revision, deadline: Instant) -> Result<Page, NoEvents> {
+        self.events.export(from, to, deadline).await
+    }
+
+    /// The events with some revisions, in that order, up to the one with which they have so many bytes. What was
+    /// removed is left out.
+    pub fn events_at(&self, revisions: &[Revision], most_bytes: usize) -> Result<Vec<v1::Event>, Error> {
+        self.events.events_at(revisions, most_bytes)
+    }
+
+    /// The first revision from `from` on that is not before a time.
+    pub async fn first_at(
+        &self,
+        time: LogTime,
+        from: Revision,
+        newest: Revision,
+        deadline: Instant,
+    ) -> Result<Revision, NoEvents> {
+        self.events.first_at(time, from, newest, deadline).await
+    }
+
+    /// Events from exactly this revision on: at most `limit`, fewer when they are large, and none only
+    /// when none is there yet. Lets others run before it returns.
+    pub async fn events_from(&self, from: Revision, limit: usize) -> Result<Vec<v1::Event>, NoEvents> {
+        self.watches.events_from(from, limit).await
+    }
+
+    /// Begins to watch.
+    pub async fn watch(self: &Arc<Self>, wanted: Wanted, deadline: Instant) -> Result<Watcher, NoEvents> {
+        self.watches.watch(wanted, deadline).await
+    }
+
+    /// Ends all watches, and those that begin from now on.
+    pub fn stop_watches(&self) {
+        self.watches.stop();
+    }
+
+    /// How far the ledger has come: at least everything that was acknowledged anywhere before the call.
+    /// Returns the signed note, too.
+    pub async fn checkpoint(self: &Arc<Self>, deadline: Instant) -> Result<(Checkpoint, String), Error> {
+        self.prover.checkpoint(deadline).await
+    }
+
+    /// A proof about the tree of some size; `None` is what is written of it, or as much more as is asked about.
+    pub async fn proof(&self, claim: Claim, size: Option<u64>, deadline: Instant) -> Result<Proof, Error> {
+        self.prover.proof(claim, size, deadline).await
+    }
+
+    /// Every node this one knows of.
+    pub async fn status(&self, digest: bool) -> v1::StatusResponse {
+        self.membership.status.all(digest).await
+    }
+
+    /// This node alone.
+    pub async fn own_status(&self, digest: bool) -> v1::NodeStatus {
+        self.membership.status.own(digest).await
+    }
+
+    /// Forms the cluster from the configured members.
+    pub async fn initialize(&self) -> Result<Vec<v1::Member>, Error> {
+        self.membership.changes.initialize().await
+    }
+
+    /// Adds a node that does not vote.
+    pub async fn add_node(&self, request: v1::AddNodeRequest, deadline: Instant) -> Result<(), Error> {
+        self.membership.changes.add_node(request, deadline).await
+    }
+
+    /// Gives a node a vote.
+    pub async fn promote_node(
+        &self,
+        request: v1::PromoteNodeRequest,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        self.membership.changes.promote_node(request, deadline).await
+    }
+
+    /// Takes a node out.
+    pub async fn remove_node(&self, request: v1::RemoveNodeRequest, deadline: Instant) -> Result<(), Error> {
+        self.membership.changes.remove_node(request, deadline).await
+    }
+
+    /// Makes another voter the leader, and waits until it is.
+    pub async fn transfer_leadership(
+        &self,
+        request: v1::TransferLeadershipRequest,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        self.membership.leadership.transfer(request, deadline).await
+    }
+
+    /// Before this node stops: if it leads, another one leads from now on, so that nobody has to wait for an
+    /// election. When none can it stops all the same.
+    pub async fn hand_over(&self) {
+        self.membership.leadership.hand_over().await;
+    }
+
+    /// Takes a snapshot on this node; returns the log index it stands at.
+    pub async fn take_snapshot(&self, deadline: Instant) -> Result<u64, Error> {
+        snapshot::take(&self.context, deadline).await
     }
 }

@@ -10,15 +10,34 @@ use tokio::time::sleep;
 
 use super::Error;
 use super::ErrorKind;
-use super::FIRST_PAUSE;
-use super::LONGEST_PAUSE;
-use super::Node;
+use super::context::Context;
 use crate::raft::Raft;
 use crate::raft::TypeConfig;
 
+/// The first pause before something is tried again.
+pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(10);
+
+/// The longest such pause.
+pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+
+/// Tries until it works, the deadline passes, or trying again makes no sense.
+pub(super) async fn until<T, F: Future<Output = Result<T, Error>>>(
+    context: &Context,
+    deadline: Instant,
+    attempt: impl Fn() -> F,
+) -> Result<T, Error> {
+    let mut retry = Retry::until(deadline, context);
+    loop {
+        match attempt().await {
+            Ok(done) => return Ok(done),
+            Err(error) => retry.pause(error).await?,
+        }
+    }
+}
+
 /// What has been tried, and until when it may be.
 pub(super) struct Retry<'a> {
-    node: &'a Node,
+    context: &'a Context,
     deadline: Instant,
     pause: Duration,
     earlier: Option<Error>,
@@ -27,8 +46,8 @@ pub(super) struct Retry<'a> {
 }
 
 impl<'a> Retry<'a> {
-    pub(super) fn until(deadline: Instant, node: &'a Node) -> Self {
-        Self { node, deadline, pause: FIRST_PAUSE, earlier: None, under: None }
+    pub(super) fn until(deadline: Instant, context: &'a Context) -> Self {
+        Self { context, deadline, pause: FIRST_PAUSE, earlier: None, under: None }
     }
 
     /// Waits until the next attempt is worth it, or returns why there is none.
@@ -42,18 +61,18 @@ impl<'a> Retry<'a> {
             }
             _ => return Err(error),
         }
-        let pause = self.node.parts.rng.jitter(self.pause);
+        let pause = self.context.rng.jitter(self.pause);
         let now = Instant::now();
         if now + pause >= self.deadline {
             // That time ran out says less than what kept it from working before.
             return Err(self.earlier.take().filter(|_| now >= self.deadline).unwrap_or(error));
         }
         if self.earlier.replace(error).is_none() {
-            self.under = leader_vote(&self.node.parts.raft);
+            self.under = leader_vote(&self.context.raft);
         }
         tokio::select! {
             biased;
-            vote = another(&self.node.parts.raft, &self.under) => {
+            vote = another(&self.context.raft, &self.under) => {
                 self.under = Some(vote);
                 self.pause = FIRST_PAUSE;
             }

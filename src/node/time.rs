@@ -16,6 +16,7 @@
 //! [`Timekeeper`] judges and knows nothing of clocks, nodes and networks; below it is what reads
 //! and asks them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -26,14 +27,19 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use super::Node;
+use super::Error;
+use super::context::Context;
+use super::deadline::timed;
+use super::error::answer;
 use crate::ledger::LogTime;
 use crate::ledger::apply::RefusedClock;
 use crate::ledger::apply::Stamp;
 use crate::planted::Bug;
 use crate::planted::planted;
+use crate::proto::peer::v1 as peer;
 use crate::raft::Member;
 use crate::raft::NodeId;
+use crate::raft::peers::Purpose;
 
 /// How long a new leader may take to ask for the clocks of others.
 const ASK: Duration = Duration::from_millis(300);
@@ -179,62 +185,61 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The clocks of a node, and what it makes of them.
-pub(super) struct Time {
+/// The skew-checked time with which this node stamps entries while it leads.
+pub(super) struct LeaderClock {
+    context: Arc<Context>,
     keeper: Mutex<Timekeeper>,
     /// Where monotonic time begins.
     start: Instant,
 }
 
-impl Time {
-    pub(super) fn new(max_clock_step_ms: u64) -> Self {
-        Self { keeper: Mutex::new(Timekeeper::new(max_clock_step_ms)), start: Instant::now() }
+impl LeaderClock {
+    pub(super) fn new(context: Arc<Context>, max_clock_step_ms: u64) -> Self {
+        Self { context, keeper: Mutex::new(Timekeeper::new(max_clock_step_ms)), start: Instant::now() }
     }
 
     fn moment(&self) -> Duration {
         self.start.elapsed()
     }
-}
 
-impl Node {
     /// What the next entry is stamped with; `None` while this node does not lead, or does not know
     /// the time yet.
     pub(super) async fn stamp(&self) -> Option<Stamp> {
-        let mut keeper = self.time.keeper.lock().await;
+        let mut keeper = self.keeper.lock().await;
         let (time, clock) = self.read_time(&mut keeper).await?;
-        let refused = keeper.tell().then_some(RefusedClock { clock, node: self.parts.id });
+        let refused = keeper.tell().then_some(RefusedClock { clock, node: self.context.id });
         Some(Stamp { time, refused })
     }
 
     /// An entry with this stamp may not have come into the log.
     pub(super) async fn stamp_lost(&self, stamp: &Stamp) {
         if stamp.refused.is_some() {
-            self.time.keeper.lock().await.untell();
+            self.keeper.lock().await.untell();
         }
     }
 
     /// What time it is as this node believes; `None` while it does not lead, or does not know yet.
     pub(super) async fn believed_time(&self) -> Option<LogTime> {
-        let mut keeper = self.time.keeper.lock().await;
+        let mut keeper = self.keeper.lock().await;
         Some(self.read_time(&mut keeper).await?.0)
     }
 
     /// Whether this node leads, and does not believe its clock.
     pub(super) async fn refuses_clock(&self) -> bool {
-        let Some(term) = self.reign() else { return false };
-        let mut keeper = self.time.keeper.lock().await;
+        let Some(term) = self.context.leading_term() else { return false };
+        let mut keeper = self.keeper.lock().await;
         // A leader that has nothing to decide has not looked for a while.
         keeper.reigns(term) && self.read_time(&mut keeper).await.is_some() && keeper.refuses(term)
     }
 
     /// The believed time, and the own clock.
     async fn read_time(&self, keeper: &mut Timekeeper) -> Option<(LogTime, LogTime)> {
-        let term = self.reign()?;
+        let term = self.context.leading_term()?;
         if !keeper.reigns(term) && !self.begin_reign(keeper, term).await {
             return None;
         }
-        let own = self.clock_ms();
-        let Reading { time, news } = keeper.read(self.time.moment(), self.parts.applied.log_time(), own);
+        let own = self.context.clock_ms();
+        let Reading { time, news } = keeper.read(self.moment(), self.context.replica.log_time(), own);
         match news {
             Some(News::Refused) => tracing::warn!(
                 clock_ms = own,
@@ -251,47 +256,25 @@ impl Node {
         Some((time, own))
     }
 
-    /// The own clock, right or wrong.
-    pub(super) fn clock_ms(&self) -> LogTime {
-        self.parts.clock.now_ms()
-    }
-
-    /// The term in which this node leads.
-    pub(super) fn reign(&self) -> Option<u64> {
-        let metrics = self.parts.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.state.is_leader().then_some(metrics.vote.leader_id.term)
-    }
-
     /// Learns what time it is. `false` when too few others told their clocks: the own clock alone is
     /// not believed, and without a majority nothing could be decided anyway.
     async fn begin_reign(&self, keeper: &mut Timekeeper, term: u64) -> bool {
         let deadline = Instant::now() + ASK;
         // The last log time is the last one then. A log that is not applied in time is applied later, and heeded then.
-        let (_, others) = join(self.apply_the_log(deadline), self.ask_clocks(keeper.bound, deadline)).await;
+        let (_, others) =
+            join(self.context.apply_the_log(deadline), self.ask_clocks(keeper.bound, deadline)).await;
         let Some(others) = others else {
             tracing::warn!(term, "too few other nodes tell their clocks; they are asked again");
             return false;
         };
-        let moment = self.time.moment();
+        let moment = self.moment();
         // A clock goes on while others are asked.
         let others: Vec<LogTime> =
             others.into_iter().map(|(clock, told)| clock.saturating_add(millis(moment - told))).collect();
-        let own = self.clock_ms();
-        keeper.begin(term, moment, self.parts.applied.log_time(), own, &others);
+        let own = self.context.clock_ms();
+        keeper.begin(term, moment, self.context.replica.log_time(), own, &others);
         tracing::info!(term, clock_ms = own, ?others, "this node begins to stamp entries");
         true
-    }
-
-    /// Waits until everything is applied that is in the log now. `false` when it is not in time.
-    pub(super) async fn apply_the_log(&self, deadline: Instant) -> bool {
-        let last = {
-            let metrics = self.parts.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            metrics.last_log_index
-        };
-        let mut progress = self.progress.clone();
-        matches!(timeout_at(deadline, progress.wait_for(|progress| progress.index >= last)).await, Ok(Ok(_)))
     }
 
     /// The clocks of other voters, each with the monotonic moment at which it was told: of as many
@@ -299,10 +282,10 @@ impl Node {
     /// they do not. `None` when they make no majority.
     async fn ask_clocks(&self, bound: u64, deadline: Instant) -> Option<Vec<(LogTime, Duration)>> {
         let (voters, enough) = {
-            let metrics = self.parts.raft.server_metrics();
+            let metrics = self.context.raft.server_metrics();
             let metrics = metrics.borrow_watched();
             let membership = &metrics.membership_config;
-            let others = membership.voter_ids().filter(|id| *id != self.parts.id);
+            let others = membership.voter_ids().filter(|id| *id != self.context.id);
             let others: Vec<(NodeId, Member)> =
                 others.filter_map(|id| Some((id, membership.get_node(&id)?.clone()))).collect();
             (others, membership.voter_ids().count() / 2)
@@ -312,7 +295,7 @@ impl Node {
         let mut clocks = Vec::new();
         while clocks.len() < enough || !self.agree(&clocks, bound) {
             match timeout_at(deadline, asked.next()).await {
-                Ok(Some(Ok(clock))) => clocks.push((clock, self.time.moment())),
+                Ok(Some(Ok(clock))) => clocks.push((clock, self.moment())),
                 Ok(Some(Err(error))) => tracing::debug!(%error, "a voter does not tell its clock"),
                 Ok(None) | Err(_) => break,
             }
@@ -320,10 +303,20 @@ impl Node {
         (clocks.len() >= enough).then_some(clocks)
     }
 
+    /// Asks another node for its clock: milliseconds since the Unix epoch.
+    async fn ask_clock(&self, id: NodeId, member: &Member, deadline: Instant) -> Result<u64, Error> {
+        // The connection over which it has just voted: one that nobody used since a partition may
+        // not have noticed yet that it is dead.
+        let mut client = self.context.relay_client_on(Purpose::Replication, id, member)?;
+        let request = timed(peer::ClockRequest {}, deadline);
+        let reply = client.clock(request).await.map_err(|status| answer(&status))?;
+        Ok(reply.into_inner().clock_ms)
+    }
+
     /// Whether all clocks, and the own one, are within the bound of each other.
     fn agree(&self, clocks: &[(LogTime, Duration)], bound: u64) -> bool {
-        let own = self.clock_ms();
-        let moment = self.time.moment();
+        let own = self.context.clock_ms();
+        let moment = self.moment();
         let now = clocks.iter().map(|(clock, told)| clock.saturating_add(millis(moment - *told)));
         let (first, last) = now.fold((own, own), |(first, last), clock| (first.min(clock), last.max(clock)));
         last - first <= bound

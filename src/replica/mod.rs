@@ -216,6 +216,11 @@ impl Replica {
         self.generation.load(Ordering::SeqCst)
     }
 
+    /// Whether everything is being replaced by a snapshot, or was since a generation.
+    pub(crate) fn is_replaced_since(&self, generation: u64) -> bool {
+        !generation.is_multiple_of(2) || self.generation() != generation
+    }
+
     /// Events up to here were removed.
     pub fn compacted_at(&self) -> Revision {
         self.current().state.compacted_at()

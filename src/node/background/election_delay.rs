@@ -7,17 +7,19 @@
 //! for as long as it is started again.
 
 use std::future::pending;
+use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 
-use crate::node::Node;
+use crate::node::context::Context;
 
 /// Lets the node stand when the others have had time to elect one of themselves.
-pub(in crate::node) async fn run(node: Weak<Node>) {
-    let Some((raft, rest)) = node.upgrade().map(|node| (node.parts.raft.clone(), node.silence())) else {
+pub(in crate::node) async fn run(delay: Weak<ElectionDelay>) {
+    let Some((raft, rest)) = delay.upgrade().map(|delay| (delay.context.raft.clone(), delay.silence()))
+    else {
         return;
     };
     sleep(rest).await;
@@ -26,20 +28,29 @@ pub(in crate::node) async fn run(node: Weak<Node>) {
     pending::<()>().await;
 }
 
-impl Node {
+/// Enables elections on this node after a delay at start.
+pub(in crate::node) struct ElectionDelay {
+    context: Arc<Context>,
+}
+
+impl ElectionDelay {
+    pub(in crate::node) fn new(context: Arc<Context>) -> Self {
+        Self { context }
+    }
+
     /// How long to let others go first.
     fn silence(&self) -> Duration {
         let is_alone = {
-            let metrics = self.parts.raft.server_metrics();
+            let metrics = self.context.raft.server_metrics();
             let metrics = metrics.borrow_watched();
-            metrics.membership_config.voter_ids().eq([self.parts.id])
+            metrics.membership_config.voter_ids().eq([self.context.id])
         };
         if is_alone {
             return Duration::ZERO;
         }
         // They stand at the latest so long after the last they heard of a leader; and nodes that start
         // together must not stand together.
-        let longest = Duration::from_millis(self.parts.raft.config().election_timeout_max);
-        longest * 2 + self.parts.rng.jitter(longest)
+        let longest = Duration::from_millis(self.context.raft.config().election_timeout_max);
+        longest * 2 + self.context.rng.jitter(longest)
     }
 }

@@ -6,6 +6,7 @@
 //! are dead.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -14,20 +15,22 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 use tokio::time::timeout;
 
-use crate::node::Node;
+use crate::node::context::Context;
 use crate::raft::types::LogId;
 
 /// How long whoever began a change has to finish it, and how long finishing it may take.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
-pub(in crate::node) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(joint: Weak<JointConsensus>) {
     // It does not change with every entry.
-    let Some(mut metrics) = node.upgrade().map(|node| node.parts.raft.server_metrics()) else {
+    let Some(mut metrics) = joint.upgrade().map(|joint| joint.context.raft.server_metrics()) else {
         return;
     };
     loop {
-        let Some(looked) = node.upgrade().map(|node| (node.half_changed(), node.progress.clone())) else {
+        let Some(looked) =
+            joint.upgrade().map(|joint| (joint.half_changed(), joint.context.progress.clone()))
+        else {
             return;
         };
         let (Some(begun), mut progress) = looked else {
@@ -41,17 +44,26 @@ pub(in crate::node) async fn run(node: Weak<Node>) {
             return;
         }
         sleep(PATIENCE).await;
-        let Some(node) = node.upgrade() else { return };
-        if node.half_changed() == Some(begun) {
-            node.finish_the_change().await;
+        let Some(joint) = joint.upgrade() else { return };
+        if joint.half_changed() == Some(begun) {
+            joint.finish_the_change().await;
         }
     }
 }
 
-impl Node {
+/// Leaves a joint consensus that its initiator has abandoned.
+pub(in crate::node) struct JointConsensus {
+    context: Arc<Context>,
+}
+
+impl JointConsensus {
+    pub(in crate::node) fn new(context: Arc<Context>) -> Self {
+        Self { context }
+    }
+
     /// The log entry since which old and new voters decide together, if this node leads.
     fn half_changed(&self) -> Option<LogId> {
-        let metrics = self.parts.raft.server_metrics();
+        let metrics = self.context.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let members = &metrics.membership_config;
         let is_half = members.membership().get_joint_config().len() > 1;
@@ -63,7 +75,7 @@ impl Node {
     async fn finish_the_change(&self) {
         // Nobody else gets a vote: the new voters alone are what is still to come.
         let nobody = ChangeMembers::AddVoterIds(BTreeSet::new());
-        match timeout(PATIENCE, self.parts.raft.change_membership(nobody, false)).await {
+        match timeout(PATIENCE, self.context.raft.change_membership(nobody, false)).await {
             Ok(Ok(_)) => tracing::info!("a change of the members that was left in the middle is finished"),
             Ok(Err(error)) => tracing::debug!(%error, "a change of the members is not finished yet"),
             Err(_) => tracing::debug!("a change of the members is not finished yet"),

@@ -1,7 +1,40 @@
-//! Background tasks.
+//! Tasks that no caller waits for. Nothing else in the node depends on them.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `tick` | an entry when something is due and nobody sends a command |
+//! | `retention` | compacts old events |
+//! | `scrub` | checks the stored events for damage |
+//! | `tree_check` | detects diverged replicas |
+//! | `disk_monitor` | checks free space, and moves leadership away from a full disk |
+//! | `election_delay` | delays the first election of a restarted node |
+//! | `joint_consensus` | completes an abandoned change of voters |
 
+pub(super) mod disk_monitor;
 pub(super) mod election_delay;
 pub(super) mod joint_consensus;
 pub(super) mod retention;
 pub(super) mod scrub;
 pub(super) mod tick;
+pub(super) mod tree_check;
+
+use std::sync::Arc;
+
+use self::disk_monitor::DiskMonitor;
+use self::election_delay::ElectionDelay;
+use self::joint_consensus::JointConsensus;
+use self::retention::Compactor;
+use self::scrub::Scrubber;
+use self::tick::Ticker;
+use self::tree_check::TreeCheck;
+
+/// Owns the tasks' state. Each `run` holds a weak reference, so that it ends when the node is dropped.
+pub(super) struct Background {
+    pub tree_check: Arc<TreeCheck>,
+    pub scrubber: Arc<Scrubber>,
+    pub compactor: Arc<Compactor>,
+    pub ticker: Arc<Ticker>,
+    pub election_delay: Arc<ElectionDelay>,
+    pub disk_monitor: Arc<DiskMonitor>,
+    pub joint_consensus: Arc<JointConsensus>,
+}

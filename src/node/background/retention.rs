@@ -14,7 +14,11 @@ use crate::codec::block;
 use crate::codec::keys;
 use crate::ledger::Command;
 use crate::ledger::RequestId;
-use crate::node::Node;
+use crate::node::context::Context;
+use crate::node::read::events::EventReader;
+use crate::node::read::projections::Projections;
+use crate::node::time::LeaderClock;
+use crate::node::write::WritePath;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::projection;
@@ -49,44 +53,65 @@ pub struct Retention {
 }
 
 /// Looks until the node is gone.
-pub(in crate::node) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(compactor: Weak<Compactor>) {
     let mut last: Option<Instant> = None;
     loop {
         sleep(LOOK).await;
-        let Some(node) = node.upgrade() else {
+        let Some(compactor) = compactor.upgrade() else {
             return;
         };
         let is_long_ago = last.is_none_or(|last| last.elapsed() >= LONG);
-        match node.let_go(is_long_ago).await {
+        match compactor.let_go(is_long_ago).await {
             Ok(true) => last = Some(Instant::now()),
             Ok(false) => {}
             // Another leader, or this one later, does it.
             Err(error) => tracing::debug!(%error, "old events were not let go"),
         }
-        if let Err(error) = node.remove_events().await {
+        if let Err(error) = compactor.remove_events().await {
             // It is reported: the process ends.
-            node.broken("remove old events", &error);
+            compactor.context.broken("remove old events", &error);
         }
     }
 }
 
-impl Node {
+/// Compacts the events that are past their [`Retention`].
+pub(in crate::node) struct Compactor {
+    context: Arc<Context>,
+    retention: Retention,
+    clock: Arc<LeaderClock>,
+    writes: Arc<WritePath>,
+    events: Arc<EventReader>,
+    projections: Arc<Projections>,
+}
+
+impl Compactor {
+    pub(in crate::node) fn new(
+        context: Arc<Context>,
+        retention: Retention,
+        clock: Arc<LeaderClock>,
+        writes: Arc<WritePath>,
+        events: Arc<EventReader>,
+        projections: Arc<Projections>,
+    ) -> Self {
+        Self { context, retention, clock, writes, events, projections }
+    }
+
     /// As the leader: has events let go of that are too old or too many. Whether some were.
     async fn let_go(&self, is_long_ago: bool) -> Result<bool, crate::node::Error> {
-        let Retention { max_age_ms, max_count } = self.parts.retention;
-        if !self.parts.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
+        let Retention { max_age_ms, max_count } = self.retention;
+        if !self.context.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
             return Ok(false);
         }
-        let Some(now) = self.believed_time().await else {
+        let Some(now) = self.clock.believed_time().await else {
             return Ok(false);
         };
         let (newest, horizon) = {
-            let state = self.state();
+            let state = self.context.state();
             (state.revision(), state.compacted_at())
         };
         let by_count = max_count.map_or(0, |count| newest.saturating_sub(count));
         let by_age = match max_age_ms {
-            Some(age) => self.last_before(now.saturating_sub(age), horizon, newest).await?,
+            Some(age) => self.events.last_before(now.saturating_sub(age), horizon, newest).await?,
             None => 0,
         };
         let through = by_count.max(by_age).min(newest);
@@ -95,38 +120,41 @@ impl Node {
             return Ok(false);
         }
         let command = Command::CompactEvents(through);
-        let random = u128::from(self.parts.rng.next_u64()) << 64 | u128::from(self.parts.rng.next_u64());
+        let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let reason = Arc::from("the settings say how long events are kept");
         let request = Prepared::new(RequestId::made_at(now, random), Arc::from(ACTOR), reason, command);
-        self.decide(request, Instant::now() + PATIENCE).await?;
+        self.writes.decide(request, Instant::now() + PATIENCE).await?;
         Ok(true)
     }
 
     /// Removes what was let go of from the disk, once rows and projections are past it.
     async fn remove_events(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let generation = self.parts.applied.generation();
-        let horizon = self.state().compacted_at();
-        if horizon == 0 || self.parts.applied.removed_through()? >= horizon || !generation.is_multiple_of(2) {
+        let generation = self.context.replica.generation();
+        let horizon = self.context.state().compacted_at();
+        if horizon == 0 || self.context.replica.removed_through()? >= horizon || !generation.is_multiple_of(2)
+        {
             return Ok(());
         }
-        let store = self.parts.applied.store();
+        let store = self.context.replica.store();
         for projection in projection::all() {
             // Otherwise they write when much has come together, which may be more than is kept.
             let name = projection.about().name;
             let deadline = Instant::now() + PATIENCE;
-            if self.is_catching_up(name) || self.projected(name, horizon, deadline).await.is_err() {
+            if self.projections.is_catching_up(name)
+                || self.projections.projected(name, horizon, deadline).await.is_err()
+            {
                 return Ok(());
             }
         }
-        self.parts.applied.checkpoint()?;
-        if self.parts.applied.checkpointed()? < horizon {
+        self.context.replica.checkpoint()?;
+        if self.context.replica.checkpointed()? < horizon {
             return Ok(());
         }
         // So that the past after the horizon can be read.
-        self.parts.applied.keyframe(1).await?;
+        self.context.replica.keyframe(1).await?;
         // The block with the first event that stays, stays whole.
         let mut first_kept = None;
-        self.parts.applied.blocks(horizon + 1, &mut |found| {
+        self.context.replica.blocks(horizon + 1, &mut |found| {
             first_kept = Some(found.to_vec());
             false
         })?;
@@ -143,10 +171,10 @@ impl Node {
         }
         let mut batch = Batch::default();
         batch.delete_range(Space::Events, keys::block(0), end);
-        match self.parts.applied.write_views(generation, batch)? {
+        match self.context.replica.write_views(generation, batch)? {
             Written::Done => {
                 tracing::info!(through = horizon, "old events were removed");
-                self.parts.applied.drop_keyframes().await?;
+                self.context.replica.drop_keyframes().await?;
             }
             // The next look does it.
             Written::Busy(_) | Written::Gone => {}

@@ -1,6 +1,7 @@
 //! Reads all stored events again and again, slowly, and compares them with the event tree: damage is
 //! found before somebody needs what is damaged.
 
+use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ use crate::codec::event::stored::Stored;
 use crate::ledger::Revision;
 use crate::long_work::aside;
 use crate::node::Error;
-use crate::node::Node;
+use crate::node::context::Context;
+use crate::node::read::projections::Projections;
 use crate::projection::ProjectionError;
 use crate::projection::proofs;
 use crate::projection::proofs::Tree;
@@ -36,11 +38,11 @@ const SHORT_REST: Duration = Duration::from_secs(1);
 const LONG_REST: Duration = Duration::from_secs(600);
 
 /// Reads until the node is gone.
-pub(in crate::node) async fn run(node: Weak<Node>) {
+pub(in crate::node) async fn run(scrubber: Weak<Scrubber>) {
     let mut after = 0;
-    while let Some(node) = node.upgrade() {
+    while let Some(scrubber) = scrubber.upgrade() {
         let began = Instant::now();
-        let checked = aside(|| node.scrub(after));
+        let checked = aside(|| scrubber.scrub(after));
         let least = began.elapsed() * REST_PER_WORK;
         let rest = match checked {
             Ok(Some(Checked { last, bytes })) => {
@@ -55,7 +57,7 @@ pub(in crate::node) async fn run(node: Weak<Node>) {
             // It has been reported: the process ends.
             Err(_) => LONG_REST,
         };
-        drop(node);
+        drop(scrubber);
         sleep(rest.max(least)).await;
     }
 }
@@ -68,27 +70,40 @@ struct Checked {
     bytes: usize,
 }
 
-impl Node {
+/// Checks the stored events against the event tree.
+pub(in crate::node) struct Scrubber {
+    context: Arc<Context>,
+    projections: Arc<Projections>,
+}
+
+impl Scrubber {
+    pub(in crate::node) fn new(context: Arc<Context>, projections: Arc<Projections>) -> Self {
+        Self { context, projections }
+    }
+
     /// Checks events after a revision; `None` when there are none that are in the tree already.
     fn scrub(&self, after: Revision) -> Result<Option<Checked>, Error> {
-        let generation = self.parts.applied.generation();
+        let generation = self.context.replica.generation();
         match self.check_page(after) {
             Ok(checked) => Ok(checked),
             // What was read was of two stores, or the tree is being made.
-            Err(_) if self.is_replaced_since(generation) || self.is_catching_up(proofs::ABOUT.name) => {
+            Err(_)
+                if self.context.replica.is_replaced_since(generation)
+                    || self.projections.is_catching_up(proofs::ABOUT.name) =>
+            {
                 Ok(Some(Checked { last: after, bytes: PAGE_BYTES }))
             }
-            Err(error) => Err(self.broken("check the stored events", &error)),
+            Err(error) => Err(self.context.broken("check the stored events", &error)),
         }
     }
 
     fn check_page(&self, after: Revision) -> Result<Option<Checked>, ProjectionError> {
         // Before the events: it has none that are not there.
-        let tree = Tree::open(&**self.parts.applied.store())?;
+        let tree = Tree::open(&**self.context.replica.store())?;
         // What was checked before ended with its block.
-        let blocks = self.parts.applied.blocks_after(after, PAGE_BYTES)?;
+        let blocks = self.context.replica.blocks_after(after, PAGE_BYTES)?;
         let bytes = blocks.iter().map(Vec::len).sum();
-        let removed = self.parts.applied.removed_through()?;
+        let removed = self.context.replica.removed_through()?;
         let missing = |from: Revision, to: Revision| {
             Corrupt::new("the event stream", format!("the events {from} to {to} are missing"))
         };

@@ -6,6 +6,7 @@
 //! is written.
 
 use std::future::pending;
+use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -13,9 +14,11 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::node::FIRST_PAUSE;
-use crate::node::LONGEST_PAUSE;
-use crate::node::Node;
+use crate::node::context::Context;
+use crate::node::retry::FIRST_PAUSE;
+use crate::node::retry::LONGEST_PAUSE;
+use crate::node::time::LeaderClock;
+use crate::node::write::WritePath;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -44,18 +47,19 @@ enum Due {
 }
 
 /// Ticks until the node is gone.
-pub(in crate::node) async fn run(node: Weak<Node>) {
-    let Some((mut progress, mut leadership)) =
-        node.upgrade().map(|node| (node.progress.clone(), node.parts.raft.server_metrics()))
+pub(in crate::node) async fn run(ticker: Weak<Ticker>) {
+    let Some((mut progress, mut leadership)) = ticker
+        .upgrade()
+        .map(|ticker| (ticker.context.progress.clone(), ticker.context.raft.server_metrics()))
     else {
         return;
     };
     let mut pause = FIRST_PAUSE;
-    while let Some(node) = node.upgrade() {
-        let due = node.next_tick().await;
+    while let Some(ticker) = ticker.upgrade() {
+        let due = ticker.next_tick().await;
         if due == Due::Now {
-            let done = node.tick().await;
-            drop(node);
+            let done = ticker.tick().await;
+            drop(ticker);
             if done {
                 pause = FIRST_PAUSE;
             } else {
@@ -65,7 +69,7 @@ pub(in crate::node) async fn run(node: Weak<Node>) {
             }
             continue;
         }
-        drop(node);
+        drop(ticker);
         let wait = async {
             match due {
                 Due::Now => {}
@@ -87,16 +91,31 @@ pub(in crate::node) async fn run(node: Weak<Node>) {
     }
 }
 
-impl Node {
+/// Proposes an empty entry when a deadline of the ledger is due.
+pub(in crate::node) struct Ticker {
+    context: Arc<Context>,
+    clock: Arc<LeaderClock>,
+    writes: Arc<WritePath>,
+}
+
+impl Ticker {
+    pub(in crate::node) fn new(
+        context: Arc<Context>,
+        clock: Arc<LeaderClock>,
+        writes: Arc<WritePath>,
+    ) -> Self {
+        Self { context, clock, writes }
+    }
+
     async fn next_tick(&self) -> Due {
         // Asked for also with nothing pending: a new leader learns the time before the first command
         // needs it.
-        let Some(now) = self.believed_time().await else {
+        let Some(now) = self.clock.believed_time().await else {
             // A leader that does not know the time yet asks again.
-            return if self.parts.raft.is_leader() { Due::In(LOOK) } else { Due::Never };
+            return if self.context.raft.is_leader() { Due::In(LOOK) } else { Due::Never };
         };
-        let now = if planted(Bug::TickByOwnClock) { self.clock_ms() } else { now };
-        match self.state().next_deadline() {
+        let now = if planted(Bug::TickByOwnClock) { self.context.clock_ms() } else { now };
+        match self.context.state().next_deadline() {
             None => Due::Idle,
             Some(deadline) if deadline <= now => Due::Now,
             Some(deadline) => Due::In(Duration::from_millis(deadline - now)),
@@ -105,9 +124,9 @@ impl Node {
 
     /// Proposes a tick. Whether it got anything done.
     async fn tick(&self) -> bool {
-        let before = self.state().revision();
-        match self.proposals.tick(Instant::now() + PATIENCE).await {
-            Ok(()) => self.state().revision() > before,
+        let before = self.context.state().revision();
+        match self.writes.tick(Instant::now() + PATIENCE).await {
+            Ok(()) => self.context.state().revision() > before,
             Err(error) => {
                 tracing::debug!(%error, "a tick was not decided");
                 false

@@ -1,4 +1,45 @@
-//! The members of the cluster.
+//! The members of the cluster. Neither the write path nor the read path knows of this module, so it may use both.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `status` | the status of each member |
+//! | `changes` | forming the cluster; adding, promoting and removing nodes |
+//! | `leadership` | leadership transfer |
+//! | `empty_disk_check` | stops a member that starts with an empty data directory |
 
-mod changes;
+pub(super) mod changes;
 pub(crate) mod empty_disk_check;
+pub(super) mod leadership;
+pub(super) mod status;
+
+use std::sync::Arc;
+
+use self::changes::MemberChanges;
+use self::leadership::Leadership;
+use self::status::ClusterStatus;
+use super::Error;
+use super::context::Context;
+use super::error::answer;
+use super::read::event_tree::EventTree;
+
+/// The operations on the cluster itself.
+pub(super) struct Membership {
+    pub status: Arc<ClusterStatus>,
+    pub changes: MemberChanges,
+    pub leadership: Arc<Leadership>,
+}
+
+impl Membership {
+    pub(super) fn new(context: &Arc<Context>, status: ClusterStatus, tree: &Arc<EventTree>) -> Self {
+        let status = Arc::new(status);
+        Self {
+            changes: MemberChanges::new(context.clone(), status.clone(), tree.clone()),
+            leadership: Arc::new(Leadership::new(context.clone(), status.clone())),
+            status,
+        }
+    }
+}
+
+fn relayed<T>(result: Result<T, tonic::Status>) -> Result<(), Error> {
+    result.map(drop).map_err(|status| answer(&status))
+}

@@ -1,6 +1,7 @@
 //! Events in full: what is exported is what is proven.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
 
@@ -8,6 +9,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
+use super::ReadPath;
 use crate::codec::Corrupt;
 use crate::codec::block;
 use crate::codec::event::stored::Stored;
@@ -15,7 +17,7 @@ use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::node::Error;
 use crate::node::ErrorKind;
-use crate::node::Node;
+use crate::node::context::Context;
 use crate::node::watch::NoEvents;
 use crate::projection::ProjectionError;
 use crate::proto::v1;
@@ -67,7 +69,7 @@ impl Block {
 /// page. It is not read and made whole for each. What happened stays what it is, so that this is never
 /// old; one block stays when an export is broken off.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Exporting(Mutex<Kept>);
+struct Exporting(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
@@ -98,15 +100,31 @@ impl Exporting {
     }
 }
 
-impl Node {
+/// Reads stored events by revision or time.
+pub(in crate::node) struct EventReader {
+    context: Arc<Context>,
+    reads: Arc<ReadPath>,
+    exporting: Exporting,
+}
+
+impl EventReader {
+    pub(in crate::node) fn new(context: Arc<Context>, reads: Arc<ReadPath>) -> Self {
+        Self { context, reads, exporting: Exporting::default() }
+    }
+
     /// A page of the events from `from` (0 for the first there is) to the end of the log entry with
     /// `to` (0 for everything acknowledged before the call).
-    pub async fn export(&self, from: Revision, to: Revision, deadline: Instant) -> Result<Page, NoEvents> {
-        if to == 0 || to > self.state().revision() {
-            self.linearize(deadline).await?;
+    pub(in crate::node) async fn export(
+        &self,
+        from: Revision,
+        to: Revision,
+        deadline: Instant,
+    ) -> Result<Page, NoEvents> {
+        if to == 0 || to > self.context.state().revision() {
+            self.reads.linearize(deadline).await?;
         }
         let (newest, horizon) = {
-            let state = self.state();
+            let state = self.context.state();
             (state.revision(), state.compacted_at())
         };
         // What was asked for up to here is gone, wherever it begins: nobody shall take nothing for it.
@@ -126,29 +144,27 @@ impl Node {
             return Ok(Page { first, block: Vec::new(), next: None, end: to });
         }
         loop {
-            let generation = self.parts.applied.generation();
+            let generation = self.context.replica.generation();
             let page = self.read_page(first, to);
-            let at = self.compacted_at();
+            let at = self.context.compacted_at();
             match page {
                 Ok(Some(page)) => return Ok(page),
-                _ if self.is_replaced_since(generation) => self.rest(deadline).await?,
+                _ if self.context.replica.is_replaced_since(generation) => self.rest(deadline).await?,
                 // What was removed meanwhile is not there.
                 Ok(None) if first <= at => return Err(NoEvents::Compacted { at }),
                 Ok(None) => {
-                    return Err(self.broken("read events", &format!("event {first} is missing")).into());
+                    return Err(self
+                        .context
+                        .broken("read events", &format!("event {first} is missing"))
+                        .into());
                 }
-                Err(error) => return Err(self.broken("read events", &error).into()),
+                Err(error) => return Err(self.context.broken("read events", &error).into()),
             }
         }
     }
 
-    /// Whether everything is being replaced by a snapshot, or was since a generation.
-    pub(in crate::node) fn is_replaced_since(&self, generation: u64) -> bool {
-        !generation.is_multiple_of(2) || self.parts.applied.generation() != generation
-    }
-
     /// Waits a moment for a snapshot to be in place.
-    pub(in crate::node) async fn rest(&self, deadline: Instant) -> Result<(), Error> {
+    async fn rest(&self, deadline: Instant) -> Result<(), Error> {
         if Instant::now() >= deadline {
             return Err(Error::unavailable(
                 "a snapshot is being installed here; ask another node or try again",
@@ -195,7 +211,7 @@ impl Node {
         }
         let from = blocks.last().map_or(first, |block| block.revisions.end);
         let mut read = Vec::new();
-        self.parts.applied.blocks(from, &mut |block| {
+        self.context.replica.blocks(from, &mut |block| {
             bytes += block.len();
             read.push(Bytes::copy_from_slice(block));
             bytes < PAGE_BYTES
@@ -216,7 +232,7 @@ impl Node {
             return Ok(Some(end));
         }
         let mut found = None;
-        self.parts.applied.blocks(revision, &mut |block| {
+        self.context.replica.blocks(revision, &mut |block| {
             found = Some(Bytes::copy_from_slice(block));
             false
         })?;
@@ -230,17 +246,21 @@ impl Node {
 
     /// The events with some revisions, in that order, up to the one with which they have so many bytes. What was
     /// removed is left out.
-    pub fn events_at(&self, revisions: &[Revision], most_bytes: usize) -> Result<Vec<v1::Event>, Error> {
+    pub(in crate::node) fn events_at(
+        &self,
+        revisions: &[Revision],
+        most_bytes: usize,
+    ) -> Result<Vec<v1::Event>, Error> {
         let mut events: Vec<v1::Event> = Vec::with_capacity(revisions.len());
         let (mut bytes, mut wanted) = (0, revisions);
-        let damaged = |error| self.broken("read events", &error);
+        let damaged = |error| self.context.broken("read events", &error);
         while let Some(next) = wanted.first() {
             let mut found = Vec::new();
-            let read = self.parts.applied.blocks(*next, &mut |block| {
+            let read = self.context.replica.blocks(*next, &mut |block| {
                 found = block.to_vec();
                 false
             });
-            read.map_err(|error| self.broken("read events", &error))?;
+            read.map_err(|error| self.context.broken("read events", &error))?;
             // Neighbours often stand in one block, among thousands of which no message is made.
             let all = if found.is_empty() { Vec::new() } else { block::events(&found).map_err(damaged)? };
             let first = all.first().map(|first| block::event(first)).transpose().map_err(damaged)?;
@@ -284,7 +304,7 @@ impl Node {
     }
 
     /// The first revision from `from` on that is not before a time.
-    pub async fn first_at(
+    pub(in crate::node) async fn first_at(
         &self,
         time: LogTime,
         from: Revision,

@@ -20,7 +20,7 @@ use crate::ledger::State;
 use crate::long_work::aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
-use crate::node::Node;
+use crate::node::context::Context;
 use crate::replica::point_in_time::PastError;
 
 /// How many states are kept: each takes as much memory as the node's own.
@@ -36,16 +36,10 @@ pub(in crate::node) struct Wanted {
 }
 
 /// The states that are there, and where others are asked for.
-pub(in crate::node) struct Past {
+pub(in crate::node) struct PastStates {
+    context: Arc<Context>,
     wanted: mpsc::Sender<Wanted>,
     kept: Kept,
-}
-
-impl Past {
-    pub(in crate::node) fn new() -> (Self, mpsc::Receiver<Wanted>) {
-        let (wanted, receiver) = mpsc::channel(QUEUE);
-        (Self { wanted, kept: Kept::default() }, receiver)
-    }
 }
 
 /// The last states, the one that was last asked for first.
@@ -89,32 +83,38 @@ impl Kept {
 }
 
 /// Puts states together until the node is gone.
-pub(in crate::node) async fn run(node: Weak<Node>, mut wanted: mpsc::Receiver<Wanted>) {
+pub(in crate::node) async fn run(past: Weak<PastStates>, mut wanted: mpsc::Receiver<Wanted>) {
     while let Some(Wanted { revision, reply }) = wanted.recv().await {
         // Whoever asks again finds it sooner when nobody before him waits for nothing.
         if reply.is_closed() {
             continue;
         }
-        let Some(node) = node.upgrade() else {
+        let Some(past) = past.upgrade() else {
             return;
         };
         // Who asked may have gone meanwhile: it is kept for his next question.
-        drop(reply.send(node.put_together(revision).await));
+        drop(reply.send(past.put_together(revision).await));
     }
 }
 
-impl Node {
+impl PastStates {
+    /// Also returns the receiving end of the queue, for [`run`].
+    pub(in crate::node) fn new(context: Arc<Context>) -> (Arc<Self>, mpsc::Receiver<Wanted>) {
+        let (wanted, receiver) = mpsc::channel(QUEUE);
+        (Arc::new(Self { context, wanted, kept: Kept::default() }), receiver)
+    }
+
     /// The state as it was after a revision, which has been applied.
-    pub(in crate::node) async fn past(
+    pub(in crate::node) async fn at(
         &self,
         revision: Revision,
         deadline: Instant,
     ) -> Result<Arc<State>, Error> {
-        if let Some(state) = self.past.kept.find(revision) {
+        if let Some(state) = self.kept.find(revision) {
             return Ok(state);
         }
         let (reply, answer) = oneshot::channel();
-        self.past.wanted.try_send(Wanted { revision, reply }).map_err(|_| {
+        self.wanted.try_send(Wanted { revision, reply }).map_err(|_| {
             Error::unavailable(format!(
                 "{QUEUE} reads of the past are waiting; try again later, or another node"
             ))
@@ -130,13 +130,14 @@ impl Node {
     }
 
     async fn put_together(&self, revision: Revision) -> Result<Arc<State>, Error> {
-        if let Some(state) = self.past.kept.find(revision) {
+        if let Some(state) = self.kept.find(revision) {
             return Ok(state);
         }
-        let earlier = self.past.kept.make_room(revision);
-        let state = self.parts.applied.past(revision, earlier).await.map_err(|error| self.explain(error))?;
+        let earlier = self.kept.make_room(revision);
+        let state =
+            self.context.replica.past(revision, earlier).await.map_err(|error| self.explain(error))?;
         let state = Arc::new(state);
-        self.past.kept.add(Arc::clone(&state));
+        self.kept.add(Arc::clone(&state));
         Ok(state)
     }
 
@@ -145,7 +146,7 @@ impl Node {
         match error {
             PastError::Compacted { earliest } => Error::new(ErrorKind::Compacted { earliest }, error),
             PastError::Failed(error) => {
-                self.parts.faults.report(format!("read the past: {error}"));
+                self.context.faults.report(format!("read the past: {error}"));
                 Error::new(ErrorKind::Fault, format!("this node cannot read its past and stops: {error}"))
             }
         }

@@ -15,7 +15,7 @@ use crate::ledger::Revision;
 use crate::long_work::aside_if;
 use crate::node::Error;
 use crate::node::ErrorKind;
-use crate::node::Node;
+use crate::node::context::Context;
 use crate::projection;
 use crate::projection::About;
 use crate::projection::Journal;
@@ -95,6 +95,7 @@ impl Journal for Stored {
 
 /// What the rest of the node sees of its projections.
 pub(in crate::node) struct Projections {
+    context: Arc<Context>,
     progress: watch::Receiver<Vec<Progress>>,
     wanted: watch::Sender<Revision>,
     rebuild: mpsc::Sender<&'static str>,
@@ -126,16 +127,13 @@ impl Worker {
 }
 
 /// Takes up the projections of a node.
-pub(in crate::node) fn open(
-    applied: &Arc<Replica>,
-    faults: &Faults,
-) -> Result<(Projections, Worker), ProjectionError> {
-    let runner = Runner::open(journal(applied), projection::all())?;
+pub(in crate::node) fn open(context: Arc<Context>) -> Result<(Arc<Projections>, Worker), ProjectionError> {
+    let runner = Runner::open(journal(&context.replica), projection::all())?;
     let (progress, shown) = watch::channel(runner.progress());
     let (wanted, asked) = watch::channel(0);
     let (rebuild, to_rebuild) = mpsc::channel(16);
-    let projections = Projections { progress: shown, wanted, rebuild };
-    let (events, faults) = (applied.progress(), faults.clone());
+    let (events, faults) = (context.replica.progress(), context.faults.clone());
+    let projections = Arc::new(Projections { context, progress: shown, wanted, rebuild });
     Ok((projections, Worker { runner, progress, wanted: asked, rebuild: to_rebuild, events, faults }))
 }
 
@@ -205,25 +203,25 @@ pub(in crate::node) async fn run(mut worker: Worker) {
     }
 }
 
-impl Node {
+impl Projections {
     /// How far the projections of this node are.
-    pub fn projections(&self) -> Vec<Progress> {
-        self.projections.progress.borrow().clone()
+    pub(in crate::node) fn progress(&self) -> Vec<Progress> {
+        self.progress.borrow().clone()
     }
 
     /// Waits until a projection shows an event. Returns the revision that it shows.
-    pub async fn projected(
+    pub(in crate::node) async fn projected(
         &self,
         name: &'static str,
         revision: Revision,
         deadline: Instant,
     ) -> Result<Revision, Error> {
-        self.projections.wanted.send_if_modified(|wanted| {
+        self.wanted.send_if_modified(|wanted| {
             let more = revision > *wanted;
             *wanted = revision.max(*wanted);
             more
         });
-        let mut progress = self.projections.progress.clone();
+        let mut progress = self.progress.clone();
         let find = |all: &Vec<Progress>| all.iter().find(|progress| progress.about.name == name).copied();
         let reached = |all: &Vec<Progress>| {
             find(all).is_some_and(|progress| progress.revision >= revision && !progress.is_catching_up)
@@ -232,7 +230,7 @@ impl Node {
             Ok(Ok(shown)) => Ok(find(&shown).map_or(revision, |progress| progress.revision)),
             Ok(Err(_)) => Err(Error::new(ErrorKind::Fault, "this node is stopping")),
             Err(_) => {
-                let at = find(&self.projections.progress.borrow()).map_or(0, |progress| progress.revision);
+                let at = find(&self.progress.borrow()).map_or(0, |progress| progress.revision);
                 let problem = format!(
                     "the projection {name} of this node has come to revision {at} and not yet to {revision}; \
                      ask another node or try again"
@@ -244,7 +242,7 @@ impl Node {
 
     /// Reads what a projection has written, as of one revision, which is at least this one; returns that,
     /// too. What cannot be read is a fault.
-    pub async fn read_views<T>(
+    pub(in crate::node) async fn read_views<T>(
         &self,
         about: About,
         least: Revision,
@@ -253,17 +251,17 @@ impl Node {
     ) -> Result<(T, Revision), Error> {
         loop {
             self.projected(about.name, least, deadline).await?;
-            let store = &**self.parts.applied.store();
-            let generation = self.parts.applied.generation();
+            let store = &**self.context.replica.store();
+            let generation = self.context.replica.generation();
             let written = || Views::new(store, about).revision();
             let seen = written().and_then(|before| Ok((read(store)?, before, written()?)));
-            let is_settled = generation.is_multiple_of(2) && generation == self.parts.applied.generation();
+            let is_settled = generation.is_multiple_of(2) && generation == self.context.replica.generation();
             match seen {
                 Ok((seen, Some(before), after)) if is_settled && Some(before) == after && before >= least => {
                     return Ok((seen, before));
                 }
                 Err(error) if is_settled && !self.is_catching_up(about.name) => {
-                    return Err(self.broken("read a projection", &error));
+                    return Err(self.context.broken("read a projection", &error));
                 }
                 // It was written meanwhile, or everything was replaced.
                 _ if Instant::now() < deadline => sleep(BUSY).await,
@@ -279,19 +277,19 @@ impl Node {
 
     /// Whether a projection is being made.
     pub(in crate::node) fn is_catching_up(&self, name: &str) -> bool {
-        let progress = self.projections.progress.borrow();
+        let progress = self.progress.borrow();
         progress.iter().any(|progress| progress.about.name == name && progress.is_catching_up)
     }
 
     /// Has this node make a projection anew.
-    pub async fn rebuild(&self, name: &str) -> Result<(), Error> {
-        let all = self.projections();
+    pub(in crate::node) async fn rebuild(&self, name: &str) -> Result<(), Error> {
+        let all = self.progress();
         let Some(progress) = all.iter().find(|progress| progress.about.name == name) else {
             let names: Vec<_> = all.iter().map(|progress| progress.about.name).collect();
             let problem = format!("there is no projection {name:?}; there are {}", names.join(", "));
             return Err(Error::new(ErrorKind::Invalid, problem));
         };
-        let removed = self.state().compacted_at();
+        let removed = self.context.state().compacted_at();
         if progress.about.needs_all_events && removed > 0 {
             let problem = format!(
                 "the events up to {removed} were removed, and {name} would be wrong if it was made of the others \
@@ -299,7 +297,7 @@ impl Node {
             );
             return Err(Error::new(ErrorKind::Refused, problem));
         }
-        let sent = self.projections.rebuild.send(progress.about.name).await;
+        let sent = self.rebuild.send(progress.about.name).await;
         sent.map_err(|_| Error::new(ErrorKind::Fault, "this node is stopping"))
     }
 }

@@ -1,6 +1,7 @@
 //! Linearizable reads: the log index that a read must have applied, asked of the leader once for
 //! all who wait.
 
+use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -14,9 +15,13 @@ use tokio::time::timeout_at;
 use crate::ledger::LogTime;
 use crate::node::Error;
 use crate::node::ErrorKind;
-use crate::node::Node;
+use crate::node::context::Context;
+use crate::node::deadline::timed;
+use crate::node::error::answer;
+use crate::node::time::LeaderClock;
 use crate::planted::Bug;
 use crate::planted::planted;
+use crate::proto::peer::v1 as peer;
 
 /// How many reads may wait.
 const QUEUE: usize = 65_536;
@@ -42,23 +47,27 @@ pub(in crate::node) struct Waiting {
     reply: oneshot::Sender<Result<ReadPoint, Error>>,
 }
 
-/// Where reads wait.
-pub(in crate::node) struct Queue(mpsc::Sender<Waiting>);
-
-pub(in crate::node) fn queue() -> (Queue, mpsc::Receiver<Waiting>) {
-    let (sender, receiver) = mpsc::channel(QUEUE);
-    (Queue(sender), receiver)
+/// Gets the read index for all waiting reads at once.
+pub(in crate::node) struct ReadIndex {
+    context: Arc<Context>,
+    clock: Arc<LeaderClock>,
+    waiting: mpsc::Sender<Waiting>,
 }
 
-impl Queue {
+impl ReadIndex {
+    /// Also returns the receiving end of the queue, for [`run`].
+    pub(in crate::node) fn new(
+        context: Arc<Context>,
+        clock: Arc<LeaderClock>,
+    ) -> (Arc<Self>, mpsc::Receiver<Waiting>) {
+        let (waiting, receiver) = mpsc::channel(QUEUE);
+        (Arc::new(Self { context, clock, waiting }), receiver)
+    }
+
     /// What a read must have applied that begins now.
-    pub(in crate::node) async fn read_index(
-        &self,
-        deadline: Instant,
-        relayed: bool,
-    ) -> Result<ReadPoint, Error> {
+    pub(in crate::node) async fn get(&self, deadline: Instant, relayed: bool) -> Result<ReadPoint, Error> {
         let (reply, index) = oneshot::channel();
-        self.0.try_send(Waiting { relayed, reply }).map_err(|_| {
+        self.waiting.try_send(Waiting { relayed, reply }).map_err(|_| {
             let problem = format!("{QUEUE} reads are waiting; this node is overloaded: try again later");
             Error::new(ErrorKind::Overloaded, problem)
         })?;
@@ -68,50 +77,24 @@ impl Queue {
             Err(_) => Err(Error::unavailable("no majority of nodes confirmed the leader in time; try again")),
         }
     }
-}
 
-/// Asks once for all reads that came while the last question was under way.
-pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: mpsc::Receiver<Waiting>) {
-    let mut gathered = Vec::new();
-    while waiting.recv_many(&mut gathered, QUEUE).await > 0 {
-        let Some(node) = node.upgrade() else {
-            return;
-        };
-        let (relayed, own): (Vec<_>, Vec<_>) = gathered.drain(..).partition(|waiting| waiting.relayed);
-        if node.reign().is_some() {
-            let index = node.read_index_as_leader().await;
-            own.into_iter().chain(relayed).for_each(|waiting| waiting.answer(index.clone()));
-            continue;
-        }
-        relayed.into_iter().for_each(|waiting| waiting.answer(Err(node.no_leader())));
-        if !own.is_empty() {
-            let index = node.ask_read_index(Instant::now() + ATTEMPT).await;
-            own.into_iter().for_each(|waiting| waiting.answer(index.clone()));
-        }
-    }
-}
-
-impl Waiting {
-    fn answer(self, index: Result<ReadPoint, Error>) {
-        // A caller whose deadline has passed no longer listens.
-        drop(self.reply.send(index));
-    }
-}
-
-impl Node {
     /// Confirms by a majority that this node still leads.
     async fn read_index_as_leader(&self) -> Result<ReadPoint, Error> {
         let asked = Instant::now();
         if planted(Bug::ReadIndexWithoutMajority) {
-            let index = self.progress.borrow().index.unwrap_or_default();
-            return Ok(ReadPoint { index, time: self.believed_time().await.unwrap_or_default(), asked });
+            let index = self.context.progress.borrow().index.unwrap_or_default();
+            return Ok(ReadPoint {
+                index,
+                time: self.clock.believed_time().await.unwrap_or_default(),
+                asked,
+            });
         }
-        let confirmed = self.parts.raft.get_read_linearizer(ReadPolicy::ReadIndex);
+        let confirmed = self.context.raft.get_read_linearizer(ReadPolicy::ReadIndex);
         match timeout(ATTEMPT, confirmed).await {
             Ok(Ok(linearizer)) => {
                 let index = linearizer.read_log_id().index();
                 // Whoever leads no longer is not asked again for that: log time will do.
-                let time = self.believed_time().await.unwrap_or_default();
+                let time = self.clock.believed_time().await.unwrap_or_default();
                 Ok(ReadPoint { index, time, asked })
             }
             Ok(Err(error)) => {
@@ -121,8 +104,41 @@ impl Node {
         }
     }
 
-    /// The read index, for another node that took this one for the leader.
-    pub(in crate::node) async fn read_index_relayed(&self, deadline: Instant) -> Result<ReadPoint, Error> {
-        self.reads.read_index(deadline, true).await
+    /// Asks the leader for the read index.
+    async fn ask_read_index(&self, deadline: Instant) -> Result<ReadPoint, Error> {
+        let mut client = self.context.leader_client()?;
+        let asked = Instant::now();
+        let request = timed(peer::ReadIndexRequest {}, deadline);
+        let reply = client.read_index(request).await.map_err(|status| answer(&status))?;
+        let peer::ReadIndexReply { index, time_ms } = reply.into_inner();
+        Ok(ReadPoint { index, time: time_ms, asked })
+    }
+}
+
+/// Asks once for all reads that came while the last question was under way.
+pub(in crate::node) async fn run(reads: Weak<ReadIndex>, mut waiting: mpsc::Receiver<Waiting>) {
+    let mut gathered = Vec::new();
+    while waiting.recv_many(&mut gathered, QUEUE).await > 0 {
+        let Some(reads) = reads.upgrade() else {
+            return;
+        };
+        let (relayed, own): (Vec<_>, Vec<_>) = gathered.drain(..).partition(|waiting| waiting.relayed);
+        if reads.context.leading_term().is_some() {
+            let index = reads.read_index_as_leader().await;
+            own.into_iter().chain(relayed).for_each(|waiting| waiting.answer(index.clone()));
+            continue;
+        }
+        relayed.into_iter().for_each(|waiting| waiting.answer(Err(reads.context.no_leader())));
+        if !own.is_empty() {
+            let index = reads.ask_read_index(Instant::now() + ATTEMPT).await;
+            own.into_iter().for_each(|waiting| waiting.answer(index.clone()));
+        }
+    }
+}
+
+impl Waiting {
+    fn answer(self, index: Result<ReadPoint, Error>) {
+        // A caller whose deadline has passed no longer listens.
+        drop(self.reply.send(index));
     }
 }

@@ -37,12 +37,12 @@ pub use self::watcher::Message;
 pub use self::watcher::Watcher;
 use super::Error;
 use super::ErrorKind;
-use super::Node;
+use super::context::Context;
+use super::read::ReadPath;
 use crate::codec::event::filter::Filter;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::proto::v1;
-use crate::replica::Progress;
 use crate::replica::events::OpenBlock;
 
 /// How long to wait while everything is replaced by a snapshot.
@@ -96,6 +96,8 @@ pub enum NoEvents {
 
 /// What all watchers of a node share.
 pub(super) struct Watches {
+    context: Arc<Context>,
+    reads: Arc<ReadPath>,
     tail: Mutex<Tail>,
     head: watch::Sender<Head>,
     /// Whoever reads pages from the disk takes turns: a page takes a thread of the runtime for some
@@ -116,9 +118,12 @@ struct Head {
 }
 
 impl Watches {
-    pub(super) fn new(progress: Progress) -> Self {
+    pub(super) fn new(context: Arc<Context>, reads: Arc<ReadPath>) -> Self {
+        let progress = *context.progress.borrow();
         let head = Head { revision: progress.revision, time: progress.time, stopping: false };
         Self {
+            context,
+            reads,
             tail: Mutex::new(Tail::after(progress.revision)),
             head: watch::Sender::new(head),
             reading: Default::default(),
@@ -129,14 +134,16 @@ impl Watches {
     fn tail(&self) -> MutexGuard<'_, Tail> {
         self.tail.lock().expect("nothing panics while it holds the tail")
     }
-}
 
-impl Node {
     /// Begins to watch.
-    pub async fn watch(self: &Arc<Self>, wanted: Wanted, deadline: Instant) -> Result<Watcher, NoEvents> {
+    pub(super) async fn watch(
+        self: &Arc<Self>,
+        wanted: Wanted,
+        deadline: Instant,
+    ) -> Result<Watcher, NoEvents> {
         let seen = match wanted.start {
             Start::Now => {
-                self.linearize(deadline).await?;
+                self.reads.linearize(deadline).await?;
                 self.newest()
             }
             Start::Snapshot => {
@@ -155,10 +162,10 @@ impl Node {
     /// A state to begin with. It need not be the newest, since every event after it follows: many who
     /// begin at once share one.
     async fn opening_state(&self, deadline: Instant) -> Result<Arc<Shown>, Error> {
-        let Ok(mut given) = timeout_at(deadline, self.watches.given.lock()).await else {
+        let Ok(mut given) = timeout_at(deadline, self.given.lock()).await else {
             return Err(Error::unavailable("other watches are waiting for the state; try again later"));
         };
-        match given.choose(Instant::now(), self.compacted_at()) {
+        match given.choose(Instant::now(), self.context.compacted_at()) {
             Choice::This(state) => return Ok(state),
             Choice::New => {}
             Choice::Later => {
@@ -167,52 +174,47 @@ impl Node {
                 return Err(Error::unavailable(problem));
             }
         }
-        let state = Arc::new(Shown::new(self.frozen(deadline).await?));
+        let state = Arc::new(Shown::new(self.reads.frozen(deadline).await?));
         given.add(Instant::now(), &state);
         Ok(state)
     }
 
     /// Ends all watches, and those that begin from now on.
-    pub fn stop_watches(&self) {
-        self.watches.head.send_modify(|head| head.stopping = true);
+    pub(super) fn stop(&self) {
+        self.head.send_modify(|head| head.stopping = true);
     }
 
     /// The newest revision on this node.
     fn newest(&self) -> Revision {
-        self.progress.borrow().revision
+        self.context.progress.borrow().revision
     }
 
     async fn check_start(&self, from: Revision, deadline: Instant) -> Result<(), NoEvents> {
         if from > self.newest() + 1 {
             // This node may be behind.
-            self.linearize(deadline).await?;
+            self.reads.linearize(deadline).await?;
             let newest = self.newest();
             return if from > newest + 1 { Err(NoEvents::NotReached { from, newest }) } else { Ok(()) };
         }
-        let at = self.compacted_at();
+        let at = self.context.compacted_at();
         if from <= at { Err(NoEvents::Compacted { at }) } else { Ok(()) }
-    }
-
-    /// Events up to this revision were let go of; 0 for none.
-    pub fn compacted_at(&self) -> Revision {
-        self.parts.applied.compacted_at()
     }
 
     /// Events from exactly this revision on: at most `limit`, fewer when they are large, and none only
     /// when none is there yet. Lets others run before it returns.
-    pub async fn events_from(&self, from: Revision, limit: usize) -> Result<Vec<v1::Event>, NoEvents> {
+    pub(super) async fn events_from(&self, from: Revision, limit: usize) -> Result<Vec<v1::Event>, NoEvents> {
         loop {
-            let generation = self.parts.applied.generation();
+            let generation = self.context.replica.generation();
             let newest = self.newest();
             let events = {
-                let mut open = self.watches.reading.lock().await;
-                self.parts.applied.events(from, limit, &mut open)
+                let mut open = self.reading.lock().await;
+                self.context.replica.events(from, limit, &mut open)
             };
-            let at = self.compacted_at();
+            let at = self.context.compacted_at();
             tokio::task::yield_now().await;
-            if self.is_replaced_since(generation) {
+            if self.context.replica.is_replaced_since(generation) {
                 // What was read, and what is known of it, are not of one store.
-                self.watches.reading.lock().await.clear();
+                self.reading.lock().await.clear();
                 tokio::time::sleep(REPLACED).await;
                 continue;
             }
@@ -228,7 +230,7 @@ impl Node {
 
     /// That events cannot be read is a fault of this node.
     fn unreadable(&self, error: &dyn std::fmt::Display) -> Error {
-        self.parts.faults.report(format!("read events: {error}"));
+        self.context.faults.report(format!("read events: {error}"));
         Error::new(ErrorKind::Fault, format!("this node cannot read its events and stops: {error}"))
     }
 }

@@ -10,12 +10,12 @@ use super::Head;
 use super::InitialSnapshot;
 use super::NoEvents;
 use super::Wanted;
+use super::Watches;
 use super::tail::Found;
 use crate::codec::event;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::node::Error;
-use crate::node::Node;
 use crate::proto::v1;
 
 /// The most events of one message.
@@ -53,7 +53,7 @@ pub enum Item {
 
 /// One reader. It costs nothing while nobody asks it for the next message.
 pub struct Watcher {
-    node: Arc<Node>,
+    watches: Arc<Watches>,
     wanted: Wanted,
     head: watch::Receiver<Head>,
     /// Everything up to here has been looked at.
@@ -69,14 +69,14 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn new(node: Arc<Node>, seen: Revision, wanted: Wanted) -> Self {
-        let head = node.watches.head.subscribe();
-        Self { node, wanted, head, seen, time: 0, joined: false, spoke: Instant::now(), opening: None }
+    pub(super) fn new(watches: Arc<Watches>, seen: Revision, wanted: Wanted) -> Self {
+        let head = watches.head.subscribe();
+        Self { watches, wanted, head, seen, time: 0, joined: false, spoke: Instant::now(), opening: None }
     }
 
     /// A watcher that tells a state first, and then what came after it.
-    pub(super) fn opened(node: Arc<Node>, opening: InitialSnapshot, wanted: Wanted) -> Self {
-        let mut watcher = Self::new(node, opening.revision(), wanted);
+    pub(super) fn opened(watches: Arc<Watches>, opening: InitialSnapshot, wanted: Wanted) -> Self {
+        let mut watcher = Self::new(watches, opening.revision(), wanted);
         watcher.opening = Some(opening);
         watcher
     }
@@ -133,7 +133,7 @@ impl Watcher {
     /// What is new in the tail; none when nothing of it is wanted.
     fn take_from_tail(&mut self, head: Head) -> Option<Item> {
         let found = {
-            let mut tail = self.node.watches.tail();
+            let mut tail = self.watches.tail();
             let found = tail.after_revision(self.seen, MOST, MOST_BYTES);
             if matches!(found, Found::Gone) {
                 tail.leave();
@@ -142,7 +142,7 @@ impl Watcher {
             found
         };
         let Found::Events(found) = found else {
-            return Some(Item::FellBehind(self.node.newest().max(head.revision)));
+            return Some(Item::FellBehind(self.watches.newest().max(head.revision)));
         };
         self.look_at(found.last().map(|last| &*last.event));
         let wanted = found.iter().filter(|found| self.wanted.filter.passes(&found.event));
@@ -160,15 +160,15 @@ impl Watcher {
 
     /// The next page from the disk, or that there is no more; none when nothing of it is wanted.
     async fn read_from_disk(&mut self) -> Result<Option<Item>, NoEvents> {
-        let progress = *self.node.progress.borrow();
-        if self.seen >= progress.revision && self.node.watches.tail().join(self.seen) {
+        let progress = *self.watches.context.progress.borrow();
+        if self.seen >= progress.revision && self.watches.tail().join(self.seen) {
             self.joined = true;
             if self.seen == progress.revision {
                 self.time = self.time.max(progress.time);
             }
             return Ok(Some(Item::CaughtUp(self.time)));
         }
-        let mut events = self.node.events_from(self.seen + 1, MOST).await?;
+        let mut events = self.watches.events_from(self.seen + 1, MOST).await?;
         self.look_at(events.last());
         events.retain(|event| self.wanted.filter.passes(event));
         if self.wanted.omit_commands {
@@ -189,7 +189,7 @@ impl Watcher {
 impl Drop for Watcher {
     fn drop(&mut self) {
         if self.joined {
-            self.node.watches.tail().leave();
+            self.watches.tail().leave();
         }
     }
 }

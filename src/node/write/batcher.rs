@@ -12,9 +12,9 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::MAX_COMMANDS;
+use super::WritePath;
 use super::fair_queue::FairQueue;
 use super::queue::Pending;
-use crate::node::Node;
 
 /// How many log entries may be under way: one on its way to disk while the next is replicated.
 const IN_FLIGHT: u32 = 2;
@@ -32,7 +32,7 @@ const LONGEST_GATHER: Duration = Duration::from_millis(10);
 type Waiting = mpsc::UnboundedReceiver<Pending>;
 
 /// Gathers and carries until the node is gone.
-pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: Waiting) {
+pub(in crate::node) async fn run(writes: Weak<WritePath>, mut waiting: Waiting) {
     let slots = Arc::new(Semaphore::new(IN_FLIGHT as usize));
     let mut under_way = JoinSet::new();
     let mut turns = FairQueue::default();
@@ -52,15 +52,15 @@ pub(in crate::node) async fn run(node: Weak<Node>, mut waiting: Waiting) {
             drop(timeout(LONGEST_GATHER, take_until(&mut turns, &mut waiting, &slots)).await);
             take_waiting(&mut turns, &mut waiting);
         }
-        let Some(node) = node.upgrade() else {
+        let Some(writes) = writes.upgrade() else {
             return;
         };
         // It is decided behind those that are under way, which are about as large.
         let ahead = IN_FLIGHT as usize * turns.commands().min(MAX_COMMANDS);
-        let parts = turns.next(node.proposals.speed.time_of(ahead));
+        let parts = turns.next(writes.proposals.speed.time_of(ahead));
         // All of them may have come too late.
         if !parts.is_empty() {
-            under_way.spawn(async move { node.carry(parts, slot).await });
+            under_way.spawn(async move { writes.carry(parts, slot).await });
         }
     }
 }

@@ -24,7 +24,9 @@ use super::Asked;
 use super::Decided;
 use super::Part;
 use super::Pending;
+use super::Queue;
 use super::Slot;
+use super::WritePath;
 use crate::codec::Corrupt;
 use crate::codec::batch::Prepared;
 use crate::codec::verdict;
@@ -32,10 +34,10 @@ use crate::ledger;
 use crate::ledger::Outcome;
 use crate::node::Error;
 use crate::node::ErrorKind;
-use crate::node::Node;
+use crate::node::context::Context;
 use crate::node::deadline::answer_within;
-use crate::node::relay::answer;
-use crate::node::relay::timed;
+use crate::node::deadline::timed;
+use crate::node::error::answer;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::peer::v1 as peer;
@@ -54,15 +56,21 @@ const ON_ITS_WAY: Duration = Duration::from_secs(1);
 /// What the leader answers.
 pub(in crate::node) type Replies = Pin<Box<dyn Stream<Item = Result<peer::ForwardReply, Status>> + Send>>;
 
-impl Node {
+/// The follower's side of forwarding.
+pub(super) struct Forwarder<'a> {
+    pub context: &'a Context,
+    pub proposals: &'a Queue,
+}
+
+impl Forwarder<'_> {
     /// Has commands decided by the leader, and gives each group what became of its own. Others may follow when `slot` is
     /// given back.
-    pub(in crate::node) async fn forward(&self, parts: Vec<Part>, slot: Slot) {
+    pub(super) async fn forward(&self, parts: Vec<Part>, slot: Slot) {
         let deadline = Instant::now() + ATTEMPT + ON_ITS_WAY;
         let message = peer::ForwardRequest { groups: parts.iter().map(|part| self.encode(part)).collect() };
         let mut waiting: Vec<_> = parts.into_iter().map(Some).collect();
         let begin = Instant::now();
-        let asked = match self.leader_client() {
+        let asked = match self.context.leader_client() {
             Ok(client) => while_new(ask(client, message, deadline), slot).await,
             Err(error) => Err((error, false)),
         };
@@ -90,7 +98,7 @@ impl Node {
 
     /// The same command, as if it were another one.
     fn under_new_id(&self, request: &ledger::Request) -> ledger::Request {
-        let id = ledger::RequestId::made_at(request.id.time_ms(), self.parts.rng.next_u64().into());
+        let id = ledger::RequestId::made_at(request.id.time_ms(), self.context.rng.next_u64().into());
         ledger::Request { id, ..request.clone() }
     }
 
@@ -186,10 +194,10 @@ pub(in crate::node) fn decode(
 }
 
 /// Decides groups of commands as the leader.
-pub(in crate::node) async fn decide(node: Arc<Node>, groups: Vec<Sent>) -> Replies {
+pub(in crate::node) async fn decide(writes: Arc<WritePath>, groups: Vec<Sent>) -> Replies {
     let decide = |(group, (requests, deadline))| {
-        let node = Arc::clone(&node);
-        async move { (group, node.decide_relayed(requests, deadline).await) }
+        let writes = Arc::clone(&writes);
+        async move { (group, writes.decide_relayed(requests, deadline).await) }
     };
     replies((0..).zip(groups).map(decide).collect()).await
 }

@@ -1,4 +1,4 @@
-//! Proposing: the commands that arrive while earlier ones are on their way to disk become one log
+//! The write path: the commands that arrive while earlier ones are on their way to disk become one log
 //! entry. No timer delays a lone command.
 //!
 //! Commands come in groups: what one caller sends at once stays in order, and is admitted as a whole
@@ -10,10 +10,12 @@
 //! | `queue` | where commands wait, and how many may |
 //! | `batcher` | when the next entry is made |
 //! | `fair_queue` | which become it: actors take turns |
+//! | `forward` | a follower has the leader decide them |
 //! | `speed` | how fast they are decided |
 //! | `retry_after` | when those who find no room should come again |
+//! | `undecided` | errors for commands whose outcome is unknown |
 
-mod batcher;
+pub(super) mod batcher;
 mod fair_queue;
 pub(super) mod forward;
 mod queue;
@@ -21,28 +23,36 @@ mod retry_after;
 mod speed;
 #[cfg(test)]
 mod tests;
+mod undecided;
 
+use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::RaftError;
+use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio::time::timeout;
 
-pub(super) use self::batcher::Slot;
-pub(super) use self::batcher::run;
-pub(super) use self::fair_queue::Part;
-pub(super) use self::queue::Asked;
-pub(super) use self::queue::Decided;
-pub(super) use self::queue::Pending;
-pub(super) use self::queue::Queue;
+use self::batcher::Slot;
+use self::fair_queue::Part;
+use self::forward::Forwarder;
+use self::queue::Asked;
+use self::queue::Decided;
+use self::queue::Pending;
+use self::queue::Queue;
 pub(super) use self::queue::check_size;
-pub(super) use self::queue::group_of;
-pub(super) use self::queue::queue;
+use self::queue::group_of;
+use self::queue::queue;
+use self::undecided::after_an_attempt;
+use self::undecided::errors_for_undecided;
 use super::Error;
-use super::Node;
+use super::context::Context;
+use super::disk_space::DiskSpace;
+use super::retry::Retry;
+use super::time::LeaderClock;
 use crate::codec::batch;
 use crate::codec::batch::Prepared;
 use crate::ledger::Outcome;
@@ -61,23 +71,129 @@ const LONG_TO_PACK: usize = 256 << 10;
 
 /// So many scopes are looked at to find out how much work there is in commands, before others have their turn: that
 /// takes some milliseconds.
-pub(super) const LOOKS: usize = 1 << 16;
+const LOOKS: usize = 1 << 16;
 
 /// How long one attempt to have an entry decided may take. After that its commands are tried again
 /// from the beginning, perhaps with another leader: a leader that is cut off never answers.
-pub(super) const ATTEMPT: Duration = Duration::from_secs(3);
+const ATTEMPT: Duration = Duration::from_secs(3);
 
-impl Node {
+/// Admits commands and has them decided, by this node or through the leader.
+pub(super) struct WritePath {
+    context: Arc<Context>,
+    clock: Arc<LeaderClock>,
+    disk: Arc<DiskSpace>,
+    proposals: Queue,
+}
+
+impl WritePath {
+    /// Also returns the receiving end of the queue, for [`batcher::run`].
+    pub(super) fn new(
+        context: Arc<Context>,
+        clock: Arc<LeaderClock>,
+        disk: Arc<DiskSpace>,
+    ) -> (Arc<Self>, mpsc::UnboundedReceiver<Pending>) {
+        let (proposals, pending) = queue();
+        (Arc::new(Self { context, clock, disk, proposals }), pending)
+    }
+
+    /// Has a request decided, by this node or through the leader, and returns its outcome.
+    pub(super) async fn decide(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
+        let actor = Arc::clone(&request.request.actor);
+        let mut results = self.decide_all(vec![request], deadline).await;
+        results
+            .pop()
+            .expect("every request has a result")
+            .map_err(|error| self.with_retry_after(&actor, error))
+    }
+
+    /// Has requests decided in their order, together as far as possible; returns one result for
+    /// each. The first that is not decided is the last that was tried, except that a request which
+    /// can never be decided, or for which there is no room, does not stand in the way of those after
+    /// it.
+    pub(super) async fn decide_all(
+        &self,
+        requests: Vec<Prepared>,
+        deadline: Instant,
+    ) -> Vec<Result<Outcome, Error>> {
+        let count = requests.len();
+        let mut refused = BTreeMap::new();
+        let mut left = VecDeque::with_capacity(count);
+        let mut looks = LOOKS;
+        for (position, request) in requests.into_iter().enumerate() {
+            match check_size(&request.bytes) {
+                Ok(()) => left.push_back(self.asked(request, &mut looks).await),
+                Err(error) => drop(refused.insert(position, error)),
+            }
+        }
+        let mut outcomes = Vec::with_capacity(left.len());
+        let mut retry = Retry::until(deadline, &self.context);
+        // How many at the front have a place in the queue, and that place. They keep it until all of them are
+        // decided: without a leader there would be no end of those who wait.
+        let mut admitted = None;
+        // How many at the front were tried and have no outcome yet.
+        let mut tried = 0;
+        let undecided = loop {
+            if left.is_empty() {
+                break None;
+            }
+            let (waiting, place) = match admitted.take() {
+                Some(admitted) => admitted,
+                None => {
+                    let first = group_of(&left);
+                    match self.proposals.take_place(left.iter().take(first)) {
+                        Ok(place) => (first, place),
+                        Err(error) => break Some(error),
+                    }
+                }
+            };
+            // What is sent again has the same ids, and what was decided is not sent again.
+            let group: VecDeque<_> = left.iter().take(waiting).cloned().collect();
+            let Decided { outcomes: decided, error, tried: tried_now } =
+                self.proposals.propose(group, &place, deadline, false).await;
+            let done = decided.len();
+            left.drain(..done);
+            outcomes.extend(decided.into_iter().enumerate().map(|(position, result)| match result {
+                result if position < tried => after_an_attempt(result),
+                result => result,
+            }));
+            admitted = (waiting > done).then_some((waiting - done, place));
+            tried = tried.saturating_sub(done).max(tried_now);
+            match error {
+                None => retry = Retry::until(deadline, &self.context),
+                Some(error) => {
+                    if let Err(error) = retry.pause(error).await {
+                        break Some(error);
+                    }
+                }
+            }
+        };
+        if outcomes.len() == count {
+            return outcomes;
+        }
+        let open = undecided.map(|error| errors_for_undecided(&error, tried, left.len()));
+        let mut outcomes = outcomes.into_iter().chain(open.into_iter().flatten());
+        let result = |position| match refused.remove(&position) {
+            Some(error) => Err(error),
+            None => outcomes.next().expect("each has an outcome, or none"),
+        };
+        (0..count).map(result).collect()
+    }
+
+    /// Advances log time, by an empty entry if no other is due. Fails unless this node leads.
+    pub(super) async fn tick(&self, deadline: Instant) -> Result<(), Error> {
+        self.proposals.tick(deadline).await
+    }
+
     /// Has what was gathered decided: by this node when it leads, and by the leader otherwise. What comes later may
     /// follow when `slot` is given back.
     async fn carry(&self, parts: Vec<Part>, slot: Slot) {
         let begin = Instant::now();
-        if self.reign().is_none() {
+        if self.context.leading_term().is_none() {
             // A relayed command that finds no leader here goes back: it is never sent on.
             let (staying, own): (Vec<_>, _) = parts.into_iter().partition(|part| part.group.stays);
-            staying.into_iter().for_each(|part| part.answer_untried(self.no_leader()));
+            staying.into_iter().for_each(|part| part.answer_untried(self.context.no_leader()));
             if !own.is_empty() {
-                self.forward(own, slot).await;
+                Forwarder { context: &self.context, proposals: &self.proposals }.forward(own, slot).await;
             }
             return;
         }
@@ -93,22 +209,22 @@ impl Node {
 
     /// Whether one more command of an actor is likely to be decided in time, by how long its caller waits in all and
     /// has waited. Else it is refused before it costs anything.
-    pub fn has_time(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Error> {
-        self.proposals.has_time(actor, timeout, waited).map_err(|error| self.put_off(actor, error))
+    pub(super) fn has_time(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Error> {
+        self.proposals.has_time(actor, timeout, waited).map_err(|error| self.with_retry_after(actor, error))
     }
 
     /// Whether so many commands of an actor may find a place in the queue. Else they are refused before they are read.
-    pub fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
-        self.proposals.has_room(actor, commands).map_err(|error| self.put_off(actor, error))
+    pub(super) fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
+        self.proposals.has_room(actor, commands).map_err(|error| self.with_retry_after(actor, error))
     }
 
     /// What a whole call of an actor ends with: a refusal for too much work says when to come again.
-    pub fn put_off(&self, actor: &str, error: Error) -> Error {
+    pub(super) fn with_retry_after(&self, actor: &str, error: Error) -> Error {
         self.proposals.with_retry_after(actor, error)
     }
 
     /// A command, with how much work it is. That is an estimate. `looks` are left to whoever makes many.
-    pub(super) async fn asked(&self, prepared: Prepared, looks: &mut usize) -> Arc<Asked> {
+    async fn asked(&self, prepared: Prepared, looks: &mut usize) -> Arc<Asked> {
         let command = &prepared.request.command;
         let effort = if command.is_small() {
             // Most are, and whoever reads the state may have to wait for it.
@@ -118,7 +234,7 @@ impl Node {
                 yield_now().await;
                 *looks = LOOKS;
             }
-            self.state().effort(command, MAX_COMMANDS, looks)
+            self.context.state().effort(command, MAX_COMMANDS, looks)
         };
         let effort = effort.max(prepared.bytes.len() * MAX_COMMANDS / MAX_BYTES);
         Arc::new(Asked { prepared, effort })
@@ -130,12 +246,13 @@ impl Node {
         requests: Vec<Arc<Asked>>,
         has_tick: bool,
     ) -> Result<Vec<Result<Outcome, Error>>, Error> {
-        let refusals = || self.refusals(requests.iter().map(|asked| &asked.prepared.request));
+        let refusals =
+            || self.disk.refusals(&self.context, requests.iter().map(|asked| &asked.prepared.request));
         let mut refusals = match refusals() {
             none if none.is_empty() => none,
             // What seems new may repeat what is in the log and not yet applied: of that it is not said that nothing
             // was decided.
-            _ if self.apply_the_log(Instant::now() + ATTEMPT).await => refusals(),
+            _ if self.context.apply_the_log(Instant::now() + ATTEMPT).await => refusals(),
             _ => return Err(Error::unavailable("what is in the log was not applied in time")),
         };
         let count = requests.len();
@@ -156,11 +273,11 @@ impl Node {
     }
 
     async fn propose_entry(&self, requests: &[Arc<Asked>]) -> Result<Vec<Outcome>, Error> {
-        let stamp = self.stamp().await.ok_or_else(|| self.no_leader())?;
+        let stamp = self.clock.stamp().await.ok_or_else(|| self.context.no_leader())?;
         let payload = batch::join(&stamp, requests.iter().map(|asked| asked.prepared.bytes.as_slice()));
         let payload = Payload(aside_if(payload.len() > LONG_TO_PACK, || batch::pack(payload)));
         // Whether an entry without an answer will be committed is not known: asking again will tell.
-        let error = match timeout(ATTEMPT, self.parts.raft.client_write(payload)).await {
+        let error = match timeout(ATTEMPT, self.context.raft.client_write(payload)).await {
             Ok(Ok(response)) => return Ok(response.data.outcomes),
             Ok(Err(RaftError::Fatal(fatal))) => Error::unavailable(format!("this node is stopping: {fatal}")),
             Ok(Err(RaftError::APIError(error))) => {
@@ -170,7 +287,7 @@ impl Node {
                 Error::unavailable(format!("no majority of nodes stored the command within {ATTEMPT:?}"))
             }
         };
-        self.stamp_lost(&stamp).await;
+        self.clock.stamp_lost(&stamp).await;
         Err(error)
     }
 

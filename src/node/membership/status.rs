@@ -1,0 +1,184 @@
+//! The status of this node, and of the other members as they report it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use tokio::time::timeout;
+use tonic::Request;
+
+use crate::node::Error;
+use crate::node::context::Context;
+use crate::node::disk_space::DiskSpace;
+use crate::node::time::LeaderClock;
+use crate::proto::v1;
+use crate::raft::Member;
+use crate::raft::NodeId;
+use crate::raft::wire::encode_member;
+
+/// How long another node may take to say how it is.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long it may take when it has to read its whole state for that.
+const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A node this many log entries behind, or fewer, counts as caught up: it has the rest in no time.
+const CAUGHT_UP: u64 = 1_000;
+
+/// Reports on the members. One that does not answer has the role `Unreachable`.
+pub(in crate::node) struct ClusterStatus {
+    context: Arc<Context>,
+    clock: Arc<LeaderClock>,
+    disk: Arc<DiskSpace>,
+    verifier_key: String,
+}
+
+impl ClusterStatus {
+    pub(in crate::node) fn new(
+        context: Arc<Context>,
+        clock: Arc<LeaderClock>,
+        disk: Arc<DiskSpace>,
+        verifier_key: String,
+    ) -> Self {
+        Self { context, clock, disk, verifier_key }
+    }
+
+    pub(in crate::node) fn verifier_key(&self) -> &str {
+        &self.verifier_key
+    }
+
+    /// Every node this one knows of.
+    pub(in crate::node) async fn all(&self, digest: bool) -> v1::StatusResponse {
+        let mut members: BTreeMap<NodeId, Member> = {
+            let metrics = self.context.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            metrics.membership_config.nodes().map(|(id, member)| (*id, member.clone())).collect()
+        };
+        if members.is_empty() {
+            members = self.context.configured_members.iter().cloned().collect();
+        }
+        members.entry(self.context.id).or_default();
+        let nodes = join_all(members.iter().map(|(id, member)| self.of(*id, member, digest))).await;
+        v1::StatusResponse { cluster: self.context.cluster.clone(), nodes }
+    }
+
+    pub(in crate::node) async fn of(&self, id: NodeId, member: &Member, digest: bool) -> v1::NodeStatus {
+        if id == self.context.id {
+            return self.own(digest).await;
+        }
+        let asked = async {
+            let mut client = self.context.relay_client(id, member)?;
+            let request = Request::new(v1::StatusRequest { digest, local: true });
+            let reply =
+                client.status(request).await.map_err(|status| Error::unavailable(status.message()))?;
+            reply.into_inner().nodes.pop().ok_or_else(|| Error::unavailable("it says nothing of itself"))
+        };
+        let limit = if digest { DIGEST_TIMEOUT } else { STATUS_TIMEOUT };
+        let problem = match timeout(limit, asked).await {
+            Ok(Ok(status)) => return status,
+            Ok(Err(error)) => error.problem,
+            Err(_) => format!("no answer within {limit:?}"),
+        };
+        v1::NodeStatus {
+            member: Some(encode_member(id, member)),
+            role: v1::Role::Unreachable.into(),
+            problem,
+            ..Default::default()
+        }
+    }
+
+    /// How the other voters are, as far as they can be reached.
+    pub(in crate::node) async fn of_other_voters(&self) -> Vec<(NodeId, v1::NodeStatus)> {
+        let others = self.context.voters().into_iter().filter(|id| *id != self.context.id);
+        let others: Vec<_> = others.filter_map(|id| Some((id, self.context.member(id)?))).collect();
+        let statuses = join_all(others.iter().map(|(id, member)| self.of(*id, member, false))).await;
+        let statuses = others.iter().map(|(id, _)| *id).zip(statuses);
+        statuses.filter(|(_, status)| status.role() != v1::Role::Unreachable).collect()
+    }
+
+    /// This node alone.
+    pub(in crate::node) async fn own(&self, digest: bool) -> v1::NodeStatus {
+        let (mut revision, mut time) = {
+            let state = self.context.state();
+            (state.revision(), state.time())
+        };
+        let mut told = String::new();
+        let mut unreadable = None;
+        if digest {
+            match self.context.replica.digest(revision).await {
+                Ok(digested) => {
+                    (revision, time) = (digested.revision, digested.time);
+                    told = digested.digest.to_string();
+                }
+                Err(error) => {
+                    unreadable = Some(format!("its state cannot be read, it stops: {error}"));
+                    self.context.faults.report(format!("read the state: {error}"));
+                }
+            }
+        }
+        let id = self.context.id;
+        let clock_refused = self.clock.refuses_clock().await;
+        let metrics = self.context.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
+        let refused = clock_refused.then(|| "its clock is refused: set it right".to_owned());
+        let room = self.disk.seen();
+        let member = metrics.membership_config.get_node(&id).or_else(|| {
+            self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
+        });
+        let index = |log_id: &Option<crate::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
+        v1::NodeStatus {
+            member: Some(encode_member(id, &member.cloned().unwrap_or_default())),
+            role: role(metrics.state).into(),
+            term: metrics.current_term,
+            leader_id: metrics.current_leader.unwrap_or(0),
+            last_log_index: metrics.last_log_index.unwrap_or(0),
+            applied_index: index(&metrics.last_applied),
+            snapshot_index: index(&metrics.snapshot),
+            purged_index: index(&metrics.purged),
+            revision,
+            log_time_ms: time,
+            digest: told,
+            voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            problem: [fault, unreadable, room.problem, refused]
+                .into_iter()
+                .flatten()
+                .collect::<Vec<_>>()
+                .join("; "),
+            clock_ms: self.context.clock_ms(),
+            clock_refused,
+            verifier_key: self.verifier_key.clone(),
+            disk_free_bytes: room.free_bytes,
+            disk_nearly_full: room.is_nearly_full,
+        }
+    }
+
+    /// A vote raises the majority at once: given to a node that cannot confirm anything, it can
+    /// take the majority away for good.
+    pub(super) async fn check_caught_up(&self, id: NodeId) -> Result<(), Error> {
+        let member = self.context.known(id)?;
+        let node = self.of(id, &member, false).await;
+        if node.role() == v1::Role::Unreachable {
+            let problem = node.problem;
+            return Err(Error::refused(format!("node {id} does not answer ({problem}); start it first")));
+        }
+        let behind = self.context.applied_index().saturating_sub(node.last_log_index);
+        if behind > CAUGHT_UP {
+            return Err(Error::refused(format!("node {id} is {behind} log entries behind; try again later")));
+        }
+        Ok(())
+    }
+}
+
+fn role(state: ServerState) -> v1::Role {
+    match state {
+        ServerState::Leader => v1::Role::Leader,
+        ServerState::Follower => v1::Role::Follower,
+        ServerState::Candidate => v1::Role::Candidate,
+        ServerState::Learner | ServerState::Shutdown => v1::Role::Learner,
+    }
+}

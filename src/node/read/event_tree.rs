@@ -1,0 +1,94 @@
+//! Reads the Merkle tree over the events: that of this node, and the heads of others.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::projections::Projections;
+use crate::node::Error;
+use crate::node::context::Context;
+use crate::node::deadline::timed;
+use crate::node::error::answer;
+use crate::projection::ProjectionError;
+use crate::projection::proofs;
+use crate::projection::proofs::Tree;
+use crate::proof::merkle::Hash;
+use crate::proto::peer::v1 as peer;
+use crate::raft::Member;
+use crate::raft::NodeId;
+
+/// How long another node may take to say what its tree is.
+pub(in crate::node) const ANSWER: Duration = Duration::from_secs(2);
+
+/// Read access to the event tree, which a projection writes.
+pub(in crate::node) struct EventTree {
+    context: Arc<Context>,
+    projections: Arc<Projections>,
+}
+
+impl EventTree {
+    pub(in crate::node) fn new(context: Arc<Context>, projections: Arc<Projections>) -> Self {
+        Self { context, projections }
+    }
+
+    /// Looks at the tree. One that cannot be read is a fault, unless it is being made anew.
+    pub(in crate::node) fn with_tree<T>(
+        &self,
+        look: impl FnOnce(&Tree<'_>) -> Result<T, ProjectionError>,
+    ) -> Result<T, Error> {
+        let store = &**self.context.replica.store();
+        let generation = self.context.replica.generation();
+        let tree = Tree::open(store);
+        let size = tree.as_ref().map_or(0, Tree::size);
+        tree.and_then(|tree| look(&tree)).map_err(|error| {
+            let is_settled = !self.context.replica.is_replaced_since(generation)
+                && !self.projections.is_catching_up(proofs::ABOUT.name)
+                && Tree::open(store).is_ok_and(|tree| tree.size() == size);
+            if is_settled { self.context.broken("read the event tree", &error) } else { being_made_anew() }
+        })
+    }
+
+    /// The root over `size` events, or fewer when there are fewer.
+    pub(in crate::node) fn tree_head(&self, size: u64) -> Result<(u64, Hash), Error> {
+        self.with_tree(|tree| {
+            let size = size.min(tree.size());
+            Ok((size, tree.root(size)?))
+        })
+    }
+
+    /// Whether what another node has are events of this one, or the other way round.
+    pub(in crate::node) async fn shares_events_with(
+        &self,
+        id: NodeId,
+        member: &Member,
+        deadline: Instant,
+    ) -> Result<bool, Error> {
+        let own = self.with_tree(|tree| Ok(tree.size()))?;
+        let theirs = self.ask_tree_head(id, member, own, deadline.min(Instant::now() + ANSWER)).await?;
+        let ours = self.tree_head(theirs.0)?;
+        if ours.0 < theirs.0 {
+            return Err(being_made_anew());
+        }
+        Ok(ours == theirs)
+    }
+
+    /// Asks another node for the root of its event tree: over `size` events, or fewer if it has fewer.
+    pub(in crate::node) async fn ask_tree_head(
+        &self,
+        id: NodeId,
+        member: &Member,
+        size: u64,
+        deadline: Instant,
+    ) -> Result<(u64, Hash), Error> {
+        let mut client = self.context.relay_client(id, member)?;
+        let request = timed(peer::TreeHeadRequest { size }, deadline);
+        let reply = client.tree_head(request).await.map_err(|status| answer(&status))?.into_inner();
+        let root = reply.root.try_into().map_err(|_| Error::unavailable("a root has 32 bytes"))?;
+        Ok((reply.size, Hash(root)))
+    }
+}
+
+fn being_made_anew() -> Error {
+    Error::unavailable("the event tree is being made anew; ask another node or try again")
+}
