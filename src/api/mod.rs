@@ -21,26 +21,47 @@
 //!
 //! Bad input is refused here with the field named, before anything is proposed.
 
+#[path = "../service/response.rs"]
 mod answer;
+#[path = "../service/batch.rs"]
 mod batch;
+#[path = "../service/command.rs"]
 mod call;
+#[path = "../service/cluster.rs"]
 mod cluster;
+#[path = "../service/events.rs"]
 mod events;
+#[path = "grpc/dispatch.rs"]
 mod ledger;
+#[path = "grpc/load_shed.rs"]
 mod no_time;
+#[path = "../service/page.rs"]
 mod page;
+#[path = "../service/projections.rs"]
 mod projections;
+#[path = "../service/proofs.rs"]
 mod proofs;
+#[path = "../service/query.rs"]
 mod query;
+#[path = "../service/quotas.rs"]
 mod quotas;
+#[path = "../service/read.rs"]
 mod read;
+#[path = "../service/results.rs"]
 mod results;
+#[path = "grpc/mod.rs"]
 mod services;
+#[path = "grpc/status.rs"]
 mod status;
+#[path = "grpc/size_limit.rs"]
 mod too_large;
+#[path = "grpc/body_limit.rs"]
 mod unfinished;
+#[path = "../service/offload.rs"]
 mod unhurried;
+#[path = "../service/usage.rs"]
 mod usage;
+#[path = "../service/walk.rs"]
 mod walk;
 
 use std::sync::Arc;
