@@ -15,9 +15,9 @@
 //! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
 //! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
 //! | `decide/` | one file per command family |
-//! | `giving_back` | what is decided even when there is no room for more |
+//! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
-//! | `effort` | how much work a command is |
+//! | `cost` | how much work a command is |
 //! | `warm` | memory is slow |
 //! | `evolve` | the one place that changes state |
 //!
@@ -30,19 +30,19 @@ pub mod apply;
 mod bulk;
 mod changed;
 pub mod command;
+mod cost;
 mod decide;
 pub mod drift;
-mod effort;
 pub mod event;
 mod evolve;
 pub mod export;
-mod giving_back;
 pub mod hold;
 pub mod holders;
 mod index;
 pub mod labels;
 pub mod loading;
 pub mod name;
+mod non_growing;
 pub mod outcome;
 mod promise;
 pub mod quota;
