@@ -1,5 +1,8 @@
 //! Compiles the protobuf definitions with protox, so that no `protoc` has to be installed.
 
+#[path = "proto/codegen/mod.rs"]
+mod codegen;
+
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -38,6 +41,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut public = descriptors.clone();
     public.file.retain(|file| matches!(file.package(), "quorate.v1" | "google.protobuf"));
     std::fs::write(out.join("public_descriptors.bin"), prost::Message::encode_to_vec(&public))?;
+    codegen::generate(public, &out)?;
 
     // JSON as protobuf defines it, with the names of the proto files: for what is exported.
     pbjson_build::Builder::new()
@@ -48,6 +52,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .build(&reachable(&descriptors, ".quorate.v1.ExportRecord").into_iter().collect::<Vec<_>>())?;
     read_numbers_at_once(&out.join("quorate.v1.serde.rs"))?;
 
+    let mut messages = tonic_prost_build::Config::new();
+    messages.enable_type_names();
     tonic_prost_build::configure()
         // The one well-known type that needs a JSON form.
         .compile_well_known_types(true)
@@ -63,7 +69,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".quorate.storage.v1.Entry.batch")
         .bytes(".quorate.peer.v1.FileChunk.data")
         .bytes(".quorate.v1.ExportEventsResponse.block")
-        .compile_fds(descriptors)?;
+        .compile_fds_with_config(descriptors, messages)?;
     Ok(())
 }
 

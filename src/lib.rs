@@ -7,9 +7,9 @@
 //! The way of a command, and the module of each step:
 //!
 //! ```text
-//! client ─▶ api ─▶ node ─▶ raft log (quorum, fsync) ─▶ replica ─▶ ledger::apply
-//!    ▲                │                                   │
-//!    └── outcome ─────┘◀──────────────────────────────────┴─▶ event block, one atomic write
+//! client ─▶ api ─▶ service ─▶ node ─▶ raft log (quorum, fsync) ─▶ replica ─▶ ledger::apply
+//!    ▲                         │                                     │
+//!    └── outcome ──────────────┘◀────────────────────────────────────┴─▶ event block, one atomic write
 //! ```
 //!
 //! With `default-features = false` the crate is [`client`] and [`proto`] alone, and needs no C or C++ compiler.
@@ -59,6 +59,8 @@ mod replica;
 pub mod rng;
 #[cfg(feature = "server")]
 pub mod server;
+#[cfg(feature = "server")]
+mod service;
 #[cfg(feature = "server")]
 pub mod store;
 #[cfg(feature = "server")]

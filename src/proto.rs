@@ -1,8 +1,16 @@
-//! The generated protobuf types. Only `codec`, `api`, `client` and `raft` know of them.
+//! The generated protobuf types. The rules in `ledger` know nothing of them.
 
 #![allow(missing_docs, clippy::all, clippy::pedantic)]
 
 mod codec;
+
+/// Names and field numbers of commands and events: see `proto/codegen`.
+#[allow(dead_code)]
+mod tables {
+    use super::v1;
+
+    include!(concat!(env!("OUT_DIR"), "/tables.rs"));
+}
 
 pub use self::codec::Codec;
 pub use self::codec::Decoder;

@@ -44,7 +44,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "long_work",
         ],
     ),
-    ("api", &["node", "projection", "codec", "describe", "ledger", "store", "proto", "long_work"]),
+    ("service", &["node", "projection", "codec", "describe", "ledger", "store", "proto", "long_work"]),
+    ("api", &["service", "node", "codec", "describe", "ledger", "proto", "long_work"]),
     ("client", &["proto", "describe"]),
     ("audit", &["ledger", "codec", "proof", "proto"]),
     // A client that asks for much; it also measures the rules by themselves.
@@ -236,10 +237,21 @@ impl<'a> File<'a> {
                     .push(self.violation(token.line, format!("{name} may be named in src/{owner} alone")));
             }
         }
+        if own == "service" {
+            violations.extend(self.transport());
+        }
         if own == "ledger" && !whole_file_is_test {
             violations.extend(self.impurities());
         }
         violations
+    }
+
+    /// Uses of gRPC other than its status codes, which are those of the whole API.
+    fn transport(&self) -> Vec<Violation> {
+        let positions = (0..self.tokens.len()).filter(|position| self.is_at(*position, "tonic"));
+        let items =
+            positions.flat_map(|position| self.children(position)).filter(|(_, item)| *item != "Code");
+        items.map(|(line, item)| self.violation(line, format!("tonic::{item} belongs to api"))).collect()
     }
 
     /// What makes the rules of the ledger depend on more than state and command.
@@ -534,6 +546,12 @@ mod the_checker {
     fn lets_every_module_ask_for_a_planted_bug_and_that_module_for_nothing() {
         assert_accepts("ledger/a.rs", "use crate::planted::planted;");
         assert_reports("planted.rs", "use crate::clock::Clock;", "planted imports clock");
+    }
+
+    #[test]
+    fn reports_a_transport_in_the_service() {
+        assert_reports("service/query.rs", "use tonic::{Code, Status};", "tonic::Status belongs to api");
+        assert_accepts("api/grpc/mod.rs", "use tonic::Status;");
     }
 
     #[test]

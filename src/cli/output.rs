@@ -13,7 +13,7 @@ use comfy_table::Cell;
 use comfy_table::CellAlignment;
 use comfy_table::Table;
 use comfy_table::presets;
-use prost::Message;
+use prost::Name;
 use prost_reflect::DescriptorPool;
 use prost_reflect::DynamicMessage;
 use prost_reflect::MessageDescriptor;
@@ -112,66 +112,9 @@ impl Output {
 }
 
 /// A message whose description can be found by name.
-pub(super) trait Described: Message + Default {
-    /// With the package.
-    const NAME: &'static str;
-}
+pub(super) trait Described: Name + Default {}
 
-macro_rules! described {
-    ($($name:ident),* $(,)?) => {
-        $(impl Described for v1::$name {
-            const NAME: &'static str = concat!("quorate.v1.", stringify!($name));
-        })*
-
-        #[cfg(test)]
-        const DESCRIBED: &[&str] = &[$(<v1::$name as Described>::NAME),*];
-    };
-}
-
-described!(
-    ApplyPlanResponse,
-    ApplyTemplateResponse,
-    BatchCommand,
-    BatchResult,
-    ClusterChangeResponse,
-    CommitResponse,
-    CompactEventsResponse,
-    Event,
-    ExportPlanResponse,
-    GetCheckpointResponse,
-    GetConsumerViewResponse,
-    GetDenialsResponse,
-    GetDriftResponse,
-    GetHoldResponse,
-    GetQuotaResponse,
-    GetScopeResponse,
-    GetTemplateResponse,
-    GetUsageResponse,
-    GetUsageSeriesResponse,
-    InitializeResponse,
-    ListHoldersResponse,
-    ListHoldsResponse,
-    ListProjectionsResponse,
-    ListQuotasResponse,
-    ListResourcesResponse,
-    ListScopesResponse,
-    ListTemplatesResponse,
-    Plan,
-    PlannedTemplate,
-    Policy,
-    QuotaChangeResponse,
-    RebuildProjectionResponse,
-    RegisterResourceResponse,
-    Rejection,
-    ReleaseResponse,
-    RenewResponse,
-    ReserveResponse,
-    ResizeResponse,
-    ScopeChangeResponse,
-    StatusResponse,
-    TakeSnapshotResponse,
-    TemplateChangeResponse,
-);
+impl<M: Name + Default> Described for M {}
 
 static POOL: LazyLock<Result<DescriptorPool, String>> =
     LazyLock::new(|| DescriptorPool::decode(v1::DESCRIPTORS).map_err(|error| error.to_string()));
@@ -217,7 +160,7 @@ fn sort_labels(json: &mut Value) {
 /// What a message is made of, as the program itself was built with.
 pub(super) fn descriptor<M: Described>() -> io::Result<MessageDescriptor> {
     let pool = POOL.as_ref().map_err(|error| io::Error::other(error.as_str()))?;
-    pool.get_message_by_name(M::NAME)
+    pool.get_message_by_name(&M::full_name())
         .ok_or_else(|| io::Error::other(format!("no description of {} in this program", M::NAME)))
 }
 
@@ -301,14 +244,6 @@ mod tests {
 
         fn flush(&mut self) -> io::Result<()> {
             Ok(())
-        }
-    }
-
-    #[test]
-    fn every_message_that_is_shown_is_in_the_descriptors() {
-        let pool = POOL.as_ref().expect("descriptors decode");
-        for name in DESCRIBED {
-            assert!(pool.get_message_by_name(name).is_some(), "{name}");
         }
     }
 

@@ -72,7 +72,7 @@ macro_rules! told {
 told! {
     CommitResponse ReleaseResponse RenewResponse ResizeResponse ScopeChangeResponse
     RegisterResourceResponse QuotaChangeResponse TemplateChangeResponse ApplyTemplateResponse
-    CompactEventsResponse
+    CompactEventsResponse ChangeResponse
 }
 
 /// Whether the event at a revision says that what was asked for was so already.

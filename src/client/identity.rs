@@ -5,7 +5,6 @@
 use uuid::Uuid;
 
 use crate::proto::v1::BatchCommand;
-use crate::proto::v1::batch_command::Command;
 
 /// Makes the retry identity of a new command: a UUIDv7, whose time the ledger reads to refuse
 /// repeats that are older than it remembers.
@@ -30,30 +29,7 @@ pub fn request_time_ms(request_id: Uuid) -> u64 {
 
 /// Where a command carries its request id; nowhere when it says no command.
 pub fn request_id_of(command: &mut BatchCommand) -> Option<&mut String> {
-    Some(match command.command.as_mut()? {
-        Command::Reserve(command) => &mut command.request_id,
-        Command::Commit(command) => &mut command.request_id,
-        Command::Release(command) => &mut command.request_id,
-        Command::Renew(command) => &mut command.request_id,
-        Command::Resize(command) => &mut command.request_id,
-        Command::CreateScope(command) => &mut command.request_id,
-        Command::UpdateScope(command) => &mut command.request_id,
-        Command::MoveScope(command) => &mut command.request_id,
-        Command::DeleteScope(command) => &mut command.request_id,
-        Command::RegisterResource(command) => &mut command.request_id,
-        Command::SetQuota(command) => &mut command.request_id,
-        Command::AdjustQuota(command) => &mut command.request_id,
-        Command::DeleteQuota(command) => &mut command.request_id,
-        Command::LockQuota(command) => &mut command.request_id,
-        Command::UnlockQuota(command) => &mut command.request_id,
-        Command::OverrideQuota(command) => &mut command.request_id,
-        Command::CancelSchedule(command) => &mut command.request_id,
-        Command::TransferQuota(command) => &mut command.request_id,
-        Command::PutTemplate(command) => &mut command.request_id,
-        Command::ApplyTemplate(command) => &mut command.request_id,
-        Command::ApplyPlan(command) => &mut command.request_id,
-        Command::CompactEvents(command) => &mut command.request_id,
-    })
+    command.command.as_mut()?.request_id_mut()
 }
 
 /// Gives each command that has no request id the one of its position.
@@ -69,6 +45,7 @@ pub fn number_commands(base: Uuid, first: u64, commands: &mut [BatchCommand]) {
 mod tests {
     use super::*;
     use crate::proto::v1::ReleaseRequest;
+    use crate::proto::v1::batch_command::Command;
 
     #[test]
     fn numbered_ids_are_of_version_7_of_one_age_and_all_different() {

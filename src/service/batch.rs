@@ -1,30 +1,24 @@
 //! Many commands at once: batches whose commands are decided each on its own or all together, and
 //! streams of commands.
 
-use std::pin::Pin;
 use std::pin::pin;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::Stream;
 use futures_util::StreamExt as _;
-use futures_util::TryStreamExt as _;
 use futures_util::stream;
 use prost::Message as _;
 use tokio::time::Instant;
-use tonic::Status;
-use tonic::Streaming;
 
-use super::Api;
+use super::Caller;
 use super::DEFAULT_TIMEOUT;
-use super::answer;
-use super::call;
-use super::call::Caller;
-use super::call::Done;
-use super::call::Failure;
+use super::Failure;
+use super::Service;
+use super::command as single;
+use super::command::CommandResult;
+use super::response;
 use super::results::Results;
-use super::status;
-use super::too_large;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
 use crate::codec::command::sent::Reader;
@@ -38,7 +32,6 @@ use crate::ledger::Rejection;
 use crate::long_work::Aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
-use crate::proto::unreadable;
 use crate::proto::v1;
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
@@ -62,30 +55,43 @@ fn share(results: usize) -> usize {
     (MAX_REJECTIONS / results.max(1)).clamp(*REJECTION_BYTES.start(), *REJECTION_BYTES.end())
 }
 
-/// The results of a stream of commands, each an encoded `BatchResult`.
-pub(super) type Streamed = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
+/// An encoded `BatchRequest`, answered by an encoded `BatchResponse`. Making a message of each command would take as
+/// long as deciding it.
+pub(crate) struct EncodedBatch(pub Bytes);
 
-impl Api {
+impl super::Command for EncodedBatch {
+    type Response = Bytes;
+
+    fn execute(
+        self,
+        service: &Service,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<Bytes, Failure>> + Send {
+        service.run_batch(caller, self.0)
+    }
+}
+
+impl Service {
     fn reader(&self, caller: &Caller) -> Reader {
-        Reader::new(self.sent_before.clone(), caller.actor.clone(), caller.reason.clone())
+        Reader::new(self.decode_cache.clone(), caller.actor.clone(), caller.reason.clone())
     }
 
     /// From an encoded `BatchRequest` to an encoded `BatchResponse`: aside, unless there is no room for it.
-    pub(super) async fn run_batch(&self, caller: &Caller, message: Bytes) -> Result<Bytes, Status> {
+    async fn run_batch(&self, caller: &Caller, message: Bytes) -> Result<Bytes, Failure> {
         let commands = independent_commands(&message);
         if let Some(commands) = &commands {
-            self.node.has_room(&caller.actor, commands.len()).map_err(|error| status::failed(&error))?;
+            self.node.has_room(&caller.actor, commands.len())?;
         }
         let answer = async move {
             let Some(commands) = commands else {
-                let batch = v1::BatchRequest::decode(message).map_err(unreadable)?;
+                let batch = v1::BatchRequest::decode(message).map_err(Failure::Undecodable)?;
                 return self.run_message(caller, batch).await;
             };
             let mut each = Each::with_capacity(commands.len());
             let commands = commands.into_iter().map(|command| &message[command]);
             self.reader(caller)
                 .read_all(commands, |sent| each.add(caller, sent, in_batch))
-                .map_err(unreadable)?;
+                .map_err(Failure::Undecodable)?;
             drop(message);
             self.run_independent(caller, each).await
         };
@@ -93,19 +99,18 @@ impl Api {
     }
 
     /// A batch that says more than its commands, or has too few or too many.
-    async fn run_message(&self, caller: &Caller, batch: v1::BatchRequest) -> Result<Bytes, Status> {
-        let malformed = |error| status::malformed(&error);
-        command::check_batch(batch.commands.len()).map_err(malformed)?;
+    async fn run_message(&self, caller: &Caller, batch: v1::BatchRequest) -> Result<Bytes, Failure> {
+        command::check_batch(batch.commands.len())?;
         if batch.atomic {
             return Ok(self.run_atomic(caller, batch).await?.encode_to_vec().into());
         }
         if batch.validate_only {
             let problem = "is for atomic batches; of this one each command would find another state";
-            return Err(malformed(Malformed::new("validate_only", problem)));
+            return Err(Failure::from(Malformed::new("validate_only", problem)));
         }
         if !batch.request_id.is_empty() {
             let problem = "is for atomic batches; of this one each command has its own";
-            return Err(malformed(Malformed::new("request_id", problem)));
+            return Err(Failure::from(Malformed::new("request_id", problem)));
         }
         let mut each = Each::with_capacity(batch.commands.len());
         for command in batch.commands {
@@ -116,13 +121,13 @@ impl Api {
 
     /// Has the commands of a batch decided each on its own, in order. When a node has too much to do for all of them, that
     /// is said once and of the call, which is then sent again like any other.
-    async fn run_independent(&self, caller: &Caller, each: Each) -> Result<Bytes, Status> {
+    async fn run_independent(&self, caller: &Caller, each: Each) -> Result<Bytes, Failure> {
         let decided = self.node.decide_all(each.requests, caller.deadline).await;
         let is_refused =
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
         match decided.first() {
             Some(Err(error)) if decided.iter().all(is_refused) => {
-                Err(status::failed(&self.node.put_off(&caller.actor, error.clone())))
+                Err(self.node.put_off(&caller.actor, error.clone()).into())
             }
             _ => Ok(self.results(each.asked, decided).together()),
         }
@@ -137,15 +142,15 @@ impl Api {
         for Read { tag, holders, answer } in asked {
             let done = answer.map_err(|malformed| Failure::from(*malformed)).and_then(|shape| {
                 let outcome = decided.next().expect("every request has a result")?;
-                Ok((shape, call::result(outcome)?))
+                Ok((shape, single::result(outcome)?))
             });
             match done {
                 Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
                 Err(failure) if holders > 0 && explained < MAX_EXPLAINED => {
                     explained += 1;
-                    results.add(&answer::not_done(tag, &self.explained(failure, holders), bytes));
+                    results.add(&response::not_done(tag, &self.explained(failure, holders), bytes));
                 }
-                Err(failure) => results.add(&answer::not_done(tag, &failure, bytes)),
+                Err(failure) => results.add(&response::not_done(tag, &failure, bytes)),
             }
         }
         results
@@ -156,7 +161,7 @@ impl Api {
         &self,
         caller: &Caller,
         batch: v1::BatchRequest,
-    ) -> Result<v1::BatchResponse, Status> {
+    ) -> Result<v1::BatchResponse, Failure> {
         let v1::BatchRequest { request_id, commands, validate_only, .. } = batch;
         let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
         let done = if validate_only {
@@ -175,12 +180,12 @@ impl Api {
         caller: &Caller,
         id: &str,
         commands: Vec<v1::BatchCommand>,
-    ) -> Result<(Command, Done), Failure> {
+    ) -> Result<(Command, CommandResult), Failure> {
         let id = command::request_id(id)?;
         let command = command::decode_batch(commands)?;
-        let request = call::identified(caller, id, command.clone());
+        let request = single::identified(caller, id, command.clone());
         let outcome = self.node.decide(request, caller.deadline).await?;
-        call::result(outcome).map(|done| (command, done))
+        single::result(outcome).map(|done| (command, done))
     }
 
     async fn look_at_all(
@@ -188,67 +193,71 @@ impl Api {
         caller: &Caller,
         id: &str,
         commands: Vec<v1::BatchCommand>,
-    ) -> Result<(Command, Done), Failure> {
+    ) -> Result<(Command, CommandResult), Failure> {
         let id = if id.is_empty() { None } else { Some(command::request_id(id)?) };
         let command = command::decode_batch(commands)?;
         self.look(caller, id, command.clone()).await.map(|done| (command, done))
     }
 
-    /// The answer to a batch of which nothing took effect: which command was in the way, or a status
+    /// The answer to a batch of which nothing took effect: which command was in the way, or a failure
     /// when it was none of them.
-    fn none_done(&self, asked: &[Asked], failure: Failure) -> Result<v1::BatchResponse, Status> {
+    fn none_done(&self, asked: &[Asked], failure: Failure) -> Result<v1::BatchResponse, Failure> {
         let (revision, replayed, index, rejection) = match failure {
             Failure::Rejected { rejection, holders, revision, replayed } => match *rejection {
                 Rejection::PartFailed { index, rejection, .. } => (revision, replayed, index, rejection),
                 other => {
                     let rejection = Box::new(other);
-                    return Err(status::of(&Failure::Rejected { rejection, holders, revision, replayed }));
+                    return Err(Failure::Rejected { rejection, holders, revision, replayed });
                 }
             },
-            failure => return Err(status::of(&failure)),
+            failure => return Err(failure),
         };
         let failed = index as usize;
         let failure = Failure::Rejected { rejection, holders: Vec::new(), revision, replayed };
         let failure = self.explained(failure, asked[failed].holders);
         let result = |(position, asked): (usize, &Asked)| {
             if position == failed {
-                answer::not_done(asked.tag, &failure, share(1))
+                response::not_done(asked.tag, &failure, share(1))
             } else {
-                answer::not_applied(asked.tag, failed, revision, replayed)
+                response::not_applied(asked.tag, failed, revision, replayed)
             }
         };
         let results = asked.iter().enumerate().map(result).collect();
         Ok(v1::BatchResponse { results, revision, replayed, ..Default::default() })
     }
 
-    /// The results of a stream of commands, in order. What has come while earlier ones were decided
-    /// is decided together.
-    pub(super) fn run_stream(&self, caller: Caller, commands: Streaming<Bytes>) -> Streamed {
-        let api = self.clone();
-        let most = api.max_message_bytes;
-        let commands = commands.map_err(move |said| too_large::explained_status(said, most));
+    /// Executes a stream of encoded `BatchCommand`s, and yields an encoded `BatchResult` for each, in order. Commands
+    /// that arrive while earlier ones are being decided are decided together. `E` is the transport's error.
+    pub(crate) fn execute_stream<E: From<Failure>, S: Stream<Item = Result<Bytes, E>> + Unpin>(
+        &self,
+        caller: Caller,
+        commands: S,
+    ) -> impl Stream<Item = Result<Bytes, E>> + use<E, S> {
+        let service = self.clone();
         let mut reader = self.reader(&caller);
         let commands = commands.map(move |message| {
             let message = message?;
-            Ok((reader.read(&message).map_err(unreadable)?, message.len()))
+            Ok((reader.read(&message).map_err(Failure::Undecodable)?, message.len()))
         });
         let decide = move |commands: Vec<(Sent, usize)>| {
-            let api = api.clone();
+            let service = service.clone();
             let caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
             let mut each = Each::with_capacity(commands.len());
             commands.into_iter().for_each(|(command, _)| each.add(&caller, command, |_| String::new()));
-            async move { api.results(each.asked, api.node.decide_all(each.requests, caller.deadline).await) }
+            async move {
+                service.results(each.asked, service.node.decide_all(each.requests, caller.deadline).await)
+            }
         };
-        Box::pin(until_open(chunks(commands), decide))
+        until_open(chunks(commands), decide)
     }
 }
 
 /// The results of parts of a stream, one part after the other. The stream ends after what cannot be
 /// read, and after a command without an outcome: those that come later may depend on it.
-fn until_open<T, F>(
-    parts: impl Stream<Item = Vec<Result<T, Status>>>,
+fn until_open<T, E: From<Failure>, F>(
+    parts: impl Stream<Item = Vec<Result<T, E>>>,
     decide: impl Fn(Vec<T>) -> F,
-) -> impl Stream<Item = Result<Bytes, Status>>
+) -> impl Stream<Item = Result<Bytes, E>>
 where
     F: Future<Output = Results>,
 {
@@ -261,14 +270,12 @@ where
         for command in part {
             match command {
                 Ok(command) => commands.push(command),
-                Err(status) => broken = Some(status),
+                Err(error) => broken = Some(error),
             }
         }
         let results = decide(commands).await;
         if results.has_open() {
-            let problem = "a command has no outcome, and those after it were not tried; send them again in \
-                           another stream, under the same request ids";
-            broken.get_or_insert_with(|| Status::unavailable(problem));
+            broken.get_or_insert_with(|| Failure::Interrupted.into());
         }
         let go_on = if broken.is_none() { Some(parts) } else { None };
         let results = results.each().map(Ok).chain(broken.map(Err));
@@ -279,9 +286,9 @@ where
 
 /// What has come of a stream while nobody looked, in parts that are decided together. Each command comes with
 /// how many bytes it had.
-fn chunks<T>(
-    commands: impl Stream<Item = Result<(T, usize), Status>> + Unpin,
-) -> impl Stream<Item = Vec<Result<(T, usize), Status>>> {
+fn chunks<T, E>(
+    commands: impl Stream<Item = Result<(T, usize), E>> + Unpin,
+) -> impl Stream<Item = Vec<Result<(T, usize), E>>> {
     stream::unfold(commands, |mut commands| async move {
         let mut chunk = vec![commands.next().await?];
         let mut bytes = size(&chunk[0]);
@@ -298,7 +305,7 @@ fn chunks<T>(
     })
 }
 
-fn size<T>(command: &Result<(T, usize), Status>) -> usize {
+fn size<T, E>(command: &Result<(T, usize), E>) -> usize {
     command.as_ref().map_or(0, |(_, bytes)| *bytes)
 }
 
@@ -315,7 +322,7 @@ struct Read {
     tag: u64,
     holders: usize,
     /// How it is answered, unless it is malformed.
-    answer: Result<answer::Shape, Box<Malformed>>,
+    answer: Result<response::Shape, Box<Malformed>>,
 }
 
 impl Each {
@@ -333,7 +340,7 @@ impl Each {
             }
         };
         let answer = request.map_err(Box::new).map(|request| {
-            let shape = answer::shape(&request.request.command);
+            let shape = response::shape(&request.request.command);
             self.requests.push(request);
             shape
         });
@@ -354,17 +361,17 @@ struct Asked {
 
 impl Asked {
     fn of(message: &v1::BatchCommand) -> Self {
-        let holders = message.command.as_ref().map_or(0, call::holders_asked);
+        let holders = message.command.as_ref().map_or(0, single::holders_asked);
         Self { tag: message.tag, holders }
     }
 }
 
 /// The answer to a batch that took effect, or would.
-fn all_done(asked: &[Asked], command: &Command, done: Done) -> v1::BatchResponse {
+fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::BatchResponse {
     let Command::Batch(commands) = command else {
         unreachable!("a batch decodes to a batch");
     };
-    let Done { grant, revision, replayed, preview, .. } = done;
+    let CommandResult { grant, revision, replayed, preview, .. } = done;
     let parts = &grant.details().parts;
     assert_eq!(parts.len(), asked.len(), "every command of a batch is a part");
     let is_preview = preview.is_some();
@@ -372,14 +379,14 @@ fn all_done(asked: &[Asked], command: &Command, done: Done) -> v1::BatchResponse
         // Each part is one event, and the last of them gives the whole its revision. A preview has
         // one for all, at which it was decided.
         let later = if is_preview { 0 } else { (parts.len() - 1 - position) as u64 };
-        let mut done = Done::new(part.clone(), revision - later, replayed);
+        let mut done = CommandResult::new(part.clone(), revision - later, replayed);
         done.preview = is_preview.then(Box::default);
-        answer::done(asked.tag, answer::shape(command), done, share(parts.len()))
+        response::done(asked.tag, response::shape(command), done, share(parts.len()))
     };
     let each = asked.iter().zip(commands.commands().iter().zip(parts));
     let results = each.enumerate().map(result).collect();
     let mut would_write = preview.map(|preview| preview.events).unwrap_or_default();
-    let would_write_omitted = answer::cut_events(&mut would_write);
+    let would_write_omitted = response::cut_events(&mut would_write);
     v1::BatchResponse { results, revision, replayed, would_write, would_write_omitted }
 }
 
@@ -397,7 +404,7 @@ fn request(
         ));
     };
     let field = command::field(&message);
-    call::request(caller, message).map_err(|error| {
+    single::request(caller, message).map_err(|error| {
         let (prefix, error) = (prefix(), command::within(field, error));
         if prefix.is_empty() { error } else { command::within(&prefix, error) }
     })
@@ -407,11 +414,11 @@ fn request(
 mod tests {
     use super::*;
 
-    fn command(bytes: usize) -> Result<((), usize), Status> {
+    fn command(bytes: usize) -> Result<((), usize), Failure> {
         Ok(((), bytes))
     }
 
-    async fn lengths(commands: Vec<Result<((), usize), Status>>) -> Vec<usize> {
+    async fn lengths(commands: Vec<Result<((), usize), Failure>>) -> Vec<usize> {
         chunks(stream::iter(commands)).map(|chunk| chunk.len()).collect().await
     }
 
@@ -426,7 +433,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_part_ends_with_what_cannot_be_read() {
-        let commands = vec![command(10), Err(Status::internal("cut")), command(10)];
+        let commands = vec![command(10), Err(Failure::Interrupted), command(10)];
         assert_eq!(lengths(commands).await, [2, 1]);
     }
 
@@ -442,7 +449,7 @@ mod tests {
             tags.into_iter().for_each(|tag| results.add(&result(tag)));
             async { results }
         };
-        let results: Vec<_> = until_open(parts, decide).collect().await;
+        let results: Vec<Result<_, Failure>> = until_open(parts, decide).collect().await;
         let told: Vec<_> = results
             .into_iter()
             .map(|result| Some(v1::BatchResult::decode(result.ok()?).expect("a result").tag))

@@ -3,19 +3,13 @@
 
 use std::sync::Arc;
 
-use tokio::time::Instant;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-
-use super::Api;
-use super::DEFAULT_TIMEOUT;
-use super::status;
+use super::Caller;
+use super::Failure;
+use super::Service;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
 use crate::codec::command::Message;
 use crate::codec::event;
-use crate::codec::rejection;
 use crate::codec::view;
 use crate::ledger;
 use crate::ledger::Command;
@@ -30,37 +24,11 @@ use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::ledger::holders::Holder;
 use crate::long_work::aside;
-use crate::node;
-use crate::node::deadline::deadline;
 use crate::proto::v1;
-
-/// Most characters of an actor.
-const MAX_ACTOR: usize = 128;
-
-/// Most characters of a reason.
-const MAX_REASON: usize = 256;
-
-/// Who asks, and until when.
-#[derive(Debug, Clone)]
-pub(super) struct Caller {
-    pub actor: Arc<str>,
-    pub reason: Arc<str>,
-    pub deadline: Instant,
-}
-
-impl Caller {
-    pub(super) fn of<T>(request: &Request<T>) -> Result<Self, Status> {
-        Ok(Self {
-            actor: said(request, v1::ACTOR_KEY, MAX_ACTOR)?.into(),
-            reason: said(request, v1::REASON_KEY, MAX_REASON)?.into(),
-            deadline: deadline(request, DEFAULT_TIMEOUT),
-        })
-    }
-}
 
 /// What came of a command that was carried out, or would be.
 #[derive(Debug)]
-pub(super) struct Done {
+pub(super) struct CommandResult {
     pub grant: Grant,
     pub revision: Revision,
     pub replayed: bool,
@@ -70,7 +38,7 @@ pub(super) struct Done {
     pub warning_bytes: usize,
 }
 
-impl Done {
+impl CommandResult {
     /// What was carried out.
     pub(super) fn new(grant: Grant, revision: Revision, replayed: bool) -> Self {
         Self { grant, revision, replayed, preview: None, warning_bytes: MAX_WARNINGS }
@@ -91,85 +59,43 @@ pub(super) struct Preview {
     pub quota: Option<v1::Quota>,
 }
 
-/// Why a command was not carried out.
-#[derive(Debug)]
-pub(super) enum Failure {
-    /// Bad input, seen here.
-    Malformed(Malformed),
-    /// The ledger decided against it.
-    Rejected {
-        rejection: Box<Rejection>,
-        /// Of a denial, when they were asked for: per blocking quota.
-        holders: Vec<Vec<v1::Holder>>,
-        revision: Revision,
-        replayed: bool,
-    },
-    /// Not done, or not known to be.
-    Failed(node::Error),
-}
-
-impl From<Malformed> for Failure {
-    fn from(error: Malformed) -> Self {
-        Self::Malformed(error)
-    }
-}
-
-impl From<node::Error> for Failure {
-    fn from(error: node::Error) -> Self {
-        Self::Failed(error)
-    }
-}
-
-impl Failure {
-    fn rejected(rejection: Box<Rejection>, revision: Revision, replayed: bool) -> Self {
-        Self::Rejected { rejection, holders: Vec::new(), revision, replayed }
-    }
-
-    /// The whole message of a rejection; `None` when there is none.
-    pub(super) fn rejection(&self) -> Option<v1::Rejection> {
-        let (rejection, holders) = match self {
-            Self::Malformed(error) => return Some(rejection::encode(&Rejection::Malformed(error.clone()))),
-            Self::Rejected { rejection, holders, .. } => (rejection, holders),
-            Self::Failed(_) => return None,
-        };
-        let mut message = rejection::encode(rejection);
-        if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
-            for (blocking, holders) in denied.blocking.iter_mut().zip(holders) {
-                blocking.largest_holders.clone_from(holders);
-            }
-        }
-        Some(message)
-    }
-}
-
 /// What an outcome means for its caller.
-pub(super) fn result(outcome: Outcome) -> Result<Done, Failure> {
+pub(super) fn result(outcome: Outcome) -> Result<CommandResult, Failure> {
     let Outcome { revision, replayed, verdict } = outcome;
     match verdict {
-        Ok(grant) => Ok(Done::new(grant, revision, replayed)),
+        Ok(grant) => Ok(CommandResult::new(grant, revision, replayed)),
         Err(rejection) => Err(Failure::rejected(rejection, revision, replayed)),
     }
 }
 
-impl Api {
-    /// Carries out the command of a call, or only looks at it when the message says so.
-    pub(super) async fn run<T, R: From<Done>>(
+impl Service {
+    /// Carries out a ledger command, or makes a dry run of it when its message says so.
+    pub(super) async fn run<R: From<CommandResult>>(
         &self,
-        request: Request<T>,
-        message: impl FnOnce(T) -> Message,
-    ) -> Result<Response<R>, Status> {
-        let caller = Caller::of(&request)?;
-        let mut message = message(request.into_inner());
-        let done = if command::take_validate_only(&mut message) {
-            self.preview(&caller, message).await
+        caller: &Caller,
+        mut message: Message,
+    ) -> Result<R, Failure> {
+        let result = if take_dry_run(&mut message) {
+            // Boxed: it is rare, and would make the future of every command large.
+            Box::pin(self.preview(caller, message)).await
         } else {
-            self.decide(&caller, message).await
+            self.decide(caller, message).await
         };
-        done.map(|done| Response::new(done.into())).map_err(|failure| status::of(&failure))
+        result.map(R::from)
+    }
+
+    pub(super) async fn check(
+        &self,
+        caller: &Caller,
+        request: v1::ReserveRequest,
+    ) -> Result<v1::ReserveResponse, Failure> {
+        let mut message = Message::Reserve(request);
+        take_dry_run(&mut message);
+        self.preview(caller, message).await.map(Into::into)
     }
 
     /// Has a command decided.
-    async fn decide(&self, caller: &Caller, message: Message) -> Result<Done, Failure> {
+    async fn decide(&self, caller: &Caller, message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
         let request = request(caller, message)?;
         let outcome = self.node.decide(request, caller.deadline).await?;
@@ -186,7 +112,7 @@ impl Api {
     }
 
     /// What a command would do now; nothing is done.
-    pub(super) async fn preview(&self, caller: &Caller, mut message: Message) -> Result<Done, Failure> {
+    async fn preview(&self, caller: &Caller, mut message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
         // It is not kept, so none is needed.
         let id = match command::take_request_id(&mut message).as_str() {
@@ -204,7 +130,7 @@ impl Api {
         caller: &Caller,
         id: Option<RequestId>,
         command: Command,
-    ) -> Result<Done, Failure> {
+    ) -> Result<CommandResult, Failure> {
         let request = ledger::Request {
             id: id.unwrap_or_default(),
             fingerprint: Default::default(),
@@ -217,12 +143,26 @@ impl Api {
             match verdict {
                 Ok(grant) => {
                     let preview = preview(state, applied, &request.command, id);
-                    Ok(Done { preview: Some(Box::new(preview)), ..Done::new(grant, before, false) })
+                    Ok(CommandResult {
+                        preview: Some(Box::new(preview)),
+                        ..CommandResult::new(grant, before, false)
+                    })
                 }
                 Err(rejection) => Err(Failure::rejected(rejection, before, false)),
             }
         };
         self.node.preview_with(&request, caller.deadline, look).await?
+    }
+}
+
+/// Takes out of a message whether it asks for a dry run.
+fn take_dry_run(message: &mut Message) -> bool {
+    match message {
+        Message::Reserve(reserve) if reserve.mode == i32::from(v1::Mode::Check) => {
+            reserve.set_mode(v1::Mode::Strict);
+            true
+        }
+        message => command::take_validate_only(message),
     }
 }
 
@@ -298,21 +238,4 @@ fn with_holders(state: &State, failure: Failure, count: usize) -> Failure {
         _ => Vec::new(),
     };
     Failure::Rejected { rejection, holders, revision, replayed }
-}
-
-/// What the metadata of a call says under a key; "" for nothing.
-fn said<T>(request: &Request<T>, key: &'static str, longest: usize) -> Result<String, Status> {
-    let Some(value) = request.metadata().get(key) else {
-        return Ok(String::new());
-    };
-    // As bytes: metadata takes a tab for printable.
-    let printable = value.as_bytes().iter().all(|byte| matches!(byte, b' '..=b'~'));
-    let problem = match value.to_str() {
-        Ok(text) if printable && text.len() <= longest => return Ok(text.to_owned()),
-        Ok(text) if printable => {
-            format!("has {} characters; at most {longest} are allowed", text.len())
-        }
-        _ => "has characters that are not printable ASCII".to_owned(),
-    };
-    Err(status::malformed(&Malformed::new(key, problem)))
 }

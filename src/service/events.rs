@@ -7,19 +7,15 @@ use std::time::Duration;
 use futures_util::Stream;
 use futures_util::stream;
 use prost::Message as _;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
 
-use super::Api;
-use super::DEFAULT_TIMEOUT;
+use super::Caller;
+use super::Failure;
+use super::Service;
 use super::page;
-use super::status;
 use crate::codec::command;
 use crate::codec::event::filter::Filter;
 use crate::ledger::Malformed;
 use crate::ledger::Revision;
-use crate::node::deadline::deadline;
 use crate::node::watch::Item;
 use crate::node::watch::Message;
 use crate::node::watch::NoEvents;
@@ -27,7 +23,6 @@ use crate::node::watch::Start;
 use crate::node::watch::Wanted;
 use crate::node::watch::Watcher;
 use crate::proto::v1;
-use crate::proto::v1::events_server::Events;
 use crate::proto::v1::watch_response;
 
 /// How long a watch may be silent when its client does not say, in milliseconds.
@@ -40,82 +35,51 @@ const BOOKMARK_MS: std::ops::RangeInclusive<u32> = 100..=600_000;
 const READ: usize = 1_000;
 
 /// What a watch says.
-pub(super) type Watched = Pin<Box<dyn Stream<Item = Result<v1::WatchResponse, Status>> + Send>>;
+pub(crate) type Watched = Pin<Box<dyn Stream<Item = Result<v1::WatchResponse, Failure>> + Send>>;
 
-#[tonic::async_trait]
-impl Events for Api {
-    async fn list_events(
+impl Service {
+    pub(super) async fn list_events(
         &self,
-        request: Request<v1::ListEventsRequest>,
-    ) -> Result<Response<v1::ListEventsResponse>, Status> {
-        let size = page::size(request.get_ref().page_size)?;
-        let filter = filter(request.get_ref().filter.clone())?;
-        let revision = self.reach(&request, request.get_ref().read).await?;
-        let (from_revision, omit_commands) =
-            (request.get_ref().from_revision, request.get_ref().omit_commands);
+        caller: &Caller,
+        request: v1::ListEventsRequest,
+    ) -> Result<v1::ListEventsResponse, Failure> {
+        let size = page::size(request.page_size)?;
+        let filter = filter(request.filter.clone())?;
+        let revision = self.reach(caller, request.read).await?;
+        let (from_revision, omit_commands) = (request.from_revision, request.omit_commands);
         let compacted_at = self.node.compacted_at();
         let from = if from_revision == 0 { compacted_at + 1 } else { from_revision };
         if from <= compacted_at {
-            return Err(status::no_events(&NoEvents::Compacted { at: compacted_at }));
+            return Err(Failure::from(NoEvents::Compacted { at: compacted_at }));
         }
         // Log time never goes back: what is before the time that is wanted is passed over at once.
-        let first =
-            self.node.first_at(filter.from_ms(), from, revision, deadline(&request, DEFAULT_TIMEOUT)).await;
-        let from = first.map_err(|error| status::no_events(&error))?;
-        let page = self.page(from..revision.saturating_add(1), size, &filter, omit_commands).await;
-        let (events, next_revision) = page.map_err(|error| status::no_events(&error))?;
-        Ok(Response::new(v1::ListEventsResponse { events, next_revision, revision, compacted_at }))
+        let from = self.node.first_at(filter.from_ms(), from, revision, caller.deadline).await?;
+        let (events, next_revision) =
+            self.page(from..revision.saturating_add(1), size, &filter, omit_commands).await?;
+        Ok(v1::ListEventsResponse { events, next_revision, revision, compacted_at })
     }
 
-    type WatchStream = Watched;
-
-    async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Watched>, Status> {
-        let deadline = deadline(&request, DEFAULT_TIMEOUT);
-        let wanted = wanted(request.into_inner())?;
-        let watcher = self.node.watch(wanted, deadline).await;
-        let watcher = watcher.map_err(|error| status::no_events(&error))?;
-        Ok(Response::new(Box::pin(messages(watcher))))
+    /// The events that pass the filter of the request, as they come.
+    pub(crate) async fn watch(&self, caller: &Caller, request: v1::WatchRequest) -> Result<Watched, Failure> {
+        let watcher = self.node.watch(wanted(request)?, caller.deadline).await?;
+        Ok(Box::pin(messages(watcher)))
     }
 
-    async fn get_checkpoint(
+    pub(super) async fn export_events(
         &self,
-        request: Request<v1::GetCheckpointRequest>,
-    ) -> Result<Response<v1::GetCheckpointResponse>, Status> {
-        self.checkpoint(request).await
-    }
-
-    async fn get_proof(
-        &self,
-        request: Request<v1::GetProofRequest>,
-    ) -> Result<Response<v1::GetProofResponse>, Status> {
-        self.proof(request).await
-    }
-
-    async fn export_events(
-        &self,
-        request: Request<v1::ExportEventsRequest>,
-    ) -> Result<Response<v1::ExportEventsResponse>, Status> {
-        let deadline = deadline(&request, DEFAULT_TIMEOUT);
-        let v1::ExportEventsRequest { from_revision, to_revision } = request.into_inner();
-        let page = self.node.export(from_revision, to_revision, deadline).await;
-        let page = page.map_err(|error| status::no_events(&error))?;
-        Ok(Response::new(v1::ExportEventsResponse {
+        caller: &Caller,
+        request: v1::ExportEventsRequest,
+    ) -> Result<v1::ExportEventsResponse, Failure> {
+        let v1::ExportEventsRequest { from_revision, to_revision } = request;
+        let page = self.node.export(from_revision, to_revision, caller.deadline).await?;
+        Ok(v1::ExportEventsResponse {
             first_revision: page.first,
             block: page.block.into(),
             next_revision: page.next.unwrap_or(0),
             end_revision: page.end,
-        }))
+        })
     }
 
-    async fn compact_events(
-        &self,
-        request: Request<v1::CompactEventsRequest>,
-    ) -> Result<Response<v1::CompactEventsResponse>, Status> {
-        self.run(request, command::Message::CompactEvents).await
-    }
-}
-
-impl Api {
     /// Wanted events of a range of revisions, and where the next page begins. A bounded number is looked at.
     async fn page(
         &self,
@@ -155,13 +119,13 @@ impl Api {
     }
 }
 
-fn filter(message: Option<v1::EventFilter>) -> Result<Filter, Status> {
-    Filter::decode(message).map_err(|error| status::malformed(&error))
+fn filter(message: Option<v1::EventFilter>) -> Result<Filter, Failure> {
+    Filter::decode(message).map_err(Failure::from)
 }
 
-fn wanted(request: v1::WatchRequest) -> Result<Wanted, Status> {
+fn wanted(request: v1::WatchRequest) -> Result<Wanted, Failure> {
     use v1::watch_request::Start as Message;
-    let malformed = |field, problem: String| status::malformed(&Malformed::new(field, problem));
+    let malformed = |field, problem: String| Failure::from(Malformed::new(field, problem));
     let start = match request.start {
         Some(Message::FromRevision(0)) => {
             return Err(malformed("from_revision", "is 0; revisions begin with 1".to_owned()));
@@ -193,12 +157,12 @@ fn wanted(request: v1::WatchRequest) -> Result<Wanted, Status> {
 
 /// All that a watcher says, up to the error that ends it. Each is made when the connection has room for
 /// it, and a watcher is gone with its connection.
-fn messages(watcher: Watcher) -> impl Stream<Item = Result<v1::WatchResponse, Status>> {
+fn messages(watcher: Watcher) -> impl Stream<Item = Result<v1::WatchResponse, Failure>> {
     stream::unfold(Some(watcher), |watcher| async move {
         let mut watcher = watcher?;
         match watcher.next().await {
             Ok(message) => Some((Ok(encode(message)), Some(watcher))),
-            Err(error) => Some((Err(status::no_events(&error)), None)),
+            Err(error) => Some((Err(Failure::from(error)), None)),
         }
     })
 }

@@ -2,9 +2,8 @@
 //! pages neither repeats nor skips what was there all the time.
 
 use prost::Message;
-use tonic::Status;
 
-use super::status;
+use super::Failure;
 use super::walk::Walk;
 use crate::codec::command;
 use crate::ledger::Malformed;
@@ -29,14 +28,13 @@ pub(super) const MOST_LOOKED_AT: usize = 10_000;
 pub(super) const MOST_BYTES: usize = 2 << 20;
 
 /// How many items a page may have.
-pub(super) fn size(asked: u32) -> Result<usize, Status> {
+pub(super) fn size(asked: u32) -> Result<usize, Failure> {
     match asked as usize {
         0 => Ok(DEFAULT),
         size if size <= MOST => Ok(size),
-        size => Err(status::malformed(&Malformed::new(
-            "page_size",
-            format!("is {size}; at most {MOST} are allowed"),
-        ))),
+        size => {
+            Err(Failure::from(Malformed::new("page_size", format!("is {size}; at most {MOST} are allowed"))))
+        }
     }
 }
 
@@ -71,10 +69,10 @@ pub(super) fn scopes<'a>(
     state: &'a State,
     path: &str,
     token: &str,
-) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Status> {
+) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Failure> {
     let after = match token {
         "" => None,
-        token => Some(command::path("page_token", token).map_err(|error| status::malformed(&error))?),
+        token => Some(command::path("page_token", token)?),
     };
     scopes_after(state, path, after)
 }
@@ -84,7 +82,7 @@ pub(super) fn scopes_after<'a>(
     state: &'a State,
     path: &str,
     after: Option<Path>,
-) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Status> {
+) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Failure> {
     let Some(path) = within(path)? else {
         let trees = state.trees_from(after.as_ref().map_or("", Path::tree));
         return Ok(Box::new(trees.flat_map(move |tree| match &after {
@@ -93,47 +91,47 @@ pub(super) fn scopes_after<'a>(
         })));
     };
     let Some(scope) = state.scope_at(&path) else {
-        return Err(status::rejected(&Rejection::UnknownScopes(vec![path]), state.revision()));
+        return Err(Failure::not_found(Rejection::UnknownScopes(vec![path]), state.revision()));
     };
     Ok(Box::new(match after {
         None => Walk::whole(state, scope),
         Some(after) if after.is_within(&path) => Walk::after(state, scope, &after),
         Some(_) => {
             let problem = format!("is of another list: it is not within {path}");
-            return Err(status::malformed(&Malformed::new("page_token", problem)));
+            return Err(Failure::from(Malformed::new("page_token", problem)));
         }
     }))
 }
 
 /// What a token that means nothing to a list is answered with.
-pub(super) fn strange_token() -> Status {
-    status::malformed(&Malformed::new("page_token", "is not one this server gave"))
+pub(super) fn strange_token() -> Failure {
+    Failure::from(Malformed::new("page_token", "is not one this server gave"))
 }
 
 /// The last path of the page before.
-pub(super) fn path_token(token: &str) -> Result<Path, Status> {
-    command::path("page_token", token).map_err(|error| status::malformed(&error))
+pub(super) fn path_token(token: &str) -> Result<Path, Failure> {
+    command::path("page_token", token).map_err(Failure::from)
 }
 
 /// A scope that must be there.
-pub(super) fn scope<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Status> {
+pub(super) fn scope<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Failure> {
     let unknown = || Rejection::UnknownScopes(vec![path.clone()]);
-    state.scope_at(path).ok_or_else(|| status::rejected(&unknown(), state.revision()))
+    state.scope_at(path).ok_or_else(|| Failure::not_found(unknown(), state.revision()))
 }
 
 /// A resource that must be there.
-pub(super) fn resource(state: &State, name: &str) -> Result<ResourceId, Status> {
-    let name = command::name("resource", name).map_err(|error| status::malformed(&error))?;
+pub(super) fn resource(state: &State, name: &str) -> Result<ResourceId, Failure> {
+    let name = command::name("resource", name)?;
     let unknown = || Rejection::UnknownResources(vec![name.clone()]);
-    state.resource_id(&name).ok_or_else(|| status::rejected(&unknown(), state.revision()))
+    state.resource_id(&name).ok_or_else(|| Failure::not_found(unknown(), state.revision()))
 }
 
 /// The path a list is restricted to; `None` for none.
-pub(super) fn within(path: &str) -> Result<Option<Path>, Status> {
+pub(super) fn within(path: &str) -> Result<Option<Path>, Failure> {
     if path.is_empty() {
         return Ok(None);
     }
-    command::path("scope", path).map(Some).map_err(|error| status::malformed(&error))
+    command::path("scope", path).map(Some).map_err(Failure::from)
 }
 
 #[cfg(test)]

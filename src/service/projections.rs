@@ -2,11 +2,10 @@
 
 use rust_decimal::Decimal;
 use tokio::time::Instant;
-use tonic::Status;
 
-use super::Api;
+use super::Failure;
+use super::Service;
 use super::page;
-use super::status;
 use crate::codec::command;
 use crate::codec::number;
 use crate::ledger::Malformed;
@@ -53,7 +52,7 @@ fn token_of(taken: Decimal, holder: &Holder) -> String {
     format!("{}:{kind}:{name}", number::write(taken))
 }
 
-fn holder_token(token: &str) -> Result<Option<(Decimal, Holder)>, Status> {
+fn holder_token(token: &str) -> Result<Option<(Decimal, Holder)>, Failure> {
     if token.is_empty() {
         return Ok(None);
     }
@@ -70,8 +69,8 @@ fn holder_token(token: &str) -> Result<Option<(Decimal, Holder)>, Status> {
     parse().map(Some).ok_or_else(page::strange_token)
 }
 
-fn malformed(field: &str, problem: impl Into<String>) -> Status {
-    status::malformed(&Malformed::new(field, problem.into()))
+fn malformed(field: &str, problem: impl Into<String>) -> Failure {
+    Failure::from(Malformed::new(field, problem.into()))
 }
 
 /// What a projection must show, and until when it may take.
@@ -81,20 +80,20 @@ pub(super) struct Wanted {
     pub deadline: Instant,
 }
 
-impl Api {
+impl Service {
     async fn read_views<T>(
         &self,
         about: About,
         wanted: Wanted,
         read: impl Fn(&dyn StateStore) -> Result<T, ProjectionError>,
-    ) -> Result<(T, Revision), Status> {
+    ) -> Result<(T, Revision), Failure> {
         let read = self.node.read_views(about, wanted.revision, wanted.deadline, read).await;
-        read.map_err(|error| status::failed(&error))
+        read.map_err(Failure::from)
     }
 
     /// The numbers of a scope and a resource that exist.
-    fn account(&self, scope: &str, resource: &str) -> Result<(ScopeId, ResourceId), Status> {
-        let path = command::path("scope", scope).map_err(|error| status::malformed(&error))?;
+    fn account(&self, scope: &str, resource: &str) -> Result<(ScopeId, ResourceId), Failure> {
+        let path = command::path("scope", scope)?;
         let state = self.node.state();
         Ok((page::scope(&state, &path)?.id, page::resource(&state, resource)?))
     }
@@ -103,7 +102,7 @@ impl Api {
         &self,
         request: &v1::GetUsageSeriesRequest,
         wanted: Wanted,
-    ) -> Result<v1::GetUsageSeriesResponse, Status> {
+    ) -> Result<v1::GetUsageSeriesResponse, Failure> {
         let account = self.account(&request.scope, &request.resource)?;
         let period = match request.period() {
             v1::UsagePeriod::Minute => Period::Minute,
@@ -154,7 +153,7 @@ impl Api {
         &self,
         request: v1::GetHistoryRequest,
         wanted: Wanted,
-    ) -> Result<v1::GetHistoryResponse, Status> {
+    ) -> Result<v1::GetHistoryResponse, Failure> {
         let size = page::size(request.page_size)?;
         let from = match request.page_token.as_str() {
             "" => None,
@@ -182,9 +181,7 @@ impl Api {
         let read = |store: &_| history::revisions(store, &subject, request.newest_first, from, size + 1);
         let (found, revision) = self.read_views(history::ABOUT, wanted, read).await?;
         let found: Vec<_> = found.into_iter().filter(|revision| *revision > compacted_at).collect();
-        let failed = |error| status::failed(&error);
-        let events =
-            self.node.events_at(&found[..found.len().min(size)], page::MOST_BYTES).map_err(failed)?;
+        let events = self.node.events_at(&found[..found.len().min(size)], page::MOST_BYTES)?;
         // A number that is no hold has no history.
         let is_made = |event: &v1::Event| match (&subject, &event.body) {
             (Subject::Hold(hold), Some(v1::event::Body::Reserved(_))) => event.revision == *hold,
@@ -205,13 +202,13 @@ impl Api {
         &self,
         request: &v1::ListHoldersRequest,
         wanted: Wanted,
-    ) -> Result<v1::ListHoldersResponse, Status> {
+    ) -> Result<v1::ListHoldersResponse, Failure> {
         let limit = match request.limit {
             0 => HOLDERS,
             limit => page::size(limit)?,
         };
         let (_, resource) = self.account(&request.scope, &request.resource)?;
-        let path = command::path("scope", &request.scope).map_err(|error| status::malformed(&error))?;
+        let path = command::path("scope", &request.scope)?;
         let after = holder_token(&request.page_token)?;
         let read = |store: &_| holders::largest(store, &path, resource, after.as_ref(), limit);
         let ((holders, has_more), revision) = self.read_views(holders::ABOUT, wanted, read).await?;
@@ -234,7 +231,7 @@ impl Api {
         &self,
         request: &v1::GetDenialsRequest,
         wanted: Wanted,
-    ) -> Result<v1::GetDenialsResponse, Status> {
+    ) -> Result<v1::GetDenialsResponse, Failure> {
         let within = page::within(&request.scope)?;
         let to = if request.to_ms == 0 { u64::MAX } else { request.to_ms };
         if to < request.from_ms {
@@ -279,13 +276,13 @@ impl Api {
         v1::ListProjectionsResponse { projections: projections.chain(in_state).collect(), revision: head }
     }
 
-    pub(super) async fn rebuild(&self, name: &str) -> Result<v1::RebuildProjectionResponse, Status> {
+    pub(super) async fn rebuild(&self, name: &str) -> Result<v1::RebuildProjectionResponse, Failure> {
         if IN_STATE.iter().any(|(in_state, _)| *in_state == name) {
             let problem =
                 format!("{name:?} is answered from the state itself: there is nothing to make anew");
             return Err(malformed("name", problem));
         }
         let rebuilt = self.node.rebuild(name).await;
-        rebuilt.map(|()| v1::RebuildProjectionResponse {}).map_err(|error| status::failed(&error))
+        rebuilt.map(|()| v1::RebuildProjectionResponse {}).map_err(Failure::from)
     }
 }

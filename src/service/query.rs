@@ -1,14 +1,10 @@
 //! Reads of quotas and holds.
 
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-
-use super::Api;
-use super::DEFAULT_TIMEOUT;
+use super::Caller;
+use super::Failure;
+use super::Service;
 use super::page;
 use super::projections::Wanted;
-use super::status;
 use super::usage;
 use crate::codec::command;
 use crate::codec::view;
@@ -22,14 +18,12 @@ use crate::ledger::State;
 use crate::ledger::hold::Tags;
 use crate::ledger::rejection::QuotaName;
 use crate::ledger::scope::Account;
-use crate::node::deadline::deadline;
 use crate::proto::v1;
-use crate::proto::v1::query_server::Query;
 use crate::proto::v1::read::Kind;
 
 /// How far the page before came: a scope, and the number of the resource there, if one was looked at:
 /// "path:number" or "path:". `None` for the first page.
-fn quota_token(token: &str) -> Result<Option<(Path, Option<ResourceId>)>, Status> {
+fn quota_token(token: &str) -> Result<Option<(Path, Option<ResourceId>)>, Failure> {
     if token.is_empty() {
         return Ok(None);
     }
@@ -79,27 +73,24 @@ impl Filter {
             && is(&self.tags.consumer, tags.and_then(|tags| tags.consumer.as_ref()))
             && tags.map_or(self.tags.labels.is_empty(), |tags| tags.labels.include(&self.tags.labels))
     }
-}
 
-#[tonic::async_trait]
-impl Query for Api {
-    async fn get_quota(
+    pub(super) async fn get_quota(
         &self,
-        request: Request<v1::GetQuotaRequest>,
-    ) -> Result<Response<v1::GetQuotaResponse>, Status> {
-        let malformed = |error| status::malformed(&error);
-        let path = command::path("scope", &request.get_ref().scope).map_err(malformed)?;
-        let name = command::name("resource", &request.get_ref().resource).map_err(malformed)?;
-        let state = self.view(&request, request.get_ref().read).await?;
+        caller: &Caller,
+        request: v1::GetQuotaRequest,
+    ) -> Result<v1::GetQuotaResponse, Failure> {
+        let path = command::path("scope", &request.scope)?;
+        let name = command::name("resource", &request.resource)?;
+        let state = self.view(caller, request.read).await?;
         let revision = state.revision();
-        let rejected = |rejection| status::rejected(&rejection, revision);
+        let rejected = |rejection| Failure::not_found(rejection, revision);
         let scope =
             state.scope_at(&path).ok_or_else(|| rejected(Rejection::UnknownScopes(vec![path.clone()])))?;
         let resource = state
             .resource_id(&name)
             .ok_or_else(|| rejected(Rejection::UnknownResources(vec![name.clone()])))?;
         match view::quota(&state, scope, resource) {
-            Some(quota) => Ok(Response::new(v1::GetQuotaResponse { quota: Some(quota), revision })),
+            Some(quota) => Ok(v1::GetQuotaResponse { quota: Some(quota), revision }),
             None => {
                 let quota = QuotaName { scope: path, resource: name };
                 Err(rejected(Rejection::UnknownQuotas(vec![quota])))
@@ -107,13 +98,13 @@ impl Query for Api {
         }
     }
 
-    async fn list_quotas(
+    pub(super) async fn list_quotas(
         &self,
-        request: Request<v1::ListQuotasRequest>,
-    ) -> Result<Response<v1::ListQuotasResponse>, Status> {
-        let size = page::size(request.get_ref().page_size)?;
-        let state = self.view(&request, request.get_ref().read).await?;
-        let request = request.into_inner();
+        caller: &Caller,
+        request: v1::ListQuotasRequest,
+    ) -> Result<v1::ListQuotasResponse, Failure> {
+        let size = page::size(request.page_size)?;
+        let state = self.view(caller, request.read).await?;
         let (path, resource) = quota_token(&request.page_token)?.unzip();
         // What is left of the scope in which the page before ended, and then those after it.
         let rest = path.as_ref().and_then(|path| state.scope_at(path));
@@ -128,43 +119,45 @@ impl Query for Api {
                 format!("{}:{resource}", scope.path)
             },
         );
-        Ok(Response::new(v1::ListQuotasResponse { quotas, next_page_token, revision: state.revision() }))
+        Ok(v1::ListQuotasResponse { quotas, next_page_token, revision: state.revision() })
     }
 
-    async fn get_hold(
+    pub(super) async fn get_hold(
         &self,
-        request: Request<v1::GetHoldRequest>,
-    ) -> Result<Response<v1::GetHoldResponse>, Status> {
-        let state = self.view(&request, request.get_ref().read).await?;
-        let id = request.into_inner().hold_id;
+        caller: &Caller,
+        request: v1::GetHoldRequest,
+    ) -> Result<v1::GetHoldResponse, Failure> {
+        let state = self.view(caller, request.read).await?;
+        let id = request.hold_id;
         let revision = state.revision();
         let hold = match (state.hold(id), state.closing(id)) {
             (Some(hold), _) => view::hold(&state, hold),
             (None, Some(closing)) => view::closed_hold(closing),
-            (None, None) => return Err(status::rejected(&Rejection::UnknownHold(id), revision)),
+            (None, None) => return Err(Failure::not_found(Rejection::UnknownHold(id), revision)),
         };
-        Ok(Response::new(v1::GetHoldResponse { hold: Some(hold), revision }))
+        Ok(v1::GetHoldResponse { hold: Some(hold), revision })
     }
 
-    async fn list_holds(
+    pub(super) async fn list_holds(
         &self,
-        request: Request<v1::ListHoldsRequest>,
-    ) -> Result<Response<v1::ListHoldsResponse>, Status> {
-        let size = page::size(request.get_ref().page_size)?;
-        let filter = Filter::of(request.get_ref()).map_err(|error| status::malformed(&error))?;
-        let from = match request.get_ref().page_token.as_str() {
+        caller: &Caller,
+        request: v1::ListHoldsRequest,
+    ) -> Result<v1::ListHoldsResponse, Failure> {
+        let size = page::size(request.page_size)?;
+        let filter = Filter::of(&request)?;
+        let from = match request.page_token.as_str() {
             "" => 0,
             token => {
                 let last = token.parse::<u64>().ok();
                 last.and_then(|last| last.checked_add(1)).ok_or_else(page::strange_token)?
             }
         };
-        let state = self.view(&request, request.get_ref().read).await?;
+        let state = self.view(caller, request.read).await?;
         if let Some(path) = &filter.within
             && state.scope_at(path).is_none()
         {
             let rejection = Rejection::UnknownScopes(vec![path.clone()]);
-            return Err(status::rejected(&rejection, state.revision()));
+            return Err(Failure::not_found(rejection, state.revision()));
         }
         let (holds, next_page_token) = page::take(
             state.holds_from(from),
@@ -172,89 +165,94 @@ impl Query for Api {
             |hold| filter.passes(&state, hold).then(|| view::hold(&state, hold)),
             |hold| hold.id.to_string(),
         );
-        Ok(Response::new(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision() }))
+        Ok(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision() })
     }
 
-    async fn get_usage(
+    pub(super) async fn get_usage(
         &self,
-        request: Request<v1::GetUsageRequest>,
-    ) -> Result<Response<v1::GetUsageResponse>, Status> {
-        let state = self.view(&request, request.get_ref().read).await?;
-        Ok(Response::new(usage::usage(&state, request.get_ref())?))
+        caller: &Caller,
+        request: v1::GetUsageRequest,
+    ) -> Result<v1::GetUsageResponse, Failure> {
+        let state = self.view(caller, request.read).await?;
+        usage::usage(&state, &request)
     }
 
-    async fn get_consumer_view(
+    pub(super) async fn get_consumer_view(
         &self,
-        request: Request<v1::GetConsumerViewRequest>,
-    ) -> Result<Response<v1::GetConsumerViewResponse>, Status> {
-        let path = command::path("scope", &request.get_ref().scope);
-        let path = path.map_err(|error| status::malformed(&error))?;
-        let state = self.view(&request, request.get_ref().read).await?;
-        Ok(Response::new(usage::consumer_view(&state, &path)?))
+        caller: &Caller,
+        request: v1::GetConsumerViewRequest,
+    ) -> Result<v1::GetConsumerViewResponse, Failure> {
+        let path = command::path("scope", &request.scope)?;
+        let state = self.view(caller, request.read).await?;
+        usage::consumer_view(&state, &path)
     }
 
-    async fn get_usage_series(
+    pub(super) async fn get_usage_series(
         &self,
-        request: Request<v1::GetUsageSeriesRequest>,
-    ) -> Result<Response<v1::GetUsageSeriesResponse>, Status> {
-        let wanted = self.wanted(&request, request.get_ref().read).await?;
-        self.usage_series(request.get_ref(), wanted).await.map(Response::new)
+        caller: &Caller,
+        request: v1::GetUsageSeriesRequest,
+    ) -> Result<v1::GetUsageSeriesResponse, Failure> {
+        let wanted = self.wanted(caller, request.read).await?;
+        self.usage_series(&request, wanted).await
     }
 
-    async fn get_history(
+    pub(super) async fn get_history(
         &self,
-        request: Request<v1::GetHistoryRequest>,
-    ) -> Result<Response<v1::GetHistoryResponse>, Status> {
-        let wanted = self.wanted(&request, request.get_ref().read).await?;
-        self.history(request.into_inner(), wanted).await.map(Response::new)
+        caller: &Caller,
+        request: v1::GetHistoryRequest,
+    ) -> Result<v1::GetHistoryResponse, Failure> {
+        let wanted = self.wanted(caller, request.read).await?;
+        self.history(request, wanted).await
     }
 
-    async fn list_holders(
+    pub(super) async fn list_holders(
         &self,
-        request: Request<v1::ListHoldersRequest>,
-    ) -> Result<Response<v1::ListHoldersResponse>, Status> {
-        let wanted = self.wanted(&request, request.get_ref().read).await?;
-        self.holders(request.get_ref(), wanted).await.map(Response::new)
+        caller: &Caller,
+        request: v1::ListHoldersRequest,
+    ) -> Result<v1::ListHoldersResponse, Failure> {
+        let wanted = self.wanted(caller, request.read).await?;
+        self.holders(&request, wanted).await
     }
 
-    async fn get_denials(
+    pub(super) async fn get_denials(
         &self,
-        request: Request<v1::GetDenialsRequest>,
-    ) -> Result<Response<v1::GetDenialsResponse>, Status> {
-        let wanted = self.wanted(&request, request.get_ref().read).await?;
-        self.denials(request.get_ref(), wanted).await.map(Response::new)
+        caller: &Caller,
+        request: v1::GetDenialsRequest,
+    ) -> Result<v1::GetDenialsResponse, Failure> {
+        let wanted = self.wanted(caller, request.read).await?;
+        self.denials(&request, wanted).await
     }
 
-    async fn list_projections(
+    pub(super) async fn list_projections(
         &self,
-        _: Request<v1::ListProjectionsRequest>,
-    ) -> Result<Response<v1::ListProjectionsResponse>, Status> {
-        Ok(Response::new(self.projections()))
+        _: &Caller,
+        _: v1::ListProjectionsRequest,
+    ) -> Result<v1::ListProjectionsResponse, Failure> {
+        Ok(self.projections())
     }
 
-    async fn rebuild_projection(
+    pub(super) async fn rebuild_projection(
         &self,
-        request: Request<v1::RebuildProjectionRequest>,
-    ) -> Result<Response<v1::RebuildProjectionResponse>, Status> {
-        self.rebuild(&request.get_ref().name).await.map(Response::new)
+        _: &Caller,
+        request: v1::RebuildProjectionRequest,
+    ) -> Result<v1::RebuildProjectionResponse, Failure> {
+        self.rebuild(&request.name).await
     }
-}
 
-impl Api {
     /// What a read wants of a projection.
-    async fn wanted<T>(&self, request: &Request<T>, read: Option<v1::Read>) -> Result<Wanted, Status> {
-        let deadline = deadline(request, DEFAULT_TIMEOUT);
+    async fn wanted(&self, caller: &Caller, read: Option<v1::Read>) -> Result<Wanted, Failure> {
+        let deadline = caller.deadline;
         let revision = match read.and_then(|read| read.kind) {
             Some(Kind::AtRevision(_) | Kind::AtTimeMs(_)) => {
                 let problem = "asks for the past; projections are there as of now only";
-                return Err(status::malformed(&Malformed::new("read", problem)));
+                return Err(Failure::from(Malformed::new("read", problem)));
             }
             // However far the ledger is by now.
             Some(Kind::AtLeast(revision)) => {
-                self.reach(request, read).await?;
+                self.reach(caller, read).await?;
                 revision
             }
-            Some(Kind::MaxLagMs(_)) | None => self.reach(request, read).await?,
+            Some(Kind::MaxLagMs(_)) | None => self.reach(caller, read).await?,
         };
         Ok(Wanted { revision, deadline })
     }

@@ -2,16 +2,12 @@
 
 use std::time::Duration;
 
-use tonic::Request;
-use tonic::Status;
-
-use super::Api;
-use super::DEFAULT_TIMEOUT;
-use super::status;
+use super::Caller;
+use super::Failure;
+use super::Service;
 use crate::ledger::Revision;
 use crate::node::Read;
 use crate::node::View;
-use crate::node::deadline::deadline;
 use crate::proto::v1;
 use crate::proto::v1::read::Kind;
 
@@ -25,25 +21,16 @@ fn decode(read: Option<v1::Read>) -> Read {
     }
 }
 
-impl Api {
+impl Service {
     /// The state that a call is answered from. Nothing may be awaited while it lives.
-    pub(super) async fn view<T>(
-        &self,
-        request: &Request<T>,
-        read: Option<v1::Read>,
-    ) -> Result<View<'_>, Status> {
-        let view = self.node.view(decode(read), deadline(request, DEFAULT_TIMEOUT)).await;
-        view.map_err(|error| status::failed(&error))
+    pub(super) async fn view(&self, caller: &Caller, read: Option<v1::Read>) -> Result<View<'_>, Failure> {
+        let view = self.node.view(decode(read), caller.deadline).await;
+        view.map_err(Failure::from)
     }
 
     /// Waits until this node can answer a call; returns the last revision that is to be in the answer.
-    pub(super) async fn reach<T>(
-        &self,
-        request: &Request<T>,
-        read: Option<v1::Read>,
-    ) -> Result<Revision, Status> {
-        let reached = self.node.reach(decode(read), deadline(request, DEFAULT_TIMEOUT)).await;
-        let revision = reached.map_err(|error| status::failed(&error))?;
+    pub(super) async fn reach(&self, caller: &Caller, read: Option<v1::Read>) -> Result<Revision, Failure> {
+        let revision = self.node.reach(decode(read), caller.deadline).await?;
         Ok(revision.unwrap_or_else(|| self.node.state().revision()))
     }
 }

@@ -4,9 +4,9 @@ use std::num::NonZeroU64;
 
 use prost::Message as _;
 
-use super::call::Done;
-use super::call::Failure;
-use super::status;
+use super::ErrorDetail;
+use super::Failure;
+use super::command::CommandResult;
 use crate::codec::number;
 use crate::codec::rejection;
 use crate::ledger::Command;
@@ -33,7 +33,7 @@ pub(super) fn cut_events(events: &mut Vec<v1::Event>) -> u32 {
     u32::try_from(gone).expect("a request writes fewer than 2^32 events")
 }
 
-impl Done {
+impl CommandResult {
     fn version(&self) -> u64 {
         match self.grant.what {
             Granted::Version(version) => version,
@@ -78,8 +78,8 @@ impl Done {
     }
 }
 
-impl From<Done> for v1::ReserveResponse {
-    fn from(done: Done) -> Self {
+impl From<CommandResult> for v1::ReserveResponse {
+    fn from(done: CommandResult) -> Self {
         let granted = done.grant.details().granted.as_deref().unwrap_or_default();
         let outcome = if granted.is_empty() { v1::Outcome::Granted } else { v1::Outcome::Partial };
         let hold_id = match done.grant.what {
@@ -100,8 +100,8 @@ impl From<Done> for v1::ReserveResponse {
     }
 }
 
-impl From<Done> for v1::CommitResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::CommitResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
@@ -115,15 +115,22 @@ impl From<Done> for v1::CommitResponse {
     }
 }
 
-impl From<Done> for v1::ReleaseResponse {
-    fn from(mut done: Done) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self { revision: done.revision, replayed: done.replayed, would_write, would_write_omitted }
-    }
+/// Responses with the fields of `ChangeResponse` and no others.
+macro_rules! plain_responses {
+    ($($response:ident),*) => {$(
+        impl From<CommandResult> for v1::$response {
+            fn from(mut done: CommandResult) -> Self {
+                let (would_write, would_write_omitted) = done.would_write();
+                Self { revision: done.revision, replayed: done.replayed, would_write, would_write_omitted }
+            }
+        }
+    )*};
 }
 
-impl From<Done> for v1::RenewResponse {
-    fn from(mut done: Done) -> Self {
+plain_responses!(ChangeResponse, CompactEventsResponse, RegisterResourceResponse, ReleaseResponse);
+
+impl From<CommandResult> for v1::RenewResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             expires_at_ms: done.expires_at_ms(),
@@ -135,8 +142,8 @@ impl From<Done> for v1::RenewResponse {
     }
 }
 
-impl From<Done> for v1::ResizeResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::ResizeResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
@@ -150,8 +157,8 @@ impl From<Done> for v1::ResizeResponse {
     }
 }
 
-impl From<Done> for v1::ScopeChangeResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::ScopeChangeResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
@@ -165,22 +172,8 @@ impl From<Done> for v1::ScopeChangeResponse {
     }
 }
 
-impl From<Done> for v1::RegisterResourceResponse {
-    fn from(mut done: Done) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self { revision: done.revision, replayed: done.replayed, would_write, would_write_omitted }
-    }
-}
-
-impl From<Done> for v1::CompactEventsResponse {
-    fn from(mut done: Done) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self { revision: done.revision, replayed: done.replayed, would_write, would_write_omitted }
-    }
-}
-
-impl From<Done> for v1::QuotaChangeResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::QuotaChangeResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             version: done.version(),
@@ -193,8 +186,8 @@ impl From<Done> for v1::QuotaChangeResponse {
     }
 }
 
-impl From<Done> for v1::TemplateChangeResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::TemplateChangeResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             version: done.version(),
@@ -206,8 +199,8 @@ impl From<Done> for v1::TemplateChangeResponse {
     }
 }
 
-impl From<Done> for v1::ApplyTemplateResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::ApplyTemplateResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             template_version: done.template_version(),
@@ -221,8 +214,8 @@ impl From<Done> for v1::ApplyTemplateResponse {
     }
 }
 
-impl From<Done> for v1::ApplyPlanResponse {
-    fn from(mut done: Done) -> Self {
+impl From<CommandResult> for v1::ApplyPlanResponse {
+    fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             changed: done.changed(),
@@ -235,50 +228,23 @@ impl From<Done> for v1::ApplyPlanResponse {
 }
 
 /// Makes the answer to a command of a batch out of what was done.
-pub(super) type Shape = fn(Done) -> Answer;
+pub(super) type Shape = fn(CommandResult) -> Answer;
 
-/// How a command of a batch is answered.
-pub(super) fn shape(command: &Command) -> Shape {
-    match command {
-        Command::Reserve(_) => |done| Answer::Reserve(done.into()),
-        Command::Commit(_) => |done| Answer::Commit(done.into()),
-        Command::Release(_) => |done| Answer::Release(done.into()),
-        Command::Renew(_) => |done| Answer::Renew(done.into()),
-        Command::Resize(_) => |done| Answer::Resize(done.into()),
-        Command::CreateScope(_)
-        | Command::UpdateScope(_)
-        | Command::MoveScope(_)
-        | Command::DeleteScope(_) => |done| Answer::Scope(done.into()),
-        Command::RegisterResource(_) => |done| Answer::Resource(done.into()),
-        Command::SetQuota(_)
-        | Command::AdjustQuota(_)
-        | Command::DeleteQuota(_)
-        | Command::LockQuota(_)
-        | Command::UnlockQuota(_)
-        | Command::OverrideQuota(_)
-        | Command::CancelSchedule(_)
-        | Command::TransferQuota(_) => |done| Answer::Quota(Box::new(done.into())),
-        Command::PutTemplate(_) => |done| Answer::Template(done.into()),
-        Command::ApplyTemplate(_) => |done| Answer::ApplyTemplate(done.into()),
-        Command::ApplyPlan(_) => |done| Answer::ApplyPlan(done.into()),
-        Command::CompactEvents(_) => |done| Answer::CompactEvents(done.into()),
-        Command::Batch(_) => unreachable!("a batch is no part of a batch"),
-    }
-}
+include!(concat!(env!("OUT_DIR"), "/shapes.rs"));
 
 /// The result of a command of a batch that was carried out; its warnings take about `bytes`.
-pub(super) fn done(tag: u64, shape: Shape, mut done: Done, bytes: usize) -> v1::BatchResult {
-    let Done { revision, replayed, .. } = done;
+pub(super) fn done(tag: u64, shape: Shape, mut done: CommandResult, bytes: usize) -> v1::BatchResult {
+    let CommandResult { revision, replayed, .. } = done;
     done.warning_bytes = bytes;
     v1::BatchResult { tag, revision, replayed, result: Some(shape(done)), ..Default::default() }
 }
 
 /// The result of a command of a batch that was not carried out, in about `bytes`.
 pub(super) fn not_done(tag: u64, failure: &Failure, bytes: usize) -> v1::BatchResult {
-    let status::Told { code, reason, message } = status::told(failure, bytes / 4);
+    let ErrorDetail { code, reason, message } = failure.detail(bytes / 4);
     let (revision, replayed) = match failure {
         Failure::Rejected { revision, replayed, .. } => (*revision, *replayed),
-        Failure::Malformed(_) | Failure::Failed(_) => (0, false),
+        _ => (0, false),
     };
     let rejection = failure.rejection().map(|mut rejection| {
         rejection::shorten(&mut rejection, bytes);

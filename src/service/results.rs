@@ -6,9 +6,9 @@ use std::num::NonZeroU64;
 use bytes::Buf as _;
 use bytes::Bytes;
 
-use super::answer;
-use super::answer::Shape;
-use super::call::Done;
+use super::command::CommandResult;
+use super::response;
+use super::response::Shape;
 use crate::codec::fields::Writer;
 use crate::ledger::Granted;
 use crate::proto::v1;
@@ -33,13 +33,13 @@ impl Results {
     }
 
     pub(super) fn add(&mut self, result: &v1::BatchResult) {
-        self.has_open |= answer::is_open(result);
+        self.has_open |= response::is_open(result);
         Writer(&mut self.bytes).of(RESULTS, result);
     }
 
-    /// Adds what [`answer::done`] says.
+    /// Adds what [`response::done`] says.
     #[inline]
-    pub(super) fn add_done(&mut self, tag: u64, shape: Shape, done: Done, bytes: usize) {
+    pub(super) fn add_done(&mut self, tag: u64, shape: Shape, done: CommandResult, bytes: usize) {
         let is_usual = done.grant.is_plain() && done.preview.is_none() && !done.replayed;
         match done.grant.what {
             // A hold is named by the revision that reserved it: nothing else is answered so.
@@ -55,11 +55,11 @@ impl Results {
                     });
                 });
             }
-            _ => self.add(&answer::done(tag, shape, done, bytes)),
+            _ => self.add(&response::done(tag, shape, done, bytes)),
         }
     }
 
-    /// Whether any [`answer::is_open`].
+    /// Whether any [`response::is_open`].
     pub(super) fn has_open(&self) -> bool {
         self.has_open
     }
@@ -104,9 +104,9 @@ mod tests {
         ];
         let (mut results, mut expected) = (Results::with_capacity(0), v1::BatchResponse::default());
         for (tag, (shape, grant, revision, replayed)) in (0..).zip(cases) {
-            let done = || Done::new(grant.clone(), revision, replayed);
+            let done = || CommandResult::new(grant.clone(), revision, replayed);
             results.add_done(tag, shape, done(), 256);
-            expected.results.push(answer::done(tag, shape, done(), 256));
+            expected.results.push(response::done(tag, shape, done(), 256));
         }
         assert_eq!(results.bytes, expected.encode_to_vec());
         assert!(results.each().eq(expected.results.iter().map(v1::BatchResult::encode_to_vec)));

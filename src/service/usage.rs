@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
+use super::Failure;
 use super::page;
 use super::walk::Walk;
 use crate::codec::number;
@@ -17,7 +18,6 @@ use crate::ledger::State;
 use crate::ledger::quota::Quota;
 use crate::ledger::scope::Account;
 use crate::proto::v1;
-use tonic::Status;
 
 /// Of more scopes than this nothing is counted: the ledger waits meanwhile.
 const MOST_COUNTED: usize = 50_000;
@@ -26,7 +26,7 @@ const MOST_COUNTED: usize = 50_000;
 const UTILISATION_DIGITS: u32 = 4;
 
 /// A page of what is taken at and below a scope.
-pub(super) fn usage(state: &State, request: &v1::GetUsageRequest) -> Result<v1::GetUsageResponse, Status> {
+pub(super) fn usage(state: &State, request: &v1::GetUsageRequest) -> Result<v1::GetUsageResponse, Failure> {
     let size = page::size(request.page_size)?;
     let within = page::within(&request.scope)?;
     let resource = wanted(state, &request.resource)?;
@@ -60,7 +60,7 @@ fn depth(path: &Path) -> usize {
 }
 
 /// The resource that is asked for; `None` for every one.
-fn wanted(state: &State, name: &str) -> Result<Option<ResourceId>, Status> {
+fn wanted(state: &State, name: &str) -> Result<Option<ResourceId>, Failure> {
     if name.is_empty() { Ok(None) } else { page::resource(state, name).map(Some) }
 }
 
@@ -165,7 +165,7 @@ fn room(account: &Account, now: LogTime) -> Option<Amount> {
 }
 
 /// What a client of a scope may know.
-pub(super) fn consumer_view(state: &State, path: &Path) -> Result<v1::GetConsumerViewResponse, Status> {
+pub(super) fn consumer_view(state: &State, path: &Path) -> Result<v1::GetConsumerViewResponse, Failure> {
     let scope = page::scope(state, path)?;
     let lineage = || std::iter::successors(Some(scope), |scope| scope.parent.map(|id| state.scope(id)));
     // Where no quota says how much, nothing can be taken: that is not unlimited.

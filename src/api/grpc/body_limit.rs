@@ -18,10 +18,10 @@ use tokio::time::sleep;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::no_time::Unread;
-use super::status;
+use super::load_shed::Admission;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::service::Failure;
 
 /// How many bytes all such messages may take together. Some of the largest that can be allowed fit in.
 const MOST_BYTES: usize = 256 << 20;
@@ -34,24 +34,24 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const HEADER: usize = 5;
 
 /// What all unfinished messages share.
-pub(super) struct Room {
+pub(super) struct BodyBudget {
     /// How many bytes they take.
     taken: Arc<AtomicUsize>,
     most: usize,
 }
 
-impl Default for Room {
+impl Default for BodyBudget {
     fn default() -> Self {
         Self { taken: Arc::default(), most: MOST_BYTES }
     }
 }
 
-impl Room {
+impl BodyBudget {
     /// The same messages, of which no more is kept than there is room for. Those of a call for which there is no time
     /// by then are not read.
-    pub(super) fn bound(&self, parts: Body, unread: Option<Unread>) -> Bounded {
+    pub(super) fn bound(&self, parts: Body, admission: Option<Admission>) -> Bounded {
         let kept = Kept { bytes: 0, all: Arc::clone(&self.taken), most: self.most };
-        Bounded { parts, messages: Messages::default(), kept, unread, step: None, has_ended: false }
+        Bounded { parts, messages: Messages::default(), kept, admission, step: None, has_ended: false }
     }
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Bounded {
     parts: Body,
     messages: Messages,
     kept: Kept,
-    unread: Option<Unread>,
+    admission: Option<Admission>,
     /// How much has come since somebody waits for more, and how long he still does.
     step: Option<(usize, Pin<Box<Sleep>>)>,
     has_ended: bool,
@@ -86,7 +86,7 @@ impl http_body::Body for Bounded {
             next = Pin::new(&mut call.parts).poll_frame(cx);
         }
         if next.is_pending() {
-            call.unread.iter_mut().for_each(Unread::comes_in_parts);
+            call.admission.iter_mut().for_each(Admission::comes_in_parts);
         }
         let part = match next {
             Poll::Ready(part) => part,
@@ -96,7 +96,7 @@ impl http_body::Body for Bounded {
                 let (_, patience) = call.step.get_or_insert_with(|| (0, Box::pin(sleep(PATIENCE))));
                 ready!(patience.as_mut().poll(cx));
                 let problem = format!("less than {} kB more of a message came in {PATIENCE:?}", STEP >> 10);
-                Some(Err(status::failed(&Error::new(ErrorKind::Unavailable, problem))))
+                Some(Err(Failure::from(Error::new(ErrorKind::Unavailable, problem)).into()))
             }
         };
         let part = part.map(|part| {
@@ -106,7 +106,7 @@ impl http_body::Body for Bounded {
                 call.kept.become_so_much(call.messages.unfinished_after(bytes))?;
                 call.step.iter_mut().for_each(|(come, _)| *come += bytes.len());
                 if call.messages.ended > 0 {
-                    call.unread.take().map_or(Ok(()), |unread| unread.check())?;
+                    call.admission.take().map_or(Ok(()), |admission| admission.check())?;
                 }
                 // If the time is up and something has come nevertheless, it was not asked for sooner.
                 call.step.take_if(|(come, patience)| {
@@ -187,7 +187,7 @@ impl Kept {
              or try again later",
             all >> 20
         );
-        Err(status::failed(&Error::new(ErrorKind::Overloaded, problem)))
+        Err(Failure::from(Error::new(ErrorKind::Overloaded, problem)).into())
     }
 }
 
@@ -253,7 +253,7 @@ mod tests {
         parts: impl Stream<Item = Result<Vec<u8>, Infallible>> + Send + 'static,
     ) -> Bounded {
         let parts = AxumBody::from_stream(parts);
-        Room { taken: Arc::default(), most }.bound(Body::new(parts), None)
+        BodyBudget { taken: Arc::default(), most }.bound(Body::new(parts), None)
     }
 
     #[tokio::test]
@@ -271,7 +271,7 @@ mod tests {
             [(HeaderName::from_static("quorate-actor"), HeaderValue::from_static("somebody else"))];
         let frames = [Frame::data(Bytes::from(message(3))), Frame::trailers(trailers.into_iter().collect())];
         let parts = StreamBody::new(stream::iter(frames.map(Ok::<_, Status>)));
-        let mut body = Room::default().bound(Body::new(parts), None);
+        let mut body = BodyBudget::default().bound(Body::new(parts), None);
         let mut next = async || poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await;
         assert!(next().await.expect("a part").expect("there is room").is_data());
         assert!(next().await.is_none());

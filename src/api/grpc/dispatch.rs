@@ -1,12 +1,12 @@
-//! Reserving and giving back.
-//!
-//! Calls find their method here and not by the server that is generated: that would make a message of every command of a
-//! batch or a stream, which takes as long as to decide it.
+//! Decodes a call, hands it to the service, and encodes the result. The routes are generated from the protos by
+//! `proto/codegen/server.rs`.
 
 use std::convert::Infallible;
 
 use bytes::Bytes;
-use prost::Message as Protobuf;
+use futures_util::FutureExt as _;
+use futures_util::TryStreamExt as _;
+use prost::Message;
 use tonic::Request;
 use tonic::Response;
 use tonic::Status;
@@ -18,101 +18,122 @@ use tonic::codegen::http;
 use tonic::server::Grpc;
 use tower::service_fn;
 
-use super::Api;
-use super::batch::Streamed;
-use super::call::Caller;
-use super::call::Done;
-use super::status;
-use super::unfinished::Bounded;
-use crate::codec::command::Message;
+use super::body_limit::Bounded;
+use super::size_limit;
+use crate::node::deadline::deadline;
 use crate::proto::Codec;
 use crate::proto::Undecoded;
 use crate::proto::v1;
+use crate::service::Caller;
+use crate::service::Command;
+use crate::service::DEFAULT_TIMEOUT;
+use crate::service::EncodedBatch;
+use crate::service::Failure;
+use crate::service::Operation;
+use crate::service::Query;
+use crate::service::Service;
 
 type Call = http::Request<Bounded>;
 
-/// The answer to a call of any service.
 pub(super) type Answer = BoxFuture<http::Response<Body>, Infallible>;
 
-impl Api {
-    /// Answers a call of the service `Ledger`.
-    pub(super) fn ledger(self, call: Call) -> Answer {
-        match call.uri().path().strip_prefix("/quorate.v1.Ledger/") {
-            Some("Reserve") => self.unary(call, Codec::default(), Self::reserve),
-            Some("Check") => self.unary(call, Codec::default(), Self::check),
-            Some("Commit") => self.command::<_, v1::CommitResponse>(call, Message::Commit),
-            Some("Release") => self.command::<_, v1::ReleaseResponse>(call, Message::Release),
-            Some("Renew") => self.command::<_, v1::RenewResponse>(call, Message::Renew),
-            Some("Resize") => self.command::<_, v1::ResizeResponse>(call, Message::Resize),
-            Some("Batch") => self.unary(call, Undecoded, Self::batch),
-            Some("Submit") => Box::pin(async move {
-                let mut grpc = self.grpc(Undecoded);
-                let submit = service_fn(move |request| std::future::ready(self.submit(request)));
-                Ok(grpc.streaming(submit, call).await)
-            }),
-            _ => Box::pin(async { Ok(Status::unimplemented("Ledger has no such method").into_http()) }),
-        }
+#[derive(Clone)]
+pub(super) struct Adapter {
+    pub service: Service,
+    pub max_message_bytes: usize,
+}
+
+include!(concat!(env!("OUT_DIR"), "/grpc_routes.rs"));
+
+impl Adapter {
+    fn execute<C>(self, call: Call) -> Answer
+    where
+        C: Command<Response: Message + 'static> + Message + Default + 'static,
+    {
+        self.unary(call, Codec::<C::Response, C>::default(), |service, request| async move {
+            service.execute(&actor_of(&request)?, request.into_inner()).await
+        })
     }
 
-    fn grpc<C: codec::Codec>(&self, codec: C) -> Grpc<C> {
-        Grpc::new(codec).max_decoding_message_size(self.max_message_bytes)
+    fn query<Q>(self, call: Call) -> Answer
+    where
+        Q: Query<Response: Message + 'static> + Message + Default + 'static,
+    {
+        self.unary(call, Codec::<Q::Response, Q>::default(), |service, request| async move {
+            service.query(&reader_of(&request), request.into_inner()).await
+        })
+    }
+
+    /// A query that takes the request of a command, and so its actor.
+    fn dry_run<Q>(self, call: Call) -> Answer
+    where
+        Q: Query<Response: Message + 'static> + Message + Default + 'static,
+    {
+        self.unary(call, Codec::<Q::Response, Q>::default(), |service, request| async move {
+            service.query(&actor_of(&request)?, request.into_inner()).await
+        })
+    }
+
+    fn batch(self, call: Call) -> Answer {
+        self.unary(call, Undecoded, |service, request| async move {
+            service.execute(&actor_of(&request)?, EncodedBatch(request.into_inner())).await
+        })
+    }
+
+    fn submit(self, call: Call) -> Answer {
+        let mut grpc = self.grpc(Undecoded);
+        let Self { service, max_message_bytes } = self;
+        let submit = move |request: Request<Streaming<Bytes>>| {
+            let results = actor_of(&request).map(|caller| {
+                let explain = move |status| size_limit::explained_status(status, max_message_bytes);
+                Response::new(service.execute_stream(caller, request.into_inner().map_err(explain)))
+            });
+            std::future::ready(results.map_err(Status::from))
+        };
+        Box::pin(async move { Ok(grpc.streaming(service_fn(submit), call).await) })
+    }
+
+    fn watch(self, call: Call) -> Answer {
+        let mut grpc = self.grpc(Codec::<v1::WatchResponse, v1::WatchRequest>::default());
+        let watch = service_fn(move |request: Request<v1::WatchRequest>| {
+            let service = self.service.clone();
+            async move {
+                let messages = service.watch(&reader_of(&request), request.into_inner()).await?;
+                Ok(Response::new(messages.map_err(Status::from)))
+            }
+        });
+        Box::pin(async move { Ok(grpc.server_streaming(watch, call).await) })
     }
 
     fn unary<C, F>(
         self,
         call: Call,
         codec: C,
-        method: impl Fn(Self, Request<C::Decode>) -> F + Send + 'static,
+        handle: impl Fn(Service, Request<C::Decode>) -> F + Send + 'static,
     ) -> Answer
     where
         C: codec::Codec + Send + 'static,
-        F: Future<Output = Result<Response<C::Encode>, Status>> + Send,
+        F: Future<Output = Result<C::Encode, Failure>> + Send,
     {
         let mut grpc = self.grpc(codec);
-        let method = service_fn(move |request| method(self.clone(), request));
+        let method = service_fn(move |request| {
+            handle(self.service.clone(), request).map(|result| Ok(Response::new(result?)))
+        });
         Box::pin(async move { Ok(grpc.unary(method, call).await) })
     }
 
-    fn command<T, R>(self, call: Call, message: fn(T) -> Message) -> Answer
-    where
-        T: Protobuf + Default + 'static,
-        R: Protobuf + From<Done> + 'static,
-    {
-        self.unary(call, Codec::<R, T>::default(), move |api, request| async move {
-            api.run(request, message).await
-        })
+    fn grpc<C: codec::Codec>(&self, codec: C) -> Grpc<C> {
+        Grpc::new(codec).max_decoding_message_size(self.max_message_bytes)
     }
+}
 
-    async fn reserve(
-        self,
-        request: Request<v1::ReserveRequest>,
-    ) -> Result<Response<v1::ReserveResponse>, Status> {
-        if request.get_ref().mode == i32::from(v1::Mode::Check) {
-            return Box::pin(self.check(request)).await;
-        }
-        self.run(request, Message::Reserve).await
-    }
+/// The caller of a command.
+fn actor_of<T>(request: &Request<T>) -> Result<Caller, Failure> {
+    let value = |key| request.metadata().get(key).map_or(&[][..], |value| value.as_bytes());
+    Ok(Caller::new(value(v1::ACTOR_KEY), value(v1::REASON_KEY), deadline(request, DEFAULT_TIMEOUT))?)
+}
 
-    async fn check(
-        self,
-        request: Request<v1::ReserveRequest>,
-    ) -> Result<Response<v1::ReserveResponse>, Status> {
-        let caller = Caller::of(&request)?;
-        let mut message = request.into_inner();
-        if message.mode == i32::from(v1::Mode::Check) {
-            message.set_mode(v1::Mode::Strict);
-        }
-        let done = self.preview(&caller, Message::Reserve(message)).await;
-        done.map(|done| Response::new(done.into())).map_err(|failure| status::of(&failure))
-    }
-
-    async fn batch(self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
-        let caller = Caller::of(&request)?;
-        self.run_batch(&caller, request.into_inner()).await.map(Response::new)
-    }
-
-    fn submit(&self, request: Request<Streaming<Bytes>>) -> Result<Response<Streamed>, Status> {
-        let caller = Caller::of(&request)?;
-        Ok(Response::new(self.run_stream(caller, request.into_inner())))
-    }
+/// The caller of a read, whose actor is neither recorded nor validated.
+fn reader_of<T>(request: &Request<T>) -> Caller {
+    Caller::until(deadline(request, DEFAULT_TIMEOUT))
 }

@@ -1,7 +1,19 @@
-//! Which service answers a call, and what lies around all of them.
+//! The gRPC adapter.
 //!
-//! The usual router would put each call, and every part of its messages, into one more box for each thing that
-//! lies around the services.
+//! Routes by hand because axum's router boxes the future and the body once per middleware layer.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `dispatch` | from a path to an operation, and from there to the service |
+//! | `status` | failures as statuses |
+//! | `load_shed` | asks the service for admission once a request has arrived, before it is decoded |
+//! | `body_limit`, `size_limit` | the budget for partly received messages; the size of one message |
+
+mod body_limit;
+mod dispatch;
+mod load_shed;
+mod size_limit;
+mod status;
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -19,52 +31,30 @@ use tonic::codegen::http::Response;
 use tonic::service::Routes;
 use tower::Service;
 
-use super::Api;
-use super::ledger::Answer;
-use super::no_time::Unread;
-use super::too_large;
-use super::unfinished::Room;
-use super::unhurried;
+use self::body_limit::BodyBudget;
+use self::dispatch::Adapter;
+use self::dispatch::Answer;
+use self::load_shed::Admission;
 use crate::long_work::Aside;
 use crate::node::Node;
 use crate::node::deadline::Came;
-use crate::proto::v1::cluster_server;
-use crate::proto::v1::cluster_server::ClusterServer;
-use crate::proto::v1::events_server;
-use crate::proto::v1::events_server::EventsServer;
-use crate::proto::v1::ledger_server;
-use crate::proto::v1::query_server;
-use crate::proto::v1::query_server::QueryServer;
-use crate::proto::v1::quotas_server;
-use crate::proto::v1::quotas_server::QuotasServer;
+use crate::service;
 
 /// All services that clients may call.
 #[derive(Clone)]
 pub struct Services(Arc<All>);
 
 struct All {
-    api: Api,
-    quotas: QuotasServer<Api>,
-    query: QueryServer<Api>,
-    events: EventsServer<Api>,
-    cluster: ClusterServer<Api>,
+    adapter: Adapter,
     others: Routes,
-    unfinished: Room,
+    budget: BodyBudget,
 }
 
 impl Services {
     /// Those of a node, of which requests over `max_message_bytes` are refused, and others.
     pub fn new(node: &Arc<Node>, max_message_bytes: usize, others: Routes) -> Self {
-        let api = Api { node: Arc::clone(node), max_message_bytes, sent_before: Arc::default() };
-        Self(Arc::new(All {
-            api: api.clone(),
-            quotas: QuotasServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
-            query: QueryServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
-            events: EventsServer::new(api.clone()).max_decoding_message_size(max_message_bytes),
-            cluster: ClusterServer::new(api).max_decoding_message_size(max_message_bytes),
-            others,
-            unfinished: Room::default(),
-        }))
+        let adapter = Adapter { service: service::Service::new(Arc::clone(node)), max_message_bytes };
+        Self(Arc::new(All { adapter, others, budget: BodyBudget::default() }))
     }
 }
 
@@ -79,26 +69,18 @@ impl Service<Request<Body>> for Services {
 
     fn call(&mut self, mut request: Request<Body>) -> Answering {
         let all = &*self.0;
-        let came = Came(Instant::now());
-        request.extensions_mut().insert(came);
-        let unread = Unread::new(&all.api.node, came, &request);
-        let path = request.uri().path();
-        let is_short = unhurried::is_short(path);
-        let service = path.split('/').nth(1).unwrap_or_default();
-        let bounded = move |request: Request<Body>| request.map(|body| all.unfinished.bound(body, unread));
-        let answer = match service {
-            ledger_server::SERVICE_NAME => all.api.clone().ledger(bounded(request)),
-            quotas_server::SERVICE_NAME => all.quotas.clone().call(bounded(request)),
-            query_server::SERVICE_NAME => all.query.clone().call(bounded(request)),
-            events_server::SERVICE_NAME => all.events.clone().call(bounded(request)),
-            cluster_server::SERVICE_NAME => all.cluster.clone().call(bounded(request)),
-            _ => {
-                let answer = Box::pin(all.others.clone().call(request));
-                return Answering { answer: Either::Left(answer), max_message_bytes: None };
-            }
+        let Some(operation) = dispatch::operation_at(request.uri().path()) else {
+            let answer = Box::pin(all.others.clone().call(request));
+            return Answering { answer: Either::Left(answer), max_message_bytes: None };
         };
-        let answer = unhurried::answered(is_short, answer);
-        Answering { answer, max_message_bytes: Some(all.api.max_message_bytes) }
+        let received_at = Instant::now();
+        request.extensions_mut().insert(Came(received_at));
+        let admission = operation
+            .is_sheddable()
+            .then(|| Admission::new(all.adapter.service.clone(), received_at, request.headers()));
+        let request = request.map(|body| all.budget.bound(body, admission));
+        let answer = operation.schedule(all.adapter.clone().dispatch(operation, request));
+        Answering { answer, max_message_bytes: Some(all.adapter.max_message_bytes) }
     }
 }
 
@@ -115,7 +97,7 @@ impl Future for Answering {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Ok(answer) = ready!(Pin::new(&mut self.answer).poll(cx));
         Poll::Ready(Ok(match self.max_message_bytes {
-            Some(most) => too_large::explained(answer, most),
+            Some(most) => size_limit::explained(answer, most),
             None => answer,
         }))
     }

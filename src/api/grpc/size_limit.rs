@@ -7,8 +7,8 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::Response;
 
-use super::status;
 use crate::ledger::Malformed;
+use crate::service::Failure;
 
 /// The same answer, which says so when a message is too large.
 pub(super) fn explained(answer: Response<Body>, max_message_bytes: usize) -> Response<Body> {
@@ -33,5 +33,5 @@ fn status(max_message_bytes: usize) -> Status {
         "takes more than {max_message_bytes} bytes, the most that this node reads \
          (client.max_message_bytes): divide it into several"
     );
-    status::malformed(&Malformed::new("message", problem))
+    Failure::from(Malformed::new("message", problem)).into()
 }

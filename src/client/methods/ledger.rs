@@ -1,48 +1,15 @@
-//! Reserving and giving back.
+//! Changes of a hold that take their arguments one by one.
 
 use uuid::Uuid;
 
 use super::call;
 use super::command;
-use super::command_or_question;
 use crate::client::Client;
 use crate::client::ClientError;
 use crate::client::retry::Repeat;
 use crate::proto::v1::*;
 
 impl Client {
-    /// Takes all lines and all their ancestors, or nothing; other modes say what else may happen.
-    pub async fn reserve(
-        &self,
-        request_id: Uuid,
-        mut message: ReserveRequest,
-    ) -> Result<ReserveResponse, ClientError> {
-        command!(self, request_id, ledger.reserve, message)
-    }
-
-    /// What `reserve` would answer now, a denial included. Nothing is taken: a read.
-    pub async fn check(&self, message: ReserveRequest) -> Result<ReserveResponse, ClientError> {
-        call!(self, Repeat::Read, ledger.check, message)
-    }
-
-    /// Makes a hold final, or a part of it.
-    pub async fn commit(
-        &self,
-        request_id: Uuid,
-        mut message: CommitRequest,
-    ) -> Result<CommitResponse, ClientError> {
-        command_or_question!(self, request_id, ledger.commit, message)
-    }
-
-    /// Gives back what is live of a hold, or a part of it.
-    pub async fn release(
-        &self,
-        request_id: Uuid,
-        mut message: ReleaseRequest,
-    ) -> Result<ReleaseResponse, ClientError> {
-        command_or_question!(self, request_id, ledger.release, message)
-    }
-
     /// Lets a hold live for `ttl_ms` from log time now.
     pub async fn renew(
         &self,

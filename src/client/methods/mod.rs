@@ -10,8 +10,8 @@
 mod bulk;
 mod cluster;
 mod encoded;
+mod generated;
 mod ledger;
-mod quotas;
 mod reads;
 mod watch;
 

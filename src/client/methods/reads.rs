@@ -18,15 +18,6 @@ impl Client {
         call!(self, Repeat::Read, quotas.get_scope, message)
     }
 
-    /// The scopes at and below the path of the message ("" for all trees) that have its labels.
-    pub async fn list_scopes(
-        &self,
-        mut message: ListScopesRequest,
-    ) -> Result<ListScopesResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, quotas.list_scopes, message)
-    }
-
     /// The catalogue, in the order of registration.
     pub async fn list_resources(
         &self,
@@ -101,57 +92,6 @@ impl Client {
         call!(self, Repeat::Read, query.list_quotas, message)
     }
 
-    /// What is taken at and below a scope.
-    pub async fn get_usage(&self, mut message: GetUsageRequest) -> Result<GetUsageResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.get_usage, message)
-    }
-
-    /// What was taken of a quota over time.
-    pub async fn get_usage_series(
-        &self,
-        mut message: GetUsageSeriesRequest,
-    ) -> Result<GetUsageSeriesResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.get_usage_series, message)
-    }
-
-    /// The events of a quota, a hold or a job.
-    pub async fn get_history(
-        &self,
-        mut message: GetHistoryRequest,
-    ) -> Result<GetHistoryResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.get_history, message)
-    }
-
-    /// Who takes most of a quota.
-    pub async fn list_holders(
-        &self,
-        mut message: ListHoldersRequest,
-    ) -> Result<ListHoldersResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.list_holders, message)
-    }
-
-    /// How often commands were not carried out, and why.
-    pub async fn get_denials(
-        &self,
-        mut message: GetDenialsRequest,
-    ) -> Result<GetDenialsResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.get_denials, message)
-    }
-
-    /// What a client of one scope may know.
-    pub async fn get_consumer_view(
-        &self,
-        mut message: GetConsumerViewRequest,
-    ) -> Result<GetConsumerViewResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.get_consumer_view, message)
-    }
-
     /// What the node that is asked makes of the events.
     pub async fn list_projections(&self) -> Result<ListProjectionsResponse, ClientError> {
         call!(self, Repeat::Read, query.list_projections, ListProjectionsRequest {})
@@ -166,12 +106,6 @@ impl Client {
     /// One hold, live or closed not long ago.
     pub async fn get_hold(&self, hold_id: u64) -> Result<GetHoldResponse, ClientError> {
         call!(self, Repeat::Read, query.get_hold, GetHoldRequest { hold_id, read: self.read() })
-    }
-
-    /// The live holds that pass the filters of the message.
-    pub async fn list_holds(&self, mut message: ListHoldsRequest) -> Result<ListHoldsResponse, ClientError> {
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.list_holds, message)
     }
 
     /// How far the ledger has come, signed.

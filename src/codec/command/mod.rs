@@ -202,77 +202,17 @@ pub fn encode(command: &Command) -> Message {
     }
 }
 
-/// An expression for the message of any command.
-macro_rules! of_any {
-    ($message:expr, $inner:ident => $value:expr) => {
-        match $message {
-            Message::Reserve($inner) => $value,
-            message => of_any!(with_validate_only message, $inner => $value),
-        }
-    };
-    (with_validate_only $message:expr, $inner:ident => $value:expr) => {
-        match $message {
-            Message::Commit($inner) => $value,
-            Message::Release($inner) => $value,
-            Message::Renew($inner) => $value,
-            Message::Resize($inner) => $value,
-            Message::CreateScope($inner) => $value,
-            Message::UpdateScope($inner) => $value,
-            Message::MoveScope($inner) => $value,
-            Message::DeleteScope($inner) => $value,
-            Message::RegisterResource($inner) => $value,
-            Message::SetQuota($inner) => $value,
-            Message::AdjustQuota($inner) => $value,
-            Message::DeleteQuota($inner) => $value,
-            Message::LockQuota($inner) => $value,
-            Message::UnlockQuota($inner) => $value,
-            Message::OverrideQuota($inner) => $value,
-            Message::CancelSchedule($inner) => $value,
-            Message::TransferQuota($inner) => $value,
-            Message::PutTemplate($inner) => $value,
-            Message::ApplyTemplate($inner) => $value,
-            Message::ApplyPlan($inner) => $value,
-            Message::CompactEvents($inner) => $value,
-            // Check asks what it would do.
-            Message::Reserve(_) => Default::default(),
-        }
-    };
-}
-
 /// Takes the request id out of the message of a command; "" when there is none.
 pub fn take_request_id(message: &mut Message) -> String {
-    of_any!(message, inner => std::mem::take(&mut inner.request_id))
+    message.request_id_mut().map(std::mem::take).unwrap_or_default()
 }
 
 /// Takes out of the message of a command whether it is only to be validated.
 pub fn take_validate_only(message: &mut Message) -> bool {
-    of_any!(with_validate_only message, inner => std::mem::take(&mut inner.validate_only))
+    message.validate_only_mut().is_some_and(std::mem::take)
 }
 
 /// The name of the field of `BatchCommand` that has this message.
 pub fn field(message: &Message) -> &'static str {
-    match message {
-        Message::Reserve(_) => "reserve",
-        Message::Commit(_) => "commit",
-        Message::Release(_) => "release",
-        Message::Renew(_) => "renew",
-        Message::Resize(_) => "resize",
-        Message::CreateScope(_) => "create_scope",
-        Message::UpdateScope(_) => "update_scope",
-        Message::MoveScope(_) => "move_scope",
-        Message::DeleteScope(_) => "delete_scope",
-        Message::RegisterResource(_) => "register_resource",
-        Message::SetQuota(_) => "set_quota",
-        Message::AdjustQuota(_) => "adjust_quota",
-        Message::DeleteQuota(_) => "delete_quota",
-        Message::LockQuota(_) => "lock_quota",
-        Message::UnlockQuota(_) => "unlock_quota",
-        Message::OverrideQuota(_) => "override_quota",
-        Message::CancelSchedule(_) => "cancel_schedule",
-        Message::TransferQuota(_) => "transfer_quota",
-        Message::PutTemplate(_) => "put_template",
-        Message::ApplyTemplate(_) => "apply_template",
-        Message::ApplyPlan(_) => "apply_plan",
-        Message::CompactEvents(_) => "compact_events",
-    }
+    message.field_name()
 }

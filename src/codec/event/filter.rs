@@ -10,69 +10,11 @@ use crate::proto::v1;
 use crate::proto::v1::event::Body;
 
 /// The kinds of events: the names of their bodies.
-pub const KINDS: [&str; 28] = [
-    "scope_created",
-    "scope_updated",
-    "scope_moved",
-    "scope_deleted",
-    "resource_registered",
-    "quota_set",
-    "quota_deleted",
-    "quota_locked",
-    "quota_unlocked",
-    "quota_scheduled",
-    "schedule_cancelled",
-    "schedule_failed",
-    "override_switched",
-    "clock_ended",
-    "quota_transferred",
-    "transfer_returned",
-    "template_put",
-    "template_applied",
-    "reserved",
-    "committed",
-    "released",
-    "expired",
-    "renewed",
-    "resized",
-    "time_refused",
-    "rejected",
-    "unchanged",
-    "events_compacted",
-];
+pub const KINDS: [&str; Body::FIELD_NAMES.len()] = Body::FIELD_NAMES;
 
 /// The kind of a body.
 pub fn kind(body: &Body) -> &'static str {
-    match body {
-        Body::ScopeCreated(_) => "scope_created",
-        Body::ScopeUpdated(_) => "scope_updated",
-        Body::ScopeMoved(_) => "scope_moved",
-        Body::ScopeDeleted(_) => "scope_deleted",
-        Body::ResourceRegistered(_) => "resource_registered",
-        Body::QuotaSet(_) => "quota_set",
-        Body::QuotaDeleted(_) => "quota_deleted",
-        Body::QuotaLocked(_) => "quota_locked",
-        Body::QuotaUnlocked(_) => "quota_unlocked",
-        Body::QuotaScheduled(_) => "quota_scheduled",
-        Body::ScheduleCancelled(_) => "schedule_cancelled",
-        Body::ScheduleFailed(_) => "schedule_failed",
-        Body::OverrideSwitched(_) => "override_switched",
-        Body::ClockEnded(_) => "clock_ended",
-        Body::QuotaTransferred(_) => "quota_transferred",
-        Body::TransferReturned(_) => "transfer_returned",
-        Body::TemplatePut(_) => "template_put",
-        Body::TemplateApplied(_) => "template_applied",
-        Body::Reserved(_) => "reserved",
-        Body::Committed(_) => "committed",
-        Body::Released(_) => "released",
-        Body::Expired(_) => "expired",
-        Body::Renewed(_) => "renewed",
-        Body::Resized(_) => "resized",
-        Body::TimeRefused(_) => "time_refused",
-        Body::Rejected(_) => "rejected",
-        Body::Unchanged(_) => "unchanged",
-        Body::EventsCompacted(_) => "events_compacted",
-    }
+    body.field_name()
 }
 
 /// What events must be to be wanted; the default wants all.

@@ -7,8 +7,6 @@
 //! | `Happened` | its body, of those that a fold asks for |
 //! | `Touched` | what it touched |
 
-use std::ops::RangeInclusive;
-
 use prost::Message as _;
 use rust_decimal::Decimal;
 
@@ -21,6 +19,7 @@ use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::ledger::event::Part;
 use crate::proto::v1;
+use crate::proto::v1::event::Body;
 
 /// An event in its bytes.
 #[derive(Debug, Clone)]
@@ -51,9 +50,8 @@ pub struct Stored<'a> {
     body: (u32, &'a [u8]),
 }
 
-/// The fields of an event that are looked into later.
+/// The field of an event with what it touched.
 const TOUCHED: u32 = 8;
-const BODIES: RangeInclusive<u32> = 16..=43;
 
 impl<'a> Stored<'a> {
     /// An event from its bytes.
@@ -87,7 +85,7 @@ impl<'a> Stored<'a> {
                 10 => event.reason = fields.bytes()?,
                 11 => event.command = Some(fields.bytes()?),
                 12 => event.batch = Some(fields.bytes()?),
-                body if BODIES.contains(&body) => event.body = (body, fields.bytes()?),
+                body if Body::is_field(body) => event.body = (body, fields.bytes()?),
                 _ => {}
             }
         }
@@ -154,13 +152,13 @@ impl<'a> Gist<'a> {
         let (field, body) = self.body;
         let message = |error: prost::DecodeError| Corrupt::new(WHAT, error);
         Ok(match field {
-            18 => Happened::ScopeMoved(Box::decode(body).map_err(message)?),
-            20 => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
-            34 => Happened::Reserved(self.reserved(body)?),
-            35 | 38 | 39 => changed(body, false)?,
-            36 | 37 => changed(body, true)?,
-            40 => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),
-            41 => Happened::Rejected(Box::decode(body).map_err(message)?),
+            Body::SCOPE_MOVED => Happened::ScopeMoved(Box::decode(body).map_err(message)?),
+            Body::RESOURCE_REGISTERED => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
+            Body::RESERVED => Happened::Reserved(self.reserved(body)?),
+            Body::COMMITTED | Body::RENEWED | Body::RESIZED => changed(body, false)?,
+            Body::RELEASED | Body::EXPIRED => changed(body, true)?,
+            Body::TIME_REFUSED => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),
+            Body::REJECTED => Happened::Rejected(Box::decode(body).map_err(message)?),
             _ => Happened::Other,
         })
     }

@@ -1,0 +1,95 @@
+//! Dispatch on the server: from a gRPC path to an operation, and from a request to its handler.
+
+use protox::prost_reflect::DescriptorPool;
+
+use super::camel_case;
+use super::lines;
+use super::oneof_fields;
+use super::rpc::Kind;
+use super::rpc::Rpc;
+use super::type_of;
+
+/// The enum `Operation`, and `Command` or `Query` for each request. A ledger command needs no handler; any other
+/// RPC needs a method of `Service` with its name.
+pub fn operations(rpcs: &[Rpc]) -> String {
+    let variants = lines(rpcs, |rpc| format!("{},", rpc.name()));
+    let handlers = lines(rpcs, |rpc| {
+        let by_name = format!("service.{}(caller, self)", rpc.function());
+        let (name, function, body) = match &rpc.kind {
+            Kind::Ledger(field) => {
+                let message = format!("Message::{}(self.into())", camel_case(field.name()));
+                ("Command", "execute", format!("service.run(caller, {message})"))
+            }
+            Kind::Admin => ("Command", "execute", by_name),
+            Kind::Query => ("Query", "answer", by_name),
+            Kind::Bulk => return String::new(),
+        };
+        format!(
+            "#[allow(clippy::useless_conversion)]
+            impl {name} for {request} {{
+                type Response = {response};
+                fn {function}(self, service: &Service, caller: &Caller)
+                    -> impl Future<Output = Result<Self::Response, Failure>> + Send {{ {body} }}
+            }}",
+            request = rpc.request(),
+            response = rpc.response(),
+        )
+    });
+    format!(
+        "/// One per public RPC.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub(crate) enum Operation {{\n{variants}}}\n{handlers}"
+    )
+}
+
+/// Within a batch a command is answered by the field of `BatchResult` that has the response type of its RPC.
+pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
+    let results = oneof_fields(pool, "BatchResult", "result");
+    let arms = lines(oneof_fields(pool, "BatchCommand", "command"), |command| {
+        let variant = camel_case(command.name());
+        let rpc = rpcs.iter().find(|rpc| matches!(&rpc.kind, Kind::Ledger(field) if *field == command));
+        let Some(rpc) = rpc else {
+            let has_id = type_of(&command).get_field_by_name("request_id").is_some();
+            assert!(!has_id, "the command {variant} has no RPC");
+            return format!("Command::{variant}(_) => unreachable!(\"clients cannot send it\"),");
+        };
+        let result = results.iter().find(|result| type_of(result) == rpc.method.output());
+        let result =
+            result.unwrap_or_else(|| panic!("BatchResult has no field for the response of {variant}"));
+        let (result, response) = (camel_case(result.name()), rpc.response());
+        format!("Command::{variant}(_) => |result| Answer::{result}({response}::from(result).into()),")
+    });
+    format!(
+        "/// How a command of a batch is answered.
+        #[allow(clippy::useless_conversion)]
+        pub(super) fn shape(command: &Command) -> Shape {{ match command {{
+            {arms}Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
+        }} }}\n"
+    )
+}
+
+pub fn grpc_routes(rpcs: &[Rpc]) -> String {
+    let paths = lines(rpcs, |rpc| {
+        let (service, name) = (rpc.method.parent_service(), rpc.name());
+        format!("\"/{}/{name}\" => Operation::{name},", service.full_name())
+    });
+    let arms = lines(rpcs, |rpc| {
+        let method = match rpc.kind {
+            Kind::Ledger(_) | Kind::Admin => format!("execute::<{}>", rpc.request()),
+            Kind::Query if rpc.has_field("request_id") => format!("dry_run::<{}>", rpc.request()),
+            Kind::Query => format!("query::<{}>", rpc.request()),
+            Kind::Bulk => rpc.function(),
+        };
+        format!("Operation::{} => self.{method}(call),", rpc.name())
+    });
+    format!(
+        "pub(super) fn operation_at(path: &str) -> Option<Operation> {{
+            Some(match path {{\n{paths}_ => return None }})
+        }}
+        impl Adapter {{
+            pub(super) fn dispatch(self, operation: Operation, call: Call) -> Answer {{
+                match operation {{\n{arms}}}
+            }}
+        }}\n"
+    )
+}

@@ -1,0 +1,54 @@
+//! Names and field numbers of the oneofs `BatchCommand.command` and `Event.body`.
+
+use protox::prost_reflect::DescriptorPool;
+use protox::prost_reflect::FieldDescriptor;
+
+use super::camel_case;
+use super::lines;
+use super::oneof_fields;
+use super::type_of;
+
+pub fn generate(pool: &DescriptorPool) -> String {
+    commands(&oneof_fields(pool, "BatchCommand", "command")) + &events(&oneof_fields(pool, "Event", "body"))
+}
+
+fn commands(fields: &[FieldDescriptor]) -> String {
+    let accessor = |name: &str, type_name: &str| {
+        let arms = lines(fields, |field| {
+            let variant = camel_case(field.name());
+            match type_of(field).get_field_by_name(name) {
+                Some(_) => format!("Self::{variant}(message) => Some(&mut message.{name}),"),
+                None => format!("Self::{variant}(_) => None,"),
+            }
+        });
+        format!(
+            "pub(crate) fn {name}_mut(&mut self) -> Option<&mut {type_name}> {{ match self {{\n{arms}}} }}"
+        )
+    };
+    let (request_id, validate_only) = (accessor("request_id", "String"), accessor("validate_only", "bool"));
+    format!("impl v1::batch_command::Command {{\n{}\n{request_id}\n{validate_only}\n}}\n", field_name(fields))
+}
+
+fn events(fields: &[FieldDescriptor]) -> String {
+    let names = lines(fields, |field| format!("{:?},", field.name()));
+    let constants = lines(fields, |field| {
+        format!("pub(crate) const {}: u32 = {};", field.name().to_ascii_uppercase(), field.number())
+    });
+    let numbers: Vec<_> = fields.iter().map(|field| field.number().to_string()).collect();
+    format!(
+        "impl v1::event::Body {{
+            pub(crate) const FIELD_NAMES: [&str; {count}] = [\n{names}];
+            {constants}
+            pub(crate) const fn is_field(number: u32) -> bool {{ matches!(number, {numbers}) }}
+            {field_name}
+        }}\n",
+        count = fields.len(),
+        numbers = numbers.join(" | "),
+        field_name = field_name(fields),
+    )
+}
+
+fn field_name(fields: &[FieldDescriptor]) -> String {
+    let arms = lines(fields, |field| format!("Self::{}(_) => {:?},", camel_case(field.name()), field.name()));
+    format!("pub(crate) fn field_name(&self) -> &'static str {{ match self {{\n{arms}}} }}")
+}

@@ -1,0 +1,216 @@
+//! Why a call fails, and the code, reason and message that every transport reports for it.
+//!
+//! Codes are those of `google.rpc.Code`, which results within a batch carry too.
+
+use tonic::Code;
+
+use crate::codec::rejection;
+use crate::describe;
+use crate::ledger::Malformed;
+use crate::ledger::Rejection;
+use crate::ledger::Revision;
+use crate::node;
+use crate::node::ErrorKind;
+use crate::node::watch::NoEvents;
+use crate::proto::v1;
+
+const MALFORMED: &str = "MALFORMED";
+
+#[derive(Debug)]
+pub(crate) enum Failure {
+    /// Bad input, found before the log.
+    Malformed(Malformed),
+    /// The ledger decided against it, or does not have what a query names.
+    Rejected {
+        rejection: Box<Rejection>,
+        /// Of a denial, when they were asked for: per blocking quota.
+        holders: Vec<Vec<v1::Holder>>,
+        revision: Revision,
+        replayed: bool,
+    },
+    /// Not done, or not known to be.
+    Failed(node::Error),
+    /// The events that a reader wants are not there.
+    NoEvents(NoEvents),
+    /// A batch, or a command of a stream, is not valid protobuf.
+    Undecodable(prost::DecodeError),
+    /// A stream of commands ends because one of them has no outcome.
+    Interrupted,
+}
+
+impl From<Malformed> for Failure {
+    fn from(error: Malformed) -> Self {
+        Self::Malformed(error)
+    }
+}
+
+impl From<node::Error> for Failure {
+    fn from(error: node::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<NoEvents> for Failure {
+    fn from(error: NoEvents) -> Self {
+        match error {
+            NoEvents::Failed(error) => Self::Failed(error),
+            error => Self::NoEvents(error),
+        }
+    }
+}
+
+pub(crate) struct ErrorDetail {
+    pub code: Code,
+    /// For programs; "" when the outcome of a command is unknown.
+    pub reason: &'static str,
+    /// For people.
+    pub message: String,
+}
+
+impl Failure {
+    pub(super) fn rejected(rejection: Box<Rejection>, revision: Revision, replayed: bool) -> Self {
+        Self::Rejected { rejection, holders: Vec::new(), revision, replayed }
+    }
+
+    /// A query names something that is not there at a revision.
+    pub(super) fn not_found(rejection: Rejection, revision: Revision) -> Self {
+        Self::rejected(Box::new(rejection), revision, false)
+    }
+
+    /// The whole message of a rejection; `None` when there is none.
+    pub(crate) fn rejection(&self) -> Option<v1::Rejection> {
+        let (rejection, holders) = match self {
+            Self::Malformed(error) => return Some(rejection::encode(&Rejection::Malformed(error.clone()))),
+            Self::Rejected { rejection, holders, .. } => (rejection, holders),
+            Self::Failed(_) | Self::NoEvents(_) | Self::Undecodable(_) | Self::Interrupted => return None,
+        };
+        let mut message = rejection::encode(rejection);
+        if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
+            for (blocking, holders) in denied.blocking.iter_mut().zip(holders) {
+                blocking.largest_holders.clone_from(holders);
+            }
+        }
+        Some(message)
+    }
+
+    /// With a message of at most so many characters.
+    pub(crate) fn detail(&self, characters: usize) -> ErrorDetail {
+        let (code, reason, message) = match self {
+            Self::Malformed(error) => {
+                let rejection = rejection::encode(&Rejection::Malformed(error.clone()));
+                (Code::InvalidArgument, MALFORMED, describe::sentence(&rejection))
+            }
+            Self::Rejected { rejection, .. } => {
+                let mut message = rejection::encode(rejection);
+                // Text is longer than the message that it describes, so the rest would be cut anyway.
+                rejection::shorten(&mut message, characters);
+                (code(rejection), reason(rejection), describe::sentence(&message))
+            }
+            Self::Failed(error) | Self::NoEvents(NoEvents::Failed(error)) => {
+                (error.kind.code(), failure_reason(error.kind), error.problem.clone())
+            }
+            Self::NoEvents(error @ NoEvents::Compacted { .. }) => {
+                (Code::OutOfRange, "EVENTS_COMPACTED", error.to_string())
+            }
+            Self::NoEvents(error @ NoEvents::NotReached { .. }) => {
+                (Code::OutOfRange, "REVISION_NOT_REACHED", error.to_string())
+            }
+            Self::Undecodable(error) => (Code::Internal, "", error.to_string()),
+            Self::Interrupted => {
+                let problem = "a command has no outcome, and those after it were not tried; send them again in \
+                               another stream, under the same request ids";
+                (Code::Unavailable, "", problem.to_owned())
+            }
+        };
+        ErrorDetail { code, reason, message: truncate(&message, characters) }
+    }
+}
+
+/// At most so many characters, and an ellipsis if there were more.
+pub(crate) fn truncate(text: &str, characters: usize) -> String {
+    match text.char_indices().nth(characters) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+fn failure_reason(kind: ErrorKind) -> &'static str {
+    match kind {
+        ErrorKind::Unavailable => "",
+        ErrorKind::Overloaded => "OVERLOADED",
+        ErrorKind::Untried => "NOT_TRIED",
+        ErrorKind::Refused => "REFUSED",
+        ErrorKind::Invalid => "INVALID",
+        ErrorKind::Compacted { .. } => "HISTORY_COMPACTED",
+        ErrorKind::NotYet => "NOT_YET",
+        ErrorKind::NoRoom { .. } => "DISK_NEARLY_FULL",
+        ErrorKind::Fault => "FAULT",
+    }
+}
+
+fn code(rejection: &Rejection) -> Code {
+    match rejection {
+        Rejection::Malformed(_) => Code::InvalidArgument,
+        Rejection::UnknownScopes(_)
+        | Rejection::UnknownResources(_)
+        | Rejection::UnknownQuotas(_)
+        | Rejection::UnknownHold(_)
+        | Rejection::UnknownTemplate(_)
+        | Rejection::UnknownSchedule { .. } => Code::NotFound,
+        Rejection::ScopeExists(_) | Rejection::ResourceExists(_) => Code::AlreadyExists,
+        Rejection::HoldClosed { .. }
+        | Rejection::HoldTooSmall { .. }
+        | Rejection::HasChildren { .. }
+        | Rejection::InUse(_)
+        | Rejection::OnLoan(_)
+        | Rejection::Locked(_)
+        | Rejection::SchemaConflict { .. }
+        | Rejection::ScheduleConflict { .. }
+        | Rejection::TransferNotAllowed(_)
+        | Rejection::TtlTooLong { .. }
+        | Rejection::LimitConflict { .. }
+        | Rejection::BelowUse(_)
+        | Rejection::RequestIdReused { .. }
+        | Rejection::RequestIdExpired { .. } => Code::FailedPrecondition,
+        Rejection::VersionMismatch(_)
+        | Rejection::TemplateVersionMismatch { .. }
+        | Rejection::SequenceMismatch(_) => Code::Aborted,
+        Rejection::Denied(_) => Code::ResourceExhausted,
+        Rejection::Uncountable(_) => Code::OutOfRange,
+        Rejection::PartFailed { rejection, .. } => code(rejection),
+    }
+}
+
+fn reason(rejection: &Rejection) -> &'static str {
+    match rejection {
+        Rejection::Malformed(_) => MALFORMED,
+        Rejection::UnknownScopes(_) => "UNKNOWN_SCOPE",
+        Rejection::UnknownResources(_) => "UNKNOWN_RESOURCE",
+        Rejection::UnknownQuotas(_) => "UNKNOWN_QUOTA",
+        Rejection::UnknownHold(_) => "UNKNOWN_HOLD",
+        Rejection::UnknownTemplate(_) => "UNKNOWN_TEMPLATE",
+        Rejection::UnknownSchedule { .. } => "UNKNOWN_SCHEDULE",
+        Rejection::ScopeExists(_) => "SCOPE_EXISTS",
+        Rejection::ResourceExists(_) => "RESOURCE_EXISTS",
+        Rejection::HoldClosed { .. } => "HOLD_CLOSED",
+        Rejection::HoldTooSmall { .. } => "HOLD_TOO_SMALL",
+        Rejection::HasChildren { .. } => "HAS_CHILDREN",
+        Rejection::InUse(_) => "IN_USE",
+        Rejection::OnLoan(_) => "ON_LOAN",
+        Rejection::Locked(_) => "LOCKED",
+        Rejection::VersionMismatch(_) => "VERSION_MISMATCH",
+        Rejection::TemplateVersionMismatch { .. } => "TEMPLATE_VERSION_MISMATCH",
+        Rejection::SequenceMismatch(_) => "SEQUENCE_MISMATCH",
+        Rejection::SchemaConflict { .. } => "SCHEMA_CONFLICT",
+        Rejection::ScheduleConflict { .. } => "SCHEDULE_CONFLICT",
+        Rejection::TransferNotAllowed(_) => "TRANSFER_NOT_ALLOWED",
+        Rejection::TtlTooLong { .. } => "TTL_TOO_LONG",
+        Rejection::LimitConflict { .. } => "LIMIT_CONFLICT",
+        Rejection::BelowUse(_) => "BELOW_USE",
+        Rejection::Denied(_) => "DENIED",
+        Rejection::Uncountable(_) => "UNCOUNTABLE",
+        Rejection::RequestIdReused { .. } => "REQUEST_ID_REUSED",
+        Rejection::RequestIdExpired { .. } => "REQUEST_ID_EXPIRED",
+        Rejection::PartFailed { rejection, .. } => reason(rejection),
+    }
+}

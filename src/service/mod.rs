@@ -1,0 +1,88 @@
+//! The one door to a node, whatever the transport: [`Service::execute`], [`Service::query`] and
+//! [`Service::watch`], on behalf of a [`Caller`].
+//!
+//! An adapter finds the [`Operation`] of a call, asks [`Service::admit`] before it decodes the request, runs the
+//! call under [`Operation::schedule`], and encodes the response or the [`Failure`]. Requests and responses are the
+//! messages of the protos. Nothing here knows of headers, paths or connections.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `operation` | the operations, and the handler of each request; generated |
+//! | `caller`, `failure` | who asks; why a call fails |
+//! | `admission`, `offload` | load shedding; keeping slow calls off the workers |
+//! | `command`, `response` | one ledger command, decided or as a dry run; its response |
+//! | `batch`, `results` | batches and streams of commands; their encoded results |
+//! | `quotas`, `query`, `usage` | reads of the state |
+//! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
+//! | `cluster` | status and membership |
+//! | `read`, `page`, `walk` | read consistency; pagination; scopes in path order |
+//!
+//! Bad input is refused here with the field named, before anything is proposed.
+
+mod admission;
+mod batch;
+mod caller;
+mod cluster;
+mod command;
+mod events;
+mod failure;
+mod offload;
+mod operation;
+mod page;
+mod projections;
+mod proofs;
+mod query;
+mod quotas;
+mod read;
+mod response;
+mod results;
+mod usage;
+mod walk;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(crate) use self::batch::EncodedBatch;
+pub(crate) use self::caller::Caller;
+pub(crate) use self::failure::ErrorDetail;
+pub(crate) use self::failure::Failure;
+pub(crate) use self::failure::truncate;
+pub(crate) use self::operation::Command;
+pub(crate) use self::operation::Operation;
+pub(crate) use self::operation::Query;
+use crate::codec::command::sent::SentBefore;
+use crate::node::Node;
+
+/// The timeout of a caller that sets none.
+pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Answers the clients of one node. Clones share everything.
+#[derive(Clone)]
+pub(crate) struct Service {
+    node: Arc<Node>,
+    decode_cache: SentBefore,
+}
+
+impl Service {
+    pub(crate) fn new(node: Arc<Node>) -> Self {
+        Self { node, decode_cache: Arc::default() }
+    }
+
+    /// Carries out a request that may change something.
+    pub(crate) fn execute<C: Command>(
+        &self,
+        caller: &Caller,
+        command: C,
+    ) -> impl Future<Output = Result<C::Response, Failure>> + Send {
+        command.execute(self, caller)
+    }
+
+    /// Answers a request that has no side effects.
+    pub(crate) fn query<Q: Query>(
+        &self,
+        caller: &Caller,
+        query: Q,
+    ) -> impl Future<Output = Result<Q::Response, Failure>> + Send {
+        query.answer(self, caller)
+    }
+}

@@ -1,0 +1,30 @@
+//! The operations of the API and the handler of each, generated from the protos by `proto/codegen/server.rs`.
+
+use super::Caller;
+use super::Failure;
+use super::Service;
+use crate::codec::command::Message;
+
+/// A request for [`Service::execute`].
+pub(crate) trait Command {
+    type Response;
+
+    fn execute(
+        self,
+        service: &Service,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<Self::Response, Failure>> + Send;
+}
+
+/// A request for [`Service::query`].
+pub(crate) trait Query {
+    type Response;
+
+    fn answer(
+        self,
+        service: &Service,
+        caller: &Caller,
+    ) -> impl Future<Output = Result<Self::Response, Failure>> + Send;
+}
+
+include!(concat!(env!("OUT_DIR"), "/operations.rs"));
