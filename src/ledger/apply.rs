@@ -5,7 +5,6 @@ use super::bulk;
 use super::decide;
 use super::decide::Context;
 use super::decide::Decision;
-use super::decide::decide;
 use super::event::Body;
 use super::event::Cause;
 use super::event::Event;
@@ -174,7 +173,9 @@ fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Ve
         Some(Err(decision)) => *decision,
         None => {
             let cx = Context { state, now, actor: &request.actor, places_later: false };
-            decide(cx, &request.command)
+            request
+                .command
+                .decide(cx)
                 .unwrap_or_else(|rejection| decide::rejected(request.command.name(), rejection))
         }
     };

@@ -135,7 +135,7 @@ impl Parts<'_> {
     }
 
     fn run(&mut self, command: &Command) -> Done {
-        let decision = decide::decide(self.context(), command)?;
+        let decision = command.decide(self.context())?;
         // A document has no part for what is so already; a batch has one for every command.
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());

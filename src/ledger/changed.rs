@@ -195,8 +195,7 @@ impl Changed {
     /// All of them, with accounts apart that were only counted; `count_at` looks at one of them.
     pub(super) fn take_apart(&mut self, count_at: impl Fn(ScopeId, ResourceId) -> Count) -> Changes {
         let rows = self.take_rows();
-        let before = |first| rows.partition_point(|key| *key < first);
-        let accounts = &rows[before(RowKey::Account(ScopeId(0), ResourceId(0)))..before(RowKey::Transfer(0))];
+        let accounts = &rows[RowKey::accounts_in(&rows)];
         let mut counted = Vec::with_capacity(self.counted.len());
         for ((scope, resource), count) in self.counted.drain(..).zip(self.counts.drain(..)) {
             if accounts.binary_search(&RowKey::Account(scope, resource)).is_err() {

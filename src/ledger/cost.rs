@@ -1,8 +1,11 @@
 //! How much work a command is, before it is decided: so that a few which are about much do not keep all others
 //! waiting. An estimate; nothing that is decided depends on it.
 
+use super::command::ApplyTemplate;
 use super::command::Command;
+use super::command::Plan;
 use super::command::PlannedScope;
+use super::command::TransferQuota;
 use super::name::Name;
 use super::name::Path;
 use super::scope::Scope;
@@ -18,33 +21,33 @@ const COUNTED: usize = 1_024;
 /// be one for which none is looked at.
 const SHARE: usize = 4;
 
+/// How much of the state a command may have to visit.
+pub(super) enum Cost<'a> {
+    /// What it names, and the scopes above that.
+    Small,
+    /// A scope and everything below it.
+    Subtree(&'a Path),
+    /// The nearest limits below a quota.
+    Limits(&'a Path, &'a Name),
+    Transfer(&'a TransferQuota),
+    Template(&'a ApplyTemplate),
+    Plan(&'a Plan),
+    Each(&'a [Command]),
+    /// Every scope and every hold.
+    Ledger,
+}
+
 impl Command {
     /// Whether no more is looked at for it than what it names, and the scopes above that.
     pub fn is_small(&self) -> bool {
-        match self {
-            Self::CreateScope(_)
-            | Self::RegisterResource(_)
-            | Self::DeleteQuota(_)
-            | Self::LockQuota(_)
-            | Self::UnlockQuota(_)
-            | Self::PutTemplate(_)
-            | Self::Reserve(_)
-            | Self::Commit(_)
-            | Self::Release(_)
-            | Self::Renew(_)
-            | Self::Resize(_)
-            | Self::CompactEvents(_) => true,
-            Self::UpdateScope(_)
-            | Self::MoveScope(_)
-            | Self::DeleteScope(_)
-            | Self::SetQuota(_)
-            | Self::AdjustQuota(_)
-            | Self::OverrideQuota(_)
-            | Self::CancelSchedule(_)
-            | Self::TransferQuota(_)
-            | Self::ApplyTemplate(_)
-            | Self::ApplyPlan(_)
-            | Self::Batch(_) => false,
+        matches!(self.cost(), Cost::Small)
+    }
+
+    /// Whether deciding it may take so long that it should be offloaded.
+    pub(crate) fn may_take_long(&self) -> bool {
+        match self.cost() {
+            Cost::Small | Cost::Limits(..) | Cost::Transfer(_) => false,
+            Cost::Subtree(_) | Cost::Template(_) | Cost::Plan(_) | Cost::Each(_) | Cost::Ledger => true,
         }
     }
 }
@@ -53,30 +56,20 @@ impl State {
     /// As how many small commands one counts: at least as one, and at most as `most`. Looks at no more scopes than
     /// there are `looks` left; when there are none, it may be about any number.
     pub fn effort(&self, command: &Command, most: usize, looks: &mut usize) -> usize {
-        let effort = match command {
-            small if small.is_small() => 1,
-            Command::UpdateScope(update) if update.schema.is_none() && update.child_policy.is_none() => 1,
-            Command::UpdateScope(update) => self.size(&update.path, most, looks),
-            Command::MoveScope(scope) => self.size(&scope.from, most, looks),
-            Command::DeleteScope(scope) => self.size(&scope.path, most, looks),
-            // It fits what lies below already.
-            Command::AdjustQuota(quota) if quota.delta.is_sign_positive() => 1,
-            Command::AdjustQuota(quota) => self.limits(&quota.scope, &quota.resource, most, looks),
-            Command::SetQuota(quota) => self.limits(&quota.scope, &quota.resource, most, looks),
-            Command::OverrideQuota(quota) => self.limits(&quota.scope, &quota.resource, most, looks),
-            Command::CancelSchedule(quota) => self.limits(&quota.scope, &quota.resource, most, looks),
-            Command::TransferQuota(transfer) => {
+        let effort = match command.cost() {
+            Cost::Small => 1,
+            Cost::Subtree(path) => self.size(path, most, looks),
+            Cost::Limits(scope, resource) => self.limits(scope, resource, most, looks),
+            Cost::Transfer(transfer) => {
                 let sides = [&transfer.from, &transfer.to];
                 sides.map(|scope| self.limits(scope, &transfer.resource, most, looks)).iter().sum()
             }
-            Command::ApplyTemplate(apply) => self.applied(&apply.scope, &apply.template, most, looks),
-            Command::ApplyPlan(plan) => {
+            Cost::Template(apply) => self.applied(&apply.scope, &apply.template, most, looks),
+            Cost::Plan(plan) => {
                 plan.size() + sum(plan.scopes.iter(), most, |scope| self.planned(scope, most, looks))
             }
-            Command::Batch(batch) => {
-                sum(batch.commands().iter(), most, |command| self.effort(command, most, looks))
-            }
-            _ => unreachable!("the others are small"),
+            Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
+            Cost::Ledger => 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT,
         };
         effort.clamp(1, most)
     }

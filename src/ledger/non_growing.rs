@@ -12,35 +12,29 @@ use super::hold::HoldId;
 use super::hold::HoldLine;
 use super::state::State;
 
+/// Whether a command takes or adds.
+pub(super) enum Grows<'a> {
+    /// It gives back, ends or removes something.
+    Never,
+    Always,
+    /// If it names more than the hold has reserved.
+    BeyondHeld(HoldId, &'a [HoldAmount]),
+    /// If it names more than the hold has reserved and committed.
+    BeyondLive(HoldId, &'a [HoldAmount]),
+    /// If one of these does.
+    Any(&'a [Command]),
+}
+
 impl State {
     /// Whether a command gives back, ends or removes something, or leaves as much taken as there is. The
     /// others take or add. Of several commands under one request id each must.
     pub fn gives_back(&self, command: &Command) -> bool {
-        match command {
-            Command::Release(_)
-            | Command::Renew(_)
-            | Command::DeleteScope(_)
-            | Command::DeleteQuota(_)
-            | Command::LockQuota(_)
-            | Command::CancelSchedule(_)
-            | Command::CompactEvents(_) => true,
-            // What is held becomes used; beyond that it takes.
-            Command::Commit(commit) => self.has_enough(commit.hold, &commit.lines, |line| line.held),
-            Command::Resize(resize) => self.has_enough(resize.hold, &resize.lines, HoldLine::live),
-            Command::Batch(batch) => batch.commands().iter().all(|command| self.gives_back(command)),
-            Command::CreateScope(_)
-            | Command::UpdateScope(_)
-            | Command::MoveScope(_)
-            | Command::RegisterResource(_)
-            | Command::SetQuota(_)
-            | Command::AdjustQuota(_)
-            | Command::UnlockQuota(_)
-            | Command::OverrideQuota(_)
-            | Command::TransferQuota(_)
-            | Command::PutTemplate(_)
-            | Command::ApplyTemplate(_)
-            | Command::ApplyPlan(_)
-            | Command::Reserve(_) => false,
+        match command.grows() {
+            Grows::Never => true,
+            Grows::Always => false,
+            Grows::BeyondHeld(hold, lines) => self.has_enough(hold, lines, |line| line.held),
+            Grows::BeyondLive(hold, lines) => self.has_enough(hold, lines, HoldLine::live),
+            Grows::Any(commands) => commands.iter().all(|command| self.gives_back(command)),
         }
     }
 

@@ -3,6 +3,7 @@
 //! A row is a value of one key; all rows together are the whole state, in one order. This file
 //! knows rows, not bytes: their encoding is the codec's.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::LogTime;
@@ -58,6 +59,15 @@ pub enum RowKey {
     Closed(Revision),
     /// A decided request.
     Request(RequestId),
+}
+
+impl RowKey {
+    /// Where the accounts stand among ascending keys.
+    pub(crate) fn accounts_in(keys: &[Self]) -> Range<usize> {
+        let first = Self::Account(ScopeId(u32::MIN), ResourceId(u32::MIN));
+        let last = Self::Account(ScopeId(u32::MAX), ResourceId(u32::MAX));
+        keys.partition_point(|key| *key < first)..keys.partition_point(|key| *key <= last)
+    }
 }
 
 /// The content of a row.

@@ -15,13 +15,12 @@ use crate::ledger;
 use crate::ledger::Command;
 use crate::ledger::Grant;
 use crate::ledger::Malformed;
-use crate::ledger::Name;
 use crate::ledger::Outcome;
-use crate::ledger::Path;
 use crate::ledger::Rejection;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::command::Subject;
 use crate::ledger::holders::Holder;
 use crate::long_work::aside;
 use crate::proto::v1;
@@ -176,25 +175,14 @@ fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Opti
         message.fingerprint.clear();
         message
     });
-    let quota = subject(command).and_then(|(scope, resource)| {
-        view::quota(state, state.scope_at(scope)?, state.resource_id(resource)?)
-    });
-    Preview { events: events.collect(), quota }
-}
-
-/// The quota that a command is about, if it is about one.
-fn subject(command: &Command) -> Option<(&Path, &Name)> {
-    match command {
-        Command::SetQuota(command) => Some((&command.scope, &command.resource)),
-        Command::AdjustQuota(command) => Some((&command.scope, &command.resource)),
-        Command::DeleteQuota(command) => Some((&command.scope, &command.resource)),
-        Command::LockQuota(command) => Some((&command.scope, &command.resource)),
-        Command::UnlockQuota(command) => Some((&command.scope, &command.resource)),
-        Command::OverrideQuota(command) => Some((&command.scope, &command.resource)),
-        Command::CancelSchedule(command) => Some((&command.scope, &command.resource)),
-        Command::TransferQuota(command) => Some((&command.from, &command.resource)),
+    let quota = match command.subject() {
+        Subject::Quota(scope, resource) => {
+            let found = state.scope_at(scope).zip(state.resource_id(resource));
+            found.and_then(|(scope, resource)| view::quota(state, scope, resource))
+        }
         _ => None,
-    }
+    };
+    Preview { events: events.collect(), quota }
 }
 
 /// A request of the ledger from the message of a client.

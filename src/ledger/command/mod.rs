@@ -3,21 +3,23 @@
 //!
 //! | file | subject |
 //! |---|---|
+//! | `declaration` | every command, with all that the rest of the program asks about it |
 //! | `tree` | scopes, their labels, and what holds for a tree |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold` | reservations and what becomes of them |
 //! | `template` | policies by the dozen |
 //! | `plan` | a whole tree as one document |
 
+mod declaration;
 pub mod hold;
 pub mod plan;
 pub mod policy;
 pub mod template;
 pub mod tree;
 
-use super::Revision;
 use super::rejection::Malformed;
-use super::resource::Resource;
+pub use declaration::Command;
+pub use declaration::Subject;
 pub use hold::Commit;
 pub use hold::HoldAmount;
 pub use hold::Line;
@@ -53,89 +55,6 @@ pub const MAX_REASON: usize = 256;
 
 /// Most commands of one batch, and most changes of one plan.
 pub const MAX_BATCH: usize = 8192;
-
-/// One thing to do. What is large and rare is boxed: there are thousands of them in a log entry, and most are
-/// reservations.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Command {
-    /// Makes a scope.
-    CreateScope(CreateScope),
-    /// Changes the labels of a scope, or what holds for a tree.
-    UpdateScope(UpdateScope),
-    /// Moves a scope with everything below it.
-    MoveScope(MoveScope),
-    /// Removes a scope on which nothing is taken.
-    DeleteScope(DeleteScope),
-    /// Adds to the catalogue.
-    RegisterResource(Resource),
-    /// Makes a quota or changes its policy.
-    SetQuota(Box<SetQuota>),
-    /// Adds to or takes from a limit.
-    AdjustQuota(AdjustQuota),
-    /// Removes a quota; its counters go on.
-    DeleteQuota(DeleteQuota),
-    /// Admits nothing new until unlocked.
-    LockQuota(LockQuota),
-    /// Ends a lock.
-    UnlockQuota(UnlockQuota),
-    /// Replaces a limit for a while.
-    OverrideQuota(Box<OverrideQuota>),
-    /// Takes back what was scheduled.
-    CancelSchedule(CancelSchedule),
-    /// Passes a part of a limit to a sibling.
-    TransferQuota(Box<TransferQuota>),
-    /// Makes a template or its next version.
-    PutTemplate(PutTemplate),
-    /// Sets the quotas of a scope as a template says.
-    ApplyTemplate(ApplyTemplate),
-    /// Makes everything as a document says.
-    ApplyPlan(Plan),
-    /// Takes all lines or nothing.
-    Reserve(Reserve),
-    /// Makes a hold final.
-    Commit(Commit),
-    /// Gives back what is live of a hold.
-    Release(Release),
-    /// Moves the end of a hold.
-    Renew(Renew),
-    /// Changes how much a hold takes.
-    Resize(Resize),
-    /// Removes the oldest events: up to this one.
-    CompactEvents(Revision),
-    /// All of these, or none.
-    Batch(Batch),
-}
-
-impl Command {
-    /// Its name, as in the protocol.
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::CreateScope(_) => "CreateScope",
-            Self::UpdateScope(_) => "UpdateScope",
-            Self::MoveScope(_) => "MoveScope",
-            Self::DeleteScope(_) => "DeleteScope",
-            Self::RegisterResource(_) => "RegisterResource",
-            Self::SetQuota(_) => "SetQuota",
-            Self::AdjustQuota(_) => "AdjustQuota",
-            Self::DeleteQuota(_) => "DeleteQuota",
-            Self::LockQuota(_) => "LockQuota",
-            Self::UnlockQuota(_) => "UnlockQuota",
-            Self::OverrideQuota(_) => "OverrideQuota",
-            Self::CancelSchedule(_) => "CancelSchedule",
-            Self::TransferQuota(_) => "TransferQuota",
-            Self::PutTemplate(_) => "PutTemplate",
-            Self::ApplyTemplate(_) => "ApplyTemplate",
-            Self::ApplyPlan(_) => "ApplyPlan",
-            Self::Reserve(_) => "Reserve",
-            Self::Commit(_) => "Commit",
-            Self::Release(_) => "Release",
-            Self::Renew(_) => "Renew",
-            Self::Resize(_) => "Resize",
-            Self::CompactEvents(_) => "CompactEvents",
-            Self::Batch(_) => "Batch",
-        }
-    }
-}
 
 /// Commands that take effect together or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,19 +19,18 @@ mod charge;
 mod explain;
 mod place;
 mod policy;
-mod quota;
-mod reserve;
-mod schedule;
-mod settle;
-mod template;
-mod transfer;
-mod tree;
+pub(super) mod quota;
+pub(super) mod reserve;
+pub(super) mod schedule;
+pub(super) mod settle;
+pub(super) mod template;
+pub(super) mod transfer;
+pub(super) mod tree;
 
 use std::sync::Arc;
 
 use super::LogTime;
 use super::Revision;
-use super::command::Command;
 use super::event::Body;
 use super::event::Touched;
 use super::hold::HoldId;
@@ -75,37 +74,13 @@ impl Decision {
 
 pub(super) type Decided = Result<Decision, Rejection>;
 
-/// Decides one command. The revision it will get is the next one.
-pub(super) fn decide(cx: Context<'_>, command: &Command) -> Decided {
-    match command {
-        Command::CreateScope(command) => tree::create(cx, command),
-        Command::UpdateScope(command) => tree::update(cx, command),
-        Command::MoveScope(command) => tree::relocate(cx, command),
-        Command::DeleteScope(command) => tree::delete(cx, command),
-        Command::RegisterResource(resource) => tree::register_resource(cx, resource),
-        Command::SetQuota(command) => quota::set(cx, command),
-        Command::AdjustQuota(command) => quota::adjust(cx, command),
-        Command::DeleteQuota(command) => quota::delete(cx, command),
-        Command::LockQuota(command) => quota::lock(cx, command),
-        Command::UnlockQuota(command) => quota::unlock(cx, command),
-        Command::OverrideQuota(command) => schedule::replace(cx, command),
-        Command::CancelSchedule(command) => schedule::cancel(cx, command),
-        Command::TransferQuota(command) => transfer::transfer(cx, command),
-        Command::PutTemplate(command) => template::put(cx, command),
-        Command::Reserve(command) => reserve::reserve(cx, command),
-        Command::Commit(command) => settle::commit(cx, command),
-        Command::Release(command) => settle::release(cx, command),
-        Command::Renew(command) => settle::renew(cx, command),
-        Command::Resize(command) => settle::resize(cx, command),
-        Command::CompactEvents(through) => compact(cx, *through),
-        Command::ApplyTemplate(_) | Command::ApplyPlan(_) | Command::Batch(_) => {
-            unreachable!("what is made of commands is taken apart before")
-        }
-    }
+/// Stands for the rule of a command that consists of others.
+pub(super) fn in_parts<T>(_: Context<'_>, _: &T) -> Decided {
+    unreachable!("`bulk` takes such a command apart first")
 }
 
 /// Lets go of the oldest events. The state does not need them.
-fn compact(cx: Context<'_>, through: Revision) -> Decided {
+pub(super) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
     let (last, previous) = (cx.state.revision(), cx.state.compacted_at());
     if through > last {
         let problem = format!("is {through}; the last event is {last}");

@@ -38,7 +38,7 @@ use crate::ledger::resource::ResourceId;
 use crate::ledger::scope::Account;
 use crate::ledger::scope::Scope;
 
-pub(super) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
+pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     let SetQuota { policy: new, fields, .. } = command;
     let new = match cx.state.resource_id(&command.resource) {
         Some(resource) if fields.is_some() => Some(policy::at_scale(cx.state, resource, new)),
@@ -73,7 +73,7 @@ pub(super) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     }
 }
 
-pub(super) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {
+pub(in crate::ledger) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {
     if let Some(resource) = cx.state.resource_id(&command.resource) {
         let decimals = cx.state.resource(resource).decimals;
         Amount::new(command.delta.abs(), decimals)
@@ -99,7 +99,7 @@ pub(super) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {
     change_policy(cx, scope, resource, new)
 }
 
-pub(super) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
+pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     let loans: Vec<Revision> = cx.state.loans(scope.id, resource).map(|transfer| transfer.id).collect();
@@ -119,7 +119,7 @@ pub(super) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, None)] })
 }
 
-pub(super) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
+pub(in crate::ledger) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     check_version(cx.state, scope, resource, command.if_version)?;
@@ -132,7 +132,7 @@ pub(super) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] })
 }
 
-pub(super) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
+pub(in crate::ledger) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     check_version(cx.state, scope, resource, command.if_version)?;

@@ -39,7 +39,7 @@ struct Found<'a> {
     minimum: Amount,
 }
 
-pub(super) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
+pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
     let mut lines = find_lines(cx.state, command.lines())?;
     let mut charged = charges_of(cx.state, &lines, command.commit);
     // Of a single line the charges are its path.

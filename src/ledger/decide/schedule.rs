@@ -72,7 +72,7 @@ pub(super) fn change(
 }
 
 /// Replaces a limit for a while.
-pub(super) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
+pub(in crate::ledger) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     let malformed = Rejection::Malformed;
     let limit = match cx.state.resource_id(&command.resource) {
         Some(resource) => {
@@ -115,7 +115,7 @@ pub(super) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
 }
 
 /// Takes back what was scheduled; what is active ends, and what is lent goes back.
-pub(super) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
+pub(in crate::ledger) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     if cx.state.loans(scope.id, resource).any(|transfer| transfer.id == command.id) {

@@ -61,7 +61,7 @@ impl Part {
     }
 }
 
-pub(super) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
+pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     check_held(hold, &parts)?;
@@ -94,7 +94,7 @@ pub(super) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
     Ok(Decision { body, touched: admitted.touched })
 }
 
-pub(super) fn release(cx: Context<'_>, command: &Release) -> Decided {
+pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     if named.is_empty() {
@@ -111,7 +111,7 @@ pub(super) fn release(cx: Context<'_>, command: &Release) -> Decided {
     Ok(Decision { body, touched: admitted.touched })
 }
 
-pub(super) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
+pub(in crate::ledger) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
     let (hold, parts) = alive(cx, command.hold)?;
     check_held(hold, &parts)?;
     let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change { used: 0, held: 1 }));
@@ -123,7 +123,7 @@ pub(super) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
     Ok(Decision::plain(Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at }))
 }
 
-pub(super) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
+pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     let before = parts.clone();

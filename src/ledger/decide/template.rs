@@ -16,7 +16,7 @@ use crate::ledger::resource::ResourceId;
 use crate::ledger::scope::Scope;
 use crate::ledger::template::Template;
 
-pub(super) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
+pub(in crate::ledger) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
     let state = cx.state;
     let mut unknown: Vec<Name> = Vec::new();
     let mut quotas = Vec::with_capacity(command.quotas.len());

@@ -33,7 +33,7 @@ use crate::ledger::scope::Scope;
 use crate::ledger::scope::ScopeId;
 use crate::ledger::transfer::MAX_LOANS;
 
-pub(super) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
+pub(in crate::ledger) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
     let state = cx.state;
     let malformed = |field: &str, problem: String| Rejection::Malformed(Malformed::new(field, problem));
     let resource = state.resource_id(&command.resource);

@@ -39,7 +39,7 @@ use crate::ledger::tree::TreeRules;
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";
 
-pub(super) fn create(cx: Context<'_>, command: &CreateScope) -> Decided {
+pub(in crate::ledger) fn create(cx: Context<'_>, command: &CreateScope) -> Decided {
     let parent = match command.path.parent() {
         Some(path) => match cx.state.scope_at(&path) {
             Some(parent) => Some(parent),
@@ -84,7 +84,7 @@ fn fitting_kind(schema: &Schema, path: &Path, depth: usize, kind: Option<&Name>)
     }
 }
 
-pub(super) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
+pub(in crate::ledger) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
     let scope = found(cx.state, &command.path)?;
     let labels = command.labels.as_ref().unwrap_or(&scope.labels);
     let rules = scope.rules.as_deref().map(|rules| TreeRules {
@@ -114,7 +114,7 @@ pub(super) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
     }))
 }
 
-pub(super) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
+pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     let state = cx.state;
     let above = command.to.parent().expect("a move has a scope above its target");
     let unknown: Vec<Path> =
@@ -232,7 +232,7 @@ fn charges_of<'a>(scope: &'a Scope, others: impl Iterator<Item = (&'a Scope, i12
     charges
 }
 
-pub(super) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
+pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
     let state = cx.state;
     let scope = found(state, &command.path)?;
     if !command.recursive && !scope.children.is_empty() {
@@ -273,7 +273,7 @@ fn found<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Rejection> {
     state.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))
 }
 
-pub(super) fn register_resource(cx: Context<'_>, resource: &Resource) -> Decided {
+pub(in crate::ledger) fn register_resource(cx: Context<'_>, resource: &Resource) -> Decided {
     if cx.state.resource_id(&resource.name).is_some() {
         return Err(Rejection::ResourceExists(resource.name.clone()));
     }

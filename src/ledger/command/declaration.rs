@@ -1,0 +1,272 @@
+//! Every command, declared once. No property has a default, so none can be forgotten.
+
+use super::AdjustQuota;
+use super::ApplyTemplate;
+use super::Batch;
+use super::CancelSchedule;
+use super::Commit;
+use super::CreateScope;
+use super::DeleteQuota;
+use super::DeleteScope;
+use super::Line;
+use super::LockQuota;
+use super::MoveScope;
+use super::OverrideQuota;
+use super::Plan;
+use super::PutTemplate;
+use super::Release;
+use super::Renew;
+use super::Reserve;
+use super::Resize;
+use super::SetQuota;
+use super::TransferQuota;
+use super::UnlockQuota;
+use super::UpdateScope;
+use crate::ledger::HoldId;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::Resource;
+use crate::ledger::Revision;
+use crate::ledger::cost::Cost;
+use crate::ledger::decide;
+use crate::ledger::decide::Context;
+use crate::ledger::decide::Decided;
+use crate::ledger::non_growing::Grows;
+
+/// What a command is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Subject<'a> {
+    /// The ledger as a whole.
+    Ledger,
+    /// A scope.
+    Scope(&'a Path),
+    /// The quota on a scope and a resource.
+    Quota(&'a Path, &'a Name),
+    /// A resource.
+    Resource(&'a Name),
+    /// A template.
+    Template(&'a Name),
+    /// A hold.
+    Hold(HoldId),
+    /// The quotas of these lines.
+    Lines(&'a [Line]),
+    /// The subjects of these commands.
+    Each(&'a [Command]),
+}
+
+macro_rules! commands {
+    ($(
+        $(#[$doc:meta])*
+        $name:ident($command:ident: $type:ty) {
+            subject: $subject:expr,
+            cost: $cost:expr,
+            grows: $grows:expr,
+            decide: $decide:expr,
+        }
+    )*) => {
+        /// One thing to do. Large and rare commands are boxed: a log entry has thousands, mostly reservations.
+        #[derive(Debug, Clone, PartialEq, Eq)]
+        pub enum Command {
+            $($(#[$doc])* $name($type),)*
+        }
+
+        #[allow(unused_variables)]
+        impl Command {
+            /// Its name, as in the protocol.
+            pub fn name(&self) -> &'static str {
+                match self { $(Self::$name(_) => stringify!($name),)* }
+            }
+
+            /// What it is about.
+            pub fn subject(&self) -> Subject<'_> {
+                match self { $(Self::$name($command) => $subject,)* }
+            }
+
+            #[inline]
+            pub(in crate::ledger) fn cost(&self) -> Cost<'_> {
+                match self { $(Self::$name($command) => $cost,)* }
+            }
+
+            pub(in crate::ledger) fn grows(&self) -> Grows<'_> {
+                match self { $(Self::$name($command) => $grows,)* }
+            }
+
+            /// Reads the state and changes nothing. The event gets the next revision.
+            pub(in crate::ledger) fn decide(&self, cx: Context<'_>) -> Decided {
+                match self { $(Self::$name($command) => $decide(cx, $command),)* }
+            }
+        }
+    };
+}
+
+commands! {
+    /// Makes a scope.
+    CreateScope(command: CreateScope) {
+        subject: Subject::Scope(&command.path),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::tree::create,
+    }
+    /// Changes the labels of a scope, or what holds for a tree.
+    UpdateScope(command: UpdateScope) {
+        subject: Subject::Scope(&command.path),
+        cost: match (&command.schema, command.child_policy) {
+            (None, None) => Cost::Small,
+            _ => Cost::Subtree(&command.path),
+        },
+        grows: Grows::Always,
+        decide: decide::tree::update,
+    }
+    /// Moves a scope with everything below it.
+    MoveScope(command: MoveScope) {
+        subject: Subject::Scope(&command.from),
+        cost: Cost::Subtree(&command.from),
+        grows: Grows::Always,
+        decide: decide::tree::relocate,
+    }
+    /// Removes a scope on which nothing is taken.
+    DeleteScope(command: DeleteScope) {
+        subject: Subject::Scope(&command.path),
+        cost: Cost::Subtree(&command.path),
+        grows: Grows::Never,
+        decide: decide::tree::delete,
+    }
+    /// Adds to the catalogue.
+    RegisterResource(command: Resource) {
+        subject: Subject::Resource(&command.name),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::tree::register_resource,
+    }
+    /// Makes a quota or changes its policy.
+    SetQuota(command: Box<SetQuota>) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Limits(&command.scope, &command.resource),
+        grows: Grows::Always,
+        decide: decide::quota::set,
+    }
+    /// Adds to or takes from a limit.
+    AdjustQuota(command: AdjustQuota) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: match command.delta.is_sign_positive() {
+            // A higher limit fits what lies below already.
+            true => Cost::Small,
+            false => Cost::Limits(&command.scope, &command.resource),
+        },
+        grows: Grows::Always,
+        decide: decide::quota::adjust,
+    }
+    /// Removes a quota; its counters go on.
+    DeleteQuota(command: DeleteQuota) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::quota::delete,
+    }
+    /// Admits nothing new until unlocked.
+    LockQuota(command: LockQuota) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::quota::lock,
+    }
+    /// Ends a lock.
+    UnlockQuota(command: UnlockQuota) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::quota::unlock,
+    }
+    /// Replaces a limit for a while.
+    OverrideQuota(command: Box<OverrideQuota>) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Limits(&command.scope, &command.resource),
+        grows: Grows::Always,
+        decide: decide::schedule::replace,
+    }
+    /// Takes back what was scheduled.
+    CancelSchedule(command: CancelSchedule) {
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Limits(&command.scope, &command.resource),
+        grows: Grows::Never,
+        decide: decide::schedule::cancel,
+    }
+    /// Passes a part of a limit to a sibling.
+    TransferQuota(command: Box<TransferQuota>) {
+        subject: Subject::Quota(&command.from, &command.resource),
+        cost: Cost::Transfer(command),
+        grows: Grows::Always,
+        decide: decide::transfer::transfer,
+    }
+    /// Makes a template or its next version.
+    PutTemplate(command: PutTemplate) {
+        subject: Subject::Template(&command.name),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::template::put,
+    }
+    /// Sets the quotas of a scope as a template says.
+    ApplyTemplate(command: ApplyTemplate) {
+        subject: Subject::Scope(&command.scope),
+        cost: Cost::Template(command),
+        grows: Grows::Always,
+        decide: decide::in_parts,
+    }
+    /// Makes everything as a document says.
+    ApplyPlan(command: Plan) {
+        subject: Subject::Ledger,
+        cost: Cost::Plan(command),
+        grows: Grows::Always,
+        decide: decide::in_parts,
+    }
+    /// Takes all lines or nothing.
+    Reserve(command: Reserve) {
+        subject: Subject::Lines(command.lines()),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::reserve::reserve,
+    }
+    /// Makes a hold final.
+    Commit(command: Commit) {
+        subject: Subject::Hold(command.hold),
+        cost: Cost::Small,
+        grows: Grows::BeyondHeld(command.hold, &command.lines),
+        decide: decide::settle::commit,
+    }
+    /// Gives back what is live of a hold.
+    Release(command: Release) {
+        subject: Subject::Hold(command.hold),
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::settle::release,
+    }
+    /// Moves the end of a hold.
+    Renew(command: Renew) {
+        subject: Subject::Hold(command.hold),
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::settle::renew,
+    }
+    /// Changes how much a hold takes.
+    Resize(command: Resize) {
+        subject: Subject::Hold(command.hold),
+        cost: Cost::Small,
+        grows: Grows::BeyondLive(command.hold, &command.lines),
+        decide: decide::settle::resize,
+    }
+    /// Removes the oldest events: up to this one.
+    CompactEvents(command: Revision) {
+        subject: Subject::Ledger,
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::compact,
+    }
+    /// All of these, or none.
+    Batch(command: Batch) {
+        subject: Subject::Each(command.commands()),
+        cost: Cost::Each(command.commands()),
+        grows: Grows::Any(command.commands()),
+        decide: decide::in_parts,
+    }
+}
