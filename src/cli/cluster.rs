@@ -18,7 +18,11 @@ const DIGEST_SHOWN: usize = 12;
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Form the cluster from the members in the configuration of the node asked: once, on one node
-    Init,
+    Init {
+        /// Start at this cluster version instead of the newest, so that an older release can take over
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+        cluster_version: Option<u32>,
+    },
     /// Show the nodes and how far each has come
     Status {
         /// Leave out the digests (equal at equal revisions): each node reads its whole state for one
@@ -35,6 +39,12 @@ pub enum ClusterCommand {
     Transfer(NodeArgs),
     /// Make the node asked take a snapshot now
     Snapshot,
+    /// Raise the cluster version once every member supports it; older releases cannot come back afterwards
+    Upgrade {
+        /// Raise it to this version instead of the newest
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+        to: Option<u32>,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -58,22 +68,28 @@ pub struct NodeArgs {
 }
 
 impl ClusterCommand {
-    /// Whether the node asked reads or writes its whole state.
+    /// Whether the node asked reads or writes its whole state, or waits for an election or for other members.
     pub(super) fn is_long(&self) -> bool {
-        matches!(self, Self::Status { no_digest: false } | Self::Snapshot)
+        matches!(
+            self,
+            Self::Status { no_digest: false } | Self::Snapshot | Self::Init { .. } | Self::Upgrade { .. }
+        )
     }
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let client = &context.client;
         let (response, done) = match self {
-            Self::Init => {
-                let response = client.initialize().await?;
+            Self::Init { cluster_version } => {
+                let response = client.initialize_at(cluster_version.unwrap_or(0)).await?;
                 context.output.show(&response, formed)?;
                 return Ok(());
             }
             Self::Status { no_digest } => {
                 let response = client.status(!no_digest, false).await?;
                 context.output.show(&response, |response| nodes(&response.nodes))?;
+                if let Some(hint) = upgrade_hint(&response.nodes) {
+                    context.output.note(&hint);
+                }
                 return Ok(());
             }
             Self::Add(AddArgs { node_id, client_address, peer_address }) => {
@@ -88,6 +104,11 @@ impl ClusterCommand {
             }
             Self::Transfer(NodeArgs { node_id }) => {
                 (client.transfer_leadership(node_id).await?, format!("transferred: to node {node_id}"))
+            }
+            Self::Upgrade { to } => {
+                let response = client.upgrade_cluster(to.unwrap_or(0)).await?;
+                context.output.show(&response, upgraded)?;
+                return Ok(());
             }
             Self::Snapshot => {
                 let response = client.take_snapshot().await?;
@@ -110,6 +131,24 @@ fn formed(response: &v1::InitializeResponse) -> String {
     format!("formed: a cluster of nodes {}", members.join(", "))
 }
 
+fn upgraded(
+    &v1::UpgradeClusterResponse { previous_version, version, revision }: &v1::UpgradeClusterResponse,
+) -> String {
+    if previous_version == version {
+        return format!("nothing to change: the cluster is at version {version}");
+    }
+    format!("upgraded: cluster version {previous_version} to {version} at revision {revision}")
+}
+
+fn upgrade_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
+    let current = nodes.iter().map(|node| node.cluster_version).max()?;
+    let supported = nodes.iter().map(|node| node.max_cluster_version).min()?;
+    let is_formed = nodes.iter().any(|node| node.role() == v1::Role::Leader);
+    (is_formed && supported > current).then(|| {
+        format!("every member supports cluster version {supported}; to use it, run: quorate cluster upgrade")
+    })
+}
+
 fn nodes(nodes: &[v1::NodeStatus]) -> String {
     let headers = [
         "#node",
@@ -123,6 +162,9 @@ fn nodes(nodes: &[v1::NodeStatus]) -> String {
         "#snapshot",
         "#free MiB",
         "digest",
+        "#version",
+        "#supports",
+        "release",
         "problem",
     ];
     // One that was cut off may think that it still leads, at an older term.
@@ -149,6 +191,9 @@ fn node_row(node: &v1::NodeStatus, leader: Option<&v1::NodeStatus>) -> Vec<Strin
         or_dash(known.map(|node| node.snapshot_index)),
         or_dash(known.map(|node| node.disk_free_bytes >> 20)),
         text_or_dash(digest),
+        or_dash(Some(node.cluster_version).filter(|version| *version > 0)),
+        or_dash(Some(node.max_cluster_version).filter(|version| *version > 0)),
+        text_or_dash(&node.version),
         text_or_dash(&node.problem),
     ]
 }
@@ -201,7 +246,23 @@ mod tests {
         assert_eq!(row(&text, 2)[7], "0");
         assert_eq!(
             row(&text, 3),
-            ["3", "host3:7101", "follower", "4", "0", "117", "117", "3", "0", "5120", "-", "-"]
+            [
+                "3",
+                "host3:7101",
+                "follower",
+                "4",
+                "0",
+                "117",
+                "117",
+                "3",
+                "0",
+                "5120",
+                "-",
+                "-",
+                "-",
+                "-",
+                "-"
+            ]
         );
     }
 
@@ -212,6 +273,22 @@ mod tests {
         let text = nodes(&[node(1, v1::Role::Leader, 3, 90), gone]);
         assert_eq!(row(&text, 2)[2..11], ["unreachable", "-", "-", "-", "-", "-", "-", "-", "-"]);
         assert!(text.ends_with("no answer within 1s"), "{text}");
+    }
+
+    #[test]
+    fn an_upgrade_is_suggested_only_when_every_member_supports_it() {
+        let at = |role, cluster_version, max_cluster_version| v1::NodeStatus {
+            cluster_version,
+            max_cluster_version,
+            ..node(1, role, 3, 90)
+        };
+        let leader = at(v1::Role::Leader, 12, 13);
+        assert_eq!(row(&nodes(std::slice::from_ref(&leader)), 1)[11..13], ["12", "13"]);
+        let hint = |other| upgrade_hint(&[leader.clone(), other]);
+        assert!(hint(at(v1::Role::Follower, 12, 13)).is_some_and(|hint| hint.contains("version 13")));
+        assert_eq!(hint(at(v1::Role::Follower, 12, 12)), None);
+        assert_eq!(hint(at(v1::Role::Follower, 13, 13)), None);
+        assert_eq!(hint(at(v1::Role::Unreachable, 0, 0)), None);
     }
 
     #[test]

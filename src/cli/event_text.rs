@@ -57,6 +57,9 @@ fn tree_event(body: &Body) -> Option<String> {
         Body::EventsCompacted(compacted) => {
             format!("removed the events up to {}", compacted.through_revision)
         }
+        Body::ClusterUpgraded(upgraded) => {
+            format!("upgraded the cluster from version {} to {}", upgraded.previous, upgraded.version)
+        }
         Body::TemplatePut(put) => {
             format!("put template {} version {} of {} quotas", put.name, put.version, put.quotas.len())
         }
@@ -509,12 +512,13 @@ mod tests {
             Body::Rejected(v1::Rejected::default()),
             Body::Unchanged(v1::Unchanged::default()),
             Body::EventsCompacted(v1::EventsCompacted::default()),
+            Body::ClusterUpgraded(v1::ClusterUpgraded::default()),
         ];
         let mut words: Vec<String> = bodies.into_iter().map(|body| happened(&event(body))).collect();
         assert!(words.iter().all(|words| !words.contains("something")), "{words:?}");
         words.sort();
         words.dedup();
-        assert_eq!(words.len(), 28, "{words:?}");
+        assert_eq!(words.len(), crate::codec::event::filter::KINDS.len(), "{words:?}");
     }
 
     #[test]

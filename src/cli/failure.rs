@@ -69,6 +69,11 @@ impl Failure {
             Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
                 explain(rejection, now_ms)
             }
+            Self::Client(ClientError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
+                "error: the node asked does not know this call: it runs an older release, or the address is not a \
+                 client port\n"
+                    .to_owned()
+            }
             Self::Client(ClientError::Unknown { request_id: Some(request_id), last }) => {
                 let input = input(invocation);
                 format!(

@@ -98,6 +98,14 @@ impl Output {
         }
     }
 
+    /// Advice on standard error, unless the output is for a script.
+    pub(super) fn note(&self, advice: &str) {
+        if !self.is_json() {
+            // There is nowhere to report that standard error is closed.
+            drop(writeln!(io::stderr(), "{advice}"));
+        }
+    }
+
     /// Says on standard error how much an answer had no room for.
     pub(super) fn note_omitted(&self, omitted: u64) {
         if omitted > 0 {

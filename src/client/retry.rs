@@ -237,12 +237,18 @@ impl Failure {
             | Code::Unknown
             | Code::Internal
             | Code::DataLoss => Self::Ambiguous,
+            // An older release does not know the call, and so has not carried it out.
+            Code::Unimplemented => Self::Refused,
             _ if !details.are_told_by_quorate() => Self::Unclear,
             // Malformed for this node: another one may have taken it before.
             Code::InvalidArgument => Self::Refused,
             _ => match details.rejection.as_ref().map(|rejection| &rejection.reason) {
                 // Nothing was done now, but an earlier try may have been, so long ago that it is forgotten.
                 Some(Some(Reason::RequestIdExpired(_))) | None => Self::Refused,
+                // Not recorded either: the cluster may be upgraded while an earlier try is on its way.
+                Some(Some(Reason::PreconditionFailed(failed))) if failed.reason == "UPGRADE_REQUIRED" => {
+                    Self::Refused
+                }
                 Some(_) => Self::Final,
             },
         }

@@ -21,6 +21,7 @@
 //! |---|---|---|
 //! | 0 | what is counted at accounts whose rows are behind (`counted`) | the revision of its checkpoint, 8 bytes |
 //! | 1 | ledger | – |
+//! | 1 | globals, from cluster version 13 | 1 |
 //! | 2 | resource | number, 4 bytes |
 //! | 3 | template | number, 4 bytes |
 //! | 4 | scope | number, 4 bytes |
@@ -85,6 +86,7 @@ const REQUEST_BITS: u8 = 6;
 pub fn record(key: RowKey) -> Vec<u8> {
     let (tag, rest): (u8, &[&[u8]]) = match &key {
         RowKey::Ledger => (1, &[]),
+        RowKey::Globals => (1, &[&[1]]),
         RowKey::Resource(id) => (2, &[&id.0.to_be_bytes()]),
         RowKey::Template(id) => (3, &[&id.0.to_be_bytes()]),
         RowKey::Scope(id) => (4, &[&id.0.to_be_bytes()]),
@@ -170,6 +172,7 @@ mod tests {
         let request = |time: u8| RequestId::floor_from_bytes([time; 16]);
         let ordered = [
             RowKey::Ledger,
+            RowKey::Globals,
             RowKey::Resource(ResourceId(0)),
             RowKey::Resource(ResourceId(256)),
             RowKey::Template(TemplateId(1)),

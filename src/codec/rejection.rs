@@ -141,6 +141,12 @@ fn encode_conflict(rejection: &Rejection) -> Reason {
         Rejection::RequestIdExpired { oldest_accepted_ms } => {
             Reason::RequestIdExpired(message::RequestIdExpired { oldest_accepted_ms: *oldest_accepted_ms })
         }
+        Rejection::PreconditionFailed { reason, violations } => {
+            Reason::PreconditionFailed(message::PreconditionFailed {
+                reason: reason.to_string(),
+                violations: violations.clone(),
+            })
+        }
         Rejection::PartFailed { index, command, rejection } => {
             Reason::PartFailed(Box::new(message::PartFailed {
                 index: *index,
@@ -167,6 +173,7 @@ pub fn shorten(rejection: &mut v1::Rejection, bytes: usize) {
         Some(Reason::Locked(reason)) => cut_messages(&mut reason.locks, bytes),
         Some(Reason::SequenceMismatch(reason)) => cut_messages(&mut reason.found, bytes),
         Some(Reason::Denied(reason)) => cut_blocking(&mut reason.blocking, bytes),
+        Some(Reason::PreconditionFailed(reason)) => cut(&mut reason.violations, bytes, String::len),
         Some(Reason::PartFailed(reason)) => {
             if let Some(rejection) = reason.rejection.as_deref_mut() {
                 shorten(rejection, bytes.saturating_sub(reason.command.len()));
@@ -302,6 +309,9 @@ fn decode_conflict(reason: Reason) -> Result<Rejection, Corrupt> {
         Reason::RequestIdReused(reason) => Rejection::RequestIdReused { first: reason.first_revision },
         Reason::RequestIdExpired(reason) => {
             Rejection::RequestIdExpired { oldest_accepted_ms: reason.oldest_accepted_ms }
+        }
+        Reason::PreconditionFailed(failed) => {
+            Rejection::PreconditionFailed { reason: failed.reason.into(), violations: failed.violations }
         }
         Reason::PartFailed(reason) => Rejection::PartFailed {
             index: reason.index,

@@ -504,6 +504,7 @@ fn rejections() -> Vec<Rejection> {
         Rejection::Uncountable(vec![quota()]),
         Rejection::RequestIdReused { first: 7 },
         Rejection::RequestIdExpired { oldest_accepted_ms: 8 },
+        Rejection::PreconditionFailed { reason: "WHY".into(), violations: vec!["one".into(), "two".into()] },
         Rejection::PartFailed { index: 2, command: "Reserve".into(), rejection: Box::new(denied.clone()) },
         denied,
     ]

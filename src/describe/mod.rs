@@ -46,6 +46,7 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
         Reason::Uncountable(_) => "too many digits",
         Reason::RequestIdReused(_) => "request id reused",
         Reason::RequestIdExpired(_) => "request id expired",
+        Reason::PreconditionFailed(_) => "precondition failed",
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),
     }
 }
@@ -106,6 +107,7 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
         Some(Reason::Denied(denied)) => {
             denied.blocking.iter().flat_map(|blocking| blocking_lines(blocking, now_ms)).collect()
         }
+        Some(Reason::PreconditionFailed(failed)) => failed.violations.clone(),
         Some(Reason::PartFailed(part)) => {
             let inner = part.rejection.as_deref();
             let reasons = inner.map(|rejection| reasons_at(rejection, now_ms)).unwrap_or_default();

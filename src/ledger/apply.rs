@@ -150,7 +150,8 @@ pub fn preview_with<T>(
     // What is due by then has happened before the request is decided.
     sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
     let mut applied = Applied::default();
-    let verdict = carry_out(state, now, request, &mut applied.events);
+    let admitted = request.command.check_version(state.version()).map_err(Box::new);
+    let verdict = admitted.and_then(|()| carry_out(state, now, request, &mut applied.events));
     applied.outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
     let seen = look(state, &applied);
     state.roll_back();
@@ -249,7 +250,7 @@ fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
 }
 
 /// First in the order of precedence: a repeat gets the first outcome, and an id that cannot be
-/// judged is refused. Neither is a decision, so neither is an event.
+/// judged or a command of a later cluster version is refused. None is a decision, so none is an event.
 fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Option<Outcome> {
     if let Some(decided) = state.requests.get(request.id) {
         let replayed = decided.fingerprint == request.fingerprint;
@@ -272,7 +273,7 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
             ),
         ))
     } else {
-        return None;
+        request.command.check_version(state.version()).err()?
     };
     Some(Outcome { revision: state.revision(), replayed: false, verdict: Err(Box::new(rejection)) })
 }

@@ -35,6 +35,7 @@ use super::resource::ResourceId;
 use super::scope::ScopeId;
 use super::template::Template;
 use super::tree::TreeRules;
+use super::version::Version;
 
 /// One decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -388,6 +389,13 @@ pub enum Body {
         /// Up to this one they were before.
         previous: Revision,
     },
+    /// The cluster version was raised.
+    ClusterUpgraded {
+        /// To this one.
+        version: Version,
+        /// From this one.
+        previous: Version,
+    },
     /// A command was not carried out.
     Rejected {
         /// The name of the command.
@@ -529,6 +537,7 @@ impl Event {
             | Body::Expired { .. }
             | Body::Resized { .. }
             | Body::EventsCompacted { .. }
+            | Body::ClusterUpgraded { .. }
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),
         };

@@ -251,6 +251,10 @@ impl State {
                 self.count_overruns(overruns);
             }
             Body::EventsCompacted { through, .. } => self.compacted_at = *through,
+            Body::ClusterUpgraded { version, .. } => {
+                self.mark(RowKey::Globals);
+                self.globals.version = *version;
+            }
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
             _ => self.fold_policy(event),
         }

@@ -14,6 +14,8 @@ use super::scope::Scope;
 use super::scope::ScopeId;
 use super::state::Due;
 use super::state::State;
+use super::version::NEWEST;
+use super::version::OLDEST;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -110,6 +112,13 @@ impl State {
                 self.time = time;
                 self.scopes = vec![None; next_scope.0 as usize];
                 self.requests.restore(request_floor);
+            }
+            Row::Globals(globals) => {
+                let version = globals.version;
+                if version <= OLDEST || version > NEWEST {
+                    return Err(BadRows(format!("this release has no rules for cluster version {version}")));
+                }
+                self.globals = globals;
             }
             Row::Resource(id, resource) => {
                 if self.add_resource(resource) != id {

@@ -14,6 +14,7 @@
 //! | `holders`, `drift`, `export` | what readers ask of the state |
 //! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
 //! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
+//! | `version` | the cluster version, which selects the rules |
 //! | `decide/` | one file per command family |
 //! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
@@ -56,6 +57,7 @@ pub mod state;
 pub mod template;
 pub mod transfer;
 pub mod tree;
+pub mod version;
 pub mod warm;
 
 pub use amount::Amount;

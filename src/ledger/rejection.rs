@@ -5,9 +5,10 @@
 //! | | what | why there |
 //! |---|---|---|
 //! | 1 | replay (`RequestIdReused`, `RequestIdExpired`) | a decided request is not decided again |
+//! | | `PreconditionFailed` with `UPGRADE_REQUIRED` | the cluster version has no such command |
 //! | 2 | `Malformed` | no state would make it right |
 //! | 3 | `Unknown…`, `ScopeExists`, `ResourceExists` | what is named is not there, or already is |
-//! | 4 | `HoldClosed`, `HoldTooSmall`, `HasChildren`, `InUse`, `OnLoan` | what is named is past this step |
+//! | 4 | `HoldClosed`, `HoldTooSmall`, `HasChildren`, `InUse`, `OnLoan`, `PreconditionFailed` | what is named is past this step |
 //! | 5 | `Locked` | somebody forbade it |
 //! | 6 | `VersionMismatch`, `TemplateVersionMismatch`, `SequenceMismatch` | the client knows an older state |
 //! | 7 | `SchemaConflict`, `ScheduleConflict`, `TransferNotAllowed`, `TtlTooLong` | a rule of the policy |
@@ -154,6 +155,14 @@ pub enum Rejection {
         /// Ids made from this time on are accepted.
         oldest_accepted_ms: LogTime,
     },
+    /// The state does not allow it, for a reason without a variant of its own. The words are part of the event, so
+    /// they stay as they are within a cluster version.
+    PreconditionFailed {
+        /// For programs: "UPGRADE_REQUIRED".
+        reason: Arc<str>,
+        /// For people: each thing that is in the way.
+        violations: Vec<String>,
+    },
     /// Of several commands under one request, one was not carried out, and so none was.
     PartFailed {
         /// Its position, from 0.
@@ -179,6 +188,7 @@ impl Rejection {
             Self::PartFailed { rejection, .. } => 1 + rejection.items(),
             Self::SequenceMismatch(items) => items.len(),
             Self::Denied(items) => items.len(),
+            Self::PreconditionFailed { violations, .. } => violations.len(),
             Self::Malformed(_)
             | Self::UnknownHold(_)
             | Self::UnknownTemplate(_)

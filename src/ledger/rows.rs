@@ -26,6 +26,7 @@ use super::scope::Account;
 use super::scope::Scope;
 use super::scope::ScopeId;
 use super::state::Due;
+use super::state::Globals;
 use super::state::State;
 use super::template;
 use super::template::Template;
@@ -43,6 +44,8 @@ pub struct TemplateId(pub u32);
 pub enum RowKey {
     /// Revision, time and what is counted up; there is one.
     Ledger,
+    /// There is one once the cluster version was raised.
+    Globals,
     /// A resource.
     Resource(ResourceId),
     /// A template.
@@ -86,6 +89,8 @@ pub enum Row {
         /// Events up to here were let go of.
         compacted_at: Revision,
     },
+    /// Of [`RowKey::Globals`].
+    Globals(Globals),
     /// Of [`RowKey::Resource`].
     Resource(ResourceId, Resource),
     /// Of [`RowKey::Template`].
@@ -124,6 +129,7 @@ impl Row {
     pub fn key(&self) -> RowKey {
         match self {
             Self::Ledger { .. } => RowKey::Ledger,
+            Self::Globals(_) => RowKey::Globals,
             Self::Resource(id, _) => RowKey::Resource(*id),
             Self::Template(id, _) => RowKey::Template(*id),
             Self::Scope { id, .. } => RowKey::Scope(*id),
@@ -164,6 +170,9 @@ impl State {
     pub fn row(&self, key: RowKey) -> Option<Row> {
         match key {
             RowKey::Ledger => Some(self.ledger_row()),
+            RowKey::Globals => {
+                (self.globals != Globals::default()).then(|| Row::Globals(self.globals.clone()))
+            }
             RowKey::Resource(id) => {
                 self.resources.get(id.0 as usize).map(|resource| Row::Resource(id, resource.clone()))
             }
@@ -187,6 +196,7 @@ impl State {
         let templates = (0..).map(TemplateId).zip(&self.templates);
         let scopes = || self.scopes.iter().flatten().map(Box::as_ref);
         std::iter::once(self.ledger_row())
+            .chain(self.row(RowKey::Globals))
             .chain(resources.map(|(id, resource)| Row::Resource(id, resource.clone())))
             .chain(templates.map(|(id, template)| Row::Template(id, template.clone())))
             .chain(scopes().map(scope_row))
@@ -229,6 +239,8 @@ impl State {
                 self.compacted_at = compacted_at;
                 self.scopes.truncate(next_scope.0 as usize);
             }
+            (RowKey::Globals, None) => self.globals = Globals::default(),
+            (RowKey::Globals, Some(Row::Globals(globals))) => self.globals = globals,
             (RowKey::Resource(_), None) => {
                 let resource = self.resources.pop().expect("a new resource is the last one");
                 self.resource_ids.remove(&resource.name);

@@ -37,6 +37,8 @@ use super::template;
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
+use super::version;
+use super::version::Version;
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]
@@ -45,6 +47,7 @@ pub struct State {
     pub(super) time: LogTime,
     /// Events up to here were let go of.
     pub(super) compacted_at: Revision,
+    pub(super) globals: Globals,
     pub(super) resources: Vec<Resource>,
     pub(super) resource_ids: BTreeMap<Name, ResourceId>,
     pub(super) templates: Vec<Arc<Template>>,
@@ -74,6 +77,20 @@ pub struct State {
     pub(super) changed: Changed,
     /// While a change may have to be taken back: what rows were before, in the order of change.
     pub(super) undo: Option<Vec<(RowKey, Option<Row>)>>,
+}
+
+/// Values of the whole ledger that seldom change. At the oldest cluster version they are the default, and have no row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Globals {
+    /// The cluster version.
+    pub version: Version,
+}
+
+impl Default for Globals {
+    fn default() -> Self {
+        Self { version: version::OLDEST }
+    }
 }
 
 /// What is due.
@@ -114,6 +131,7 @@ impl State {
             revision: 0,
             time: 0,
             compacted_at: 0,
+            globals: Globals::default(),
             resources: Vec::new(),
             resource_ids: BTreeMap::new(),
             templates: Vec::new(),

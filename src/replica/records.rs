@@ -29,6 +29,7 @@ pub const fn space_of(key: RowKey) -> Space {
         RowKey::Closed(_) => Space::Closed,
         RowKey::Request(_) => Space::Requests,
         RowKey::Ledger
+        | RowKey::Globals
         | RowKey::Resource(_)
         | RowKey::Template(_)
         | RowKey::Scope(_)
@@ -119,6 +120,7 @@ mod tests {
     fn one_space_after_the_other_has_all_rows_in_their_order() {
         let ordered = [
             RowKey::Ledger,
+            RowKey::Globals,
             RowKey::Resource(ResourceId(9)),
             RowKey::Template(TemplateId(1)),
             RowKey::Scope(ScopeId(9)),
@@ -134,7 +136,7 @@ mod tests {
         let places = ordered.map(place);
         assert!(places.is_sorted(), "{places:?}");
         // Requests are last, and alone.
-        assert_eq!(WITHOUT_REQUESTS, &WITH_REQUESTS[..places[7] + 1]);
-        assert!(places[8] > places[7]);
+        assert_eq!(WITHOUT_REQUESTS, &WITH_REQUESTS[..places[8] + 1]);
+        assert!(places[9] > places[8]);
     }
 }

@@ -1,11 +1,20 @@
-//! Load shedding. A call whose expected queueing delay does not fit its deadline is rejected before its body is
-//! decoded, so that it takes no CPU from calls that can still succeed.
+//! Refuses commands before they reach the log: those that would be decided too late (load shedding), and those that
+//! the cluster version does not have yet, on which a member with an older release would stop.
 
 use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::Failure;
 use super::Operation;
 use super::Service;
+use crate::codec::batch::Prepared;
+use crate::ledger::Outcome;
+use crate::ledger::Revision;
+use crate::ledger::version::OLDEST;
+use crate::ledger::version::Version;
+use crate::node::Error;
+use crate::node::ErrorKind;
 
 impl Operation {
     /// Whether [`Service::admit`] may refuse it: the commands of schedulers. A stream has no deadline of its own and
@@ -19,8 +28,61 @@ impl Operation {
 }
 
 impl Service {
-    /// Refuses a sheddable call that would be decided too late, of which `waited` has passed already.
+    /// Refuses a sheddable call whose expected queueing delay does not fit its timeout, of which `waited` has passed.
+    /// Asked before the body is decoded, so that the call takes no CPU from those that can still succeed.
     pub(crate) fn admit(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Failure> {
         Ok(self.node.has_time(actor, timeout, waited)?)
     }
+
+    /// The way of one command of a client into the log.
+    pub(super) async fn propose(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
+        let command = &request.request.command;
+        if command.since() > OLDEST {
+            let (version, revision) = Box::pin(self.version_for(command.since(), deadline)).await?;
+            if let Some(refusal) = refusal(&request, version, revision) {
+                return Ok(refusal);
+            }
+        }
+        self.node.decide(request, deadline).await
+    }
+
+    /// The same for many, each on its own and in order.
+    pub(super) async fn propose_all(
+        &self,
+        mut requests: Vec<Prepared>,
+        deadline: Instant,
+    ) -> Vec<Result<Outcome, Error>> {
+        let needed =
+            requests.iter().map(|prepared| prepared.request.command.since()).fold(OLDEST, Version::max);
+        if needed == OLDEST {
+            return self.node.decide_all(requests, deadline).await;
+        }
+        let (version, revision) = match self.version_for(needed, deadline).await {
+            Ok(found) => found,
+            Err(error) => return vec![Err(error); requests.len()],
+        };
+        let refusals: Vec<_> = requests.iter().map(|request| refusal(request, version, revision)).collect();
+        requests.retain(|prepared| prepared.request.command.since() <= version);
+        let mut decided = self.node.decide_all(requests, deadline).await.into_iter();
+        let result =
+            |refusal: Option<_>| refusal.map(Ok).or_else(|| decided.next()).expect("each has a result");
+        refusals.into_iter().map(result).collect()
+    }
+
+    /// The cluster version and a revision at which it holds. It never falls, so only a replica that is below `needed`
+    /// has to find out whether it lags.
+    async fn version_for(&self, needed: Version, deadline: Instant) -> Result<(Version, Revision), Error> {
+        if self.node.state().version() < needed {
+            let untried = |error| Error::new(ErrorKind::Untried, format!("it was not tried: {error}"));
+            self.node.linearize(deadline).await.map_err(untried)?;
+        }
+        let state = self.node.state();
+        Ok((state.version(), state.revision()))
+    }
+}
+
+/// What the ledger would answer to a command of a later version.
+fn refusal(prepared: &Prepared, version: Version, revision: Revision) -> Option<Outcome> {
+    let rejection = prepared.request.command.check_version(version).err()?;
+    Some(Outcome { revision, replayed: false, verdict: Err(Box::new(rejection)) })
 }

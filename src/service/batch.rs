@@ -122,7 +122,7 @@ impl Service {
     /// Has the commands of a batch decided each on its own, in order. When a node has too much to do for all of them, that
     /// is said once and of the call, which is then sent again like any other.
     async fn run_independent(&self, caller: &Caller, each: Each) -> Result<Bytes, Failure> {
-        let decided = self.node.decide_all(each.requests, caller.deadline).await;
+        let decided = self.propose_all(each.requests, caller.deadline).await;
         let is_refused =
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
         match decided.first() {
@@ -184,7 +184,7 @@ impl Service {
         let id = command::request_id(id)?;
         let command = command::decode_batch(commands)?;
         let request = single::identified(caller, id, command.clone());
-        let outcome = self.node.decide(request, caller.deadline).await?;
+        let outcome = self.propose(request, caller.deadline).await?;
         single::result(outcome).map(|done| (command, done))
     }
 
@@ -244,9 +244,7 @@ impl Service {
             let caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
             let mut each = Each::with_capacity(commands.len());
             commands.into_iter().for_each(|(command, _)| each.add(&caller, command, |_| String::new()));
-            async move {
-                service.results(each.asked, service.node.decide_all(each.requests, caller.deadline).await)
-            }
+            async move { service.results(each.asked, service.propose_all(each.requests, caller.deadline).await) }
         };
         until_open(chunks(commands), decide)
     }

@@ -12,15 +12,6 @@ fn changed(result: Result<(), crate::node::Error>) -> Changed {
 }
 
 impl Service {
-    pub(super) async fn initialize(
-        &self,
-        _: &Caller,
-        _: v1::InitializeRequest,
-    ) -> Result<v1::InitializeResponse, Failure> {
-        let members = self.node.initialize().await?;
-        Ok(v1::InitializeResponse { members })
-    }
-
     pub(super) async fn status(
         &self,
         _: &Caller,

@@ -20,6 +20,7 @@ use crate::ledger::Rejection;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::command::NO_UPGRADE_IN_BATCH;
 use crate::ledger::command::Subject;
 use crate::ledger::holders::Holder;
 use crate::long_work::aside;
@@ -97,7 +98,7 @@ impl Service {
     async fn decide(&self, caller: &Caller, message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
         let request = request(caller, message)?;
-        let outcome = self.node.decide(request, caller.deadline).await?;
+        let outcome = self.propose(request, caller.deadline).await?;
         result(outcome).map_err(|failure| self.explained(failure, holders))
     }
 
@@ -187,6 +188,9 @@ fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Opti
 
 /// A request of the ledger from the message of a client.
 pub(super) fn request(caller: &Caller, mut message: Message) -> Result<Prepared, Malformed> {
+    if let Message::UpgradeCluster(_) = message {
+        return Err(Malformed::new("version", NO_UPGRADE_IN_BATCH));
+    }
     let id = command::request_id(&command::take_request_id(&mut message))?;
     let command = command::decode(message)?;
     Ok(identified(caller, id, command))

@@ -12,7 +12,6 @@ use super::Caller;
 use super::Failure;
 use super::Service;
 use super::page;
-use crate::codec::command;
 use crate::codec::event::filter::Filter;
 use crate::ledger::Malformed;
 use crate::ledger::Revision;

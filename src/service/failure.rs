@@ -59,10 +59,10 @@ impl From<NoEvents> for Failure {
     }
 }
 
-pub(crate) struct ErrorDetail {
+pub(crate) struct ErrorDetail<'a> {
     pub code: Code,
     /// For programs; "" when the outcome of a command is unknown.
-    pub reason: &'static str,
+    pub reason: &'a str,
     /// For people.
     pub message: String,
 }
@@ -94,7 +94,7 @@ impl Failure {
     }
 
     /// With a message of at most so many characters.
-    pub(crate) fn detail(&self, characters: usize) -> ErrorDetail {
+    pub(crate) fn detail(&self, characters: usize) -> ErrorDetail<'_> {
         let (code, reason, message) = match self {
             Self::Malformed(error) => {
                 let rejection = rejection::encode(&Rejection::Malformed(error.clone()));
@@ -170,6 +170,7 @@ fn code(rejection: &Rejection) -> Code {
         | Rejection::TtlTooLong { .. }
         | Rejection::LimitConflict { .. }
         | Rejection::BelowUse(_)
+        | Rejection::PreconditionFailed { .. }
         | Rejection::RequestIdReused { .. }
         | Rejection::RequestIdExpired { .. } => Code::FailedPrecondition,
         Rejection::VersionMismatch(_)
@@ -181,7 +182,7 @@ fn code(rejection: &Rejection) -> Code {
     }
 }
 
-fn reason(rejection: &Rejection) -> &'static str {
+fn reason(rejection: &Rejection) -> &str {
     match rejection {
         Rejection::Malformed(_) => MALFORMED,
         Rejection::UnknownScopes(_) => "UNKNOWN_SCOPE",
@@ -211,6 +212,7 @@ fn reason(rejection: &Rejection) -> &'static str {
         Rejection::Uncountable(_) => "UNCOUNTABLE",
         Rejection::RequestIdReused { .. } => "REQUEST_ID_REUSED",
         Rejection::RequestIdExpired { .. } => "REQUEST_ID_EXPIRED",
+        Rejection::PreconditionFailed { reason, .. } => reason,
         Rejection::PartFailed { rejection, .. } => reason(rejection),
     }
 }

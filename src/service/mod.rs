@@ -9,12 +9,12 @@
 //! |---|---|
 //! | `operation` | the operations, and the handler of each request; generated |
 //! | `caller`, `failure` | who asks; why a call fails |
-//! | `admission`, `offload` | load shedding; keeping slow calls off the workers |
+//! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
 //! | `command`, `response` | one ledger command, decided or as a dry run; its response |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
-//! | `cluster` | status and membership |
+//! | `cluster`, `upgrade` | status and membership; forming and upgrading |
 //! | `read`, `page`, `walk` | read consistency; pagination; scopes in path order |
 //!
 //! Bad input is refused here with the field named, before anything is proposed.
@@ -36,6 +36,7 @@ mod quotas;
 mod read;
 mod response;
 mod results;
+mod upgrade;
 mod usage;
 mod walk;
 

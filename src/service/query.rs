@@ -73,7 +73,9 @@ impl Filter {
             && is(&self.tags.consumer, tags.and_then(|tags| tags.consumer.as_ref()))
             && tags.map_or(self.tags.labels.is_empty(), |tags| tags.labels.include(&self.tags.labels))
     }
+}
 
+impl Service {
     pub(super) async fn get_quota(
         &self,
         caller: &Caller,

@@ -26,6 +26,9 @@ use quorate::client::ClientOptions;
 use quorate::client::channel_settings;
 use quorate::client::v1;
 use quorate::client::v1::NodeStatus;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::OLDEST;
+use quorate::ledger::version::Version;
 use tokio::sync::Semaphore;
 use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
@@ -386,10 +389,18 @@ impl Node {
 
     /// Forms the cluster of its configuration. A busy machine may take longer than one try does.
     pub async fn form(&self) {
-        eventually("a cluster is formed", async || match self.client().initialize().await {
+        self.form_at(NEWEST).await;
+    }
+
+    /// The same at a cluster version.
+    pub async fn form_at(&self, version: Version) {
+        eventually("a cluster is formed", async || match self.client().initialize_at(version).await {
             Ok(_) => Some(()),
-            // By the try before, whose answer got lost.
-            Err(error) => error.to_string().contains("formed already").then_some(()),
+            // By the try before, which may have been cut short.
+            Err(error) if error.to_string().contains("formed already") => {
+                (version == OLDEST || self.client().upgrade_cluster(version).await.is_ok()).then_some(())
+            }
+            Err(_) => None,
         })
         .await;
     }
@@ -496,7 +507,12 @@ impl Cluster {
 
     /// Forms a cluster of nodes that were started.
     pub async fn formed(self) -> Self {
-        self.nodes[0].form().await;
+        self.formed_at(NEWEST).await
+    }
+
+    /// The same at a cluster version.
+    pub async fn formed_at(self, version: Version) -> Self {
+        self.nodes[0].form_at(version).await;
         self.leader().await;
         self
     }

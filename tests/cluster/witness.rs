@@ -55,6 +55,8 @@ impl Witness {
                 return Err(format!("{id} took effect a second time in the entry of {}", first.revision));
             }
             match seen.get(&id) {
+                // A node makes the id of an upgrade.
+                None if matches!(request.command, ledger::Command::UpgradeCluster(_)) => {}
                 None => return Err(format!("nobody sent {id}, which is in the entry of {}", first.revision)),
                 Some(seen) if seen.fingerprint != request.fingerprint => {
                     return Err(format!("{id} is not what was sent: {:?}", request.command));
@@ -72,7 +74,9 @@ impl Witness {
         }
         for (request, outcome) in requests.iter().zip(applied.outcomes) {
             let id = Uuid::from_bytes(request.id.to_bytes());
-            judge_answers(id, &seen[&id], outcome)?;
+            if let Some(seen) = seen.get(&id) {
+                judge_answers(id, seen, outcome)?;
+            }
         }
         entry.iter().try_for_each(|event| self.ceilings.look(event))
     }

@@ -56,7 +56,7 @@ macro_rules! kinds {
 kinds! {
     Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
-        Reserve Commit Release Renew Resize CompactEvents Batch;
+        Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -67,12 +67,12 @@ kinds! {
         UnknownSchedule ScopeExists ResourceExists HoldClosed HoldTooSmall HasChildren InUse OnLoan Locked
         VersionMismatch TemplateVersionMismatch SequenceMismatch SchemaConflict ScheduleConflict
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
-        RequestIdExpired PartFailed;
+        RequestIdExpired PreconditionFailed PartFailed;
     Rule: HardLimit BurstLimit BurstEnded SoftLimit;
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
-        Renewed Resized TimeRefused Rejected Unchanged EventsCompacted;
+        Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded;
     ClockKind: Grace Burst;
     Planned: Change Override;
     OverrunReason: Warn Shadow Forced Soft;

@@ -17,6 +17,7 @@
 //! update_scope PATH [label.KEY=VALUE …|labels=none] [schema=…] [child_policy=…]
 //! move_scope PATH NEW_PATH [force]
 //! compact REVISION                  lets go of the events up to it
+//! upgrade VERSION                   every script begins at cluster version 12
 //! delete_scope PATH [recursive]
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
@@ -159,6 +160,7 @@ scripts! {
     a_scope_drifts_from_its_template: "drift",
     the_largest_holders_are_known: "holders",
     the_oldest_events_are_let_go: "compact",
+    the_cluster_version_only_rises: "upgrade",
 }
 
 #[test]

@@ -10,6 +10,7 @@ use quorate::ledger::quota::OnReduce;
 use quorate::ledger::quota::PolicyField;
 use quorate::ledger::tree::ChildPolicy;
 use quorate::ledger::tree::Schema;
+use quorate::ledger::version::UpgradeCluster;
 use quorate::ledger::*;
 
 use super::Result;
@@ -42,6 +43,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
         "reserve" | "commit" | "release" | "renew" | "resize" => hold(name, arguments),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
+        "upgrade" => Ok(UpgradeCluster::to(arguments.word(0)?.parse()?).map(Command::UpgradeCluster)),
         "template" => Ok(template(arguments)?.map(Command::PutTemplate)),
         "apply_template" => {
             arguments.check_keys(&["if_template_version"])?;

@@ -11,6 +11,7 @@ use quorate::ledger::command::*;
 use quorate::ledger::hold::Tags;
 use quorate::ledger::quota::PolicyField;
 use quorate::ledger::tree::Schema;
+use quorate::ledger::version::UpgradeCluster;
 use rust_decimal::Decimal;
 
 use crate::model::Item;
@@ -182,6 +183,7 @@ impl World {
                 Command::DeleteScope(DeleteScope { path, recursive: *recursive })
             }
             Wish::Compact(age) => Command::CompactEvents(self.revision.saturating_add_signed(-age)),
+            Wish::Upgrade => Command::UpgradeCluster(UpgradeCluster::to(13).ok()?),
             Wish::Register(text, other) => Command::RegisterResource(resource(text, *other)?),
             Wish::PutTemplate { name: text, long, quotas, guess } => {
                 let description = if *long { "for many" } else { "" };

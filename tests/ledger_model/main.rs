@@ -49,7 +49,7 @@ const STEPS: u64 = 50_000;
 const FLOOR: u64 = 10;
 
 /// What is counted: rejections, events, and what can be said of them.
-const KINDS: [&str; 94] = [
+const KINDS: &[&str] = &[
     // Requests as such.
     "Replayed",
     "RequestIdReused",
@@ -112,6 +112,7 @@ const KINDS: [&str; 94] = [
     "Rejected",
     "Unchanged",
     "EventsCompacted",
+    "ClusterUpgraded",
     // What requests were.
     "of Batch",
     "of ApplyPlan",

@@ -241,6 +241,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         2 => (at(), any::<bool>()).prop_map(|(at, recursive)| Wish::Delete { at, recursive }),
         1 => (select(&RESOURCES[..5]), any::<bool>()).prop_map(|(name, other)| Wish::Register(name, other)),
         1 => (-2..30i64).prop_map(Wish::Compact),
+        1 => Just(Wish::Upgrade),
     ]
 }
 

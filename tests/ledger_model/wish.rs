@@ -131,6 +131,7 @@ pub enum Wish {
     Register(&'static str, bool),
     /// Counted from the newest event; below 0 is beyond it.
     Compact(i64),
+    Upgrade,
     Set {
         target: Target,
         policy: PolicyWish,

@@ -158,6 +158,7 @@ impl World {
             Command::ApplyTemplate(command) => self.apply_template(command),
             Command::ApplyPlan(plan) => self.apply_plan(plan),
             Command::CompactEvents(through) => self.compact_events(*through),
+            Command::UpgradeCluster(command) => Ok(self.upgrade(command.version())),
             Command::Reserve(command) => self.reserve(command, actor),
             Command::Commit(command) => self.commit(command),
             Command::Release(command) => self.release(command),
@@ -178,6 +179,16 @@ impl World {
         let before = self.counters();
         self.happen(Happened::new("EventsCompacted"), &[], &before);
         Ok(Grant::plain(Granted::Done))
+    }
+
+    fn upgrade(&mut self, version: u32) -> Grant {
+        if version <= self.version {
+            return self.unchanged(0);
+        }
+        self.version = version;
+        let before = self.counters();
+        self.happen(Happened::new("ClusterUpgraded"), &[], &before);
+        Grant::plain(Granted::Done)
     }
 
     /// Nothing had to be done.

@@ -28,6 +28,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
     let mut world = World {
         revision: state.revision(),
         compacted_at: state.compacted_at(),
+        version: state.version(),
         time: state.time(),
         ..World::default()
     };
@@ -80,7 +81,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             Row::Closed(closing) => {
                 world.closed.insert(closing.hold, (closing.state, closing.revision));
             }
-            Row::Request(..) => {}
+            Row::Globals(_) | Row::Request(..) => {}
         }
     }
     world.templates.sort_by(|a, b| a.name.cmp(&b.name));
@@ -229,6 +230,7 @@ pub fn without_texts(mut rejection: Rejection) -> Rejection {
         Rejection::SchemaConflict { problem, .. }
         | Rejection::ScheduleConflict { problem, .. }
         | Rejection::LimitConflict { problem, .. } => problem.clear(),
+        Rejection::PreconditionFailed { violations, .. } => violations.clear(),
         Rejection::PartFailed { rejection, .. } => **rejection = without_texts((**rejection).clone()),
         _ => {}
     }

@@ -184,6 +184,7 @@ pub struct World {
     pub time: u64,
     pub revision: u64,
     pub compacted_at: u64,
+    pub version: u32,
     /// In the order of registration.
     pub kinds: Vec<Kind>,
     /// In the order in which they were made.
@@ -246,6 +247,7 @@ impl Hold {
 impl World {
     /// An empty ledger begins with what is shipped.
     pub fn furnish(&mut self, empty: &State) {
+        self.version = 12;
         self.kinds = empty.resources().iter().map(kind_of).collect();
         self.templates = empty.templates().map(|template| template_of(empty, template)).collect();
     }

@@ -12,6 +12,8 @@ use quorate::client::Client;
 use quorate::client::ClientOptions;
 use quorate::client::v1::NodeStatus;
 use quorate::client::v1::Role;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::OLDEST;
 use tokio::time::sleep;
 
 use crate::archive::Archive;
@@ -288,7 +290,9 @@ async fn read(seed: u64, nodes: Vec<usize>, shared: Shared) -> turmoil::Result {
 async fn audit(seed: u64, shape: Shape, shared: Shared) -> turmoil::Result {
     // Every node has a client from when it is a member.
     let nodes = Nodes::new(Rc::clone(&shared.members));
-    while let Err(error) = nodes.of(0).initialize().await {
+    // Every other run begins at the oldest version, and is upgraded under faults by the keeper.
+    let version = if seed % 2 == 1 { OLDEST } else { NEWEST };
+    while let Err(error) = nodes.of(0).initialize_at(version).await {
         trace::line(format_args!("auditor: not formed yet: {error}"));
         sleep(OBSERVE).await;
     }

@@ -9,8 +9,18 @@ use crate::proto::v1::*;
 impl Client {
     /// Forms the cluster from the members in the configuration of the node asked.
     pub async fn initialize(&self) -> Result<InitializeResponse, ClientError> {
+        self.initialize_at(0).await
+    }
+
+    /// As [`Client::initialize`], at a cluster version; 0 is the newest that all members support.
+    pub async fn initialize_at(&self, cluster_version: u32) -> Result<InitializeResponse, ClientError> {
         // A second node that is told so while the first is at it would answer that it is done.
-        call!(self, Repeat::Once, cluster.initialize, InitializeRequest {})
+        call!(self, Repeat::Once, cluster.initialize, InitializeRequest { cluster_version })
+    }
+
+    /// Raises the cluster version, for good; 0 is the newest that the node asked supports.
+    pub async fn upgrade_cluster(&self, version: u32) -> Result<UpgradeClusterResponse, ClientError> {
+        call!(self, Repeat::Change, cluster.upgrade_cluster, UpgradeClusterRequest { version })
     }
 
     /// What a node knows of itself, the others (unless `local`) and the log.

@@ -29,6 +29,7 @@ use crate::ledger::Path;
 use crate::ledger::RequestId;
 use crate::ledger::command::Batch;
 use crate::ledger::command::MAX_BATCH;
+use crate::ledger::version::UpgradeCluster;
 pub(super) use crate::proto::storage::v1::request::Command as Logged;
 use crate::proto::v1;
 pub use crate::proto::v1::batch_command::Command as Message;
@@ -163,6 +164,7 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         Message::ApplyTemplate(message) => template::apply_template(&message),
         Message::ApplyPlan(message) => template::apply_plan(message),
         Message::CompactEvents(message) => Ok(Command::CompactEvents(message.through_revision)),
+        Message::UpgradeCluster(message) => UpgradeCluster::to(message.version).map(Command::UpgradeCluster),
     }
 }
 
@@ -198,6 +200,9 @@ pub fn encode(command: &Command) -> Message {
             through_revision: *through,
             ..Default::default()
         }),
+        Command::UpgradeCluster(command) => {
+            Message::UpgradeCluster(v1::UpgradeClusterRequest { version: command.version() })
+        }
         Command::Batch(_) => unreachable!("a batch is no part of a batch"),
     }
 }

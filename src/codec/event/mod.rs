@@ -44,6 +44,7 @@ use crate::ledger::ScopeId;
 use crate::ledger::event::Part;
 use crate::ledger::event::Touched;
 use crate::ledger::quota::Clocks;
+use crate::ledger::version::UpgradeCluster;
 use crate::proto::v1;
 use crate::proto::v1::event::Body as Message;
 pub use entry::Recorded;
@@ -171,6 +172,9 @@ fn encode_body(event: &Event) -> Message {
         Body::EventsCompacted { through, previous } => {
             Message::EventsCompacted(v1::EventsCompacted { through_revision: *through, previous: *previous })
         }
+        Body::ClusterUpgraded { version, previous } => {
+            Message::ClusterUpgraded(v1::ClusterUpgraded { version: *version, previous: *previous })
+        }
         Body::Rejected { command, rejection } => Message::Rejected(v1::Rejected {
             command: command.to_string(),
             rejection: Some(rejection::encode(rejection)),
@@ -210,6 +214,10 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         Message::TimeRefused(body) => Ok(Body::TimeRefused { clock: body.clock_ms, node: body.node_id }),
         Message::EventsCompacted(body) => {
             Ok(Body::EventsCompacted { through: body.through_revision, previous: body.previous })
+        }
+        Message::ClusterUpgraded(body) => {
+            let version = UpgradeCluster::to(body.version).map_err(Corrupt::from_malformed(WHAT))?.version();
+            Ok(Body::ClusterUpgraded { version, previous: body.previous })
         }
         Message::Rejected(body) => Ok(Body::Rejected {
             command: body.command.into(),

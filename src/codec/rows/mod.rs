@@ -49,6 +49,7 @@ use crate::ledger::rows::Row;
 use crate::ledger::rows::RowKey;
 use crate::ledger::rows::TemplateId;
 use crate::ledger::scope::Account;
+use crate::ledger::state::Globals;
 use crate::ledger::template;
 use crate::ledger::transfer::Transfer;
 use crate::proto::storage::v1 as storage;
@@ -146,6 +147,7 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
                 compacted_at: *compacted_at,
             })
         }
+        Row::Globals(globals) => Message::Globals(storage::GlobalsRow { cluster_version: globals.version }),
         Row::Resource(id, resource) => Message::Resource(storage::ResourceRow {
             resource_id: id.0,
             resource: Some(encode_resource(resource)),
@@ -217,6 +219,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             request_floor: RequestId::floor_from_bytes(array(&row.request_floor, WHAT, "request_floor")?),
             compacted_at: row.compacted_at,
         },
+        Message::Globals(row) => Row::Globals(Globals { version: row.cluster_version }),
         Message::Resource(row) => Row::Resource(
             ResourceId(row.resource_id),
             decode_resource(&required(row.resource, WHAT, "resource")?)

@@ -32,6 +32,8 @@ use crate::ledger::decide;
 use crate::ledger::decide::Context;
 use crate::ledger::decide::Decided;
 use crate::ledger::non_growing::Grows;
+use crate::ledger::version::UpgradeCluster;
+use crate::ledger::version::Version;
 
 /// What a command is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +61,7 @@ macro_rules! commands {
     ($(
         $(#[$doc:meta])*
         $name:ident($command:ident: $type:ty) {
+            since: $since:expr,
             subject: $subject:expr,
             cost: $cost:expr,
             grows: $grows:expr,
@@ -76,6 +79,12 @@ macro_rules! commands {
             /// Its name, as in the protocol.
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$name(_) => stringify!($name),)* }
+            }
+
+            /// The first cluster version that has it.
+            #[inline]
+            pub fn since(&self) -> Version {
+                match self { $(Self::$name($command) => $since,)* }
             }
 
             /// What it is about.
@@ -103,6 +112,7 @@ macro_rules! commands {
 commands! {
     /// Makes a scope.
     CreateScope(command: CreateScope) {
+        since: 12,
         subject: Subject::Scope(&command.path),
         cost: Cost::Small,
         grows: Grows::Always,
@@ -110,6 +120,7 @@ commands! {
     }
     /// Changes the labels of a scope, or what holds for a tree.
     UpdateScope(command: UpdateScope) {
+        since: 12,
         subject: Subject::Scope(&command.path),
         cost: match (&command.schema, command.child_policy) {
             (None, None) => Cost::Small,
@@ -120,6 +131,7 @@ commands! {
     }
     /// Moves a scope with everything below it.
     MoveScope(command: MoveScope) {
+        since: 12,
         subject: Subject::Scope(&command.from),
         cost: Cost::Subtree(&command.from),
         grows: Grows::Always,
@@ -127,6 +139,7 @@ commands! {
     }
     /// Removes a scope on which nothing is taken.
     DeleteScope(command: DeleteScope) {
+        since: 12,
         subject: Subject::Scope(&command.path),
         cost: Cost::Subtree(&command.path),
         grows: Grows::Never,
@@ -134,6 +147,7 @@ commands! {
     }
     /// Adds to the catalogue.
     RegisterResource(command: Resource) {
+        since: 12,
         subject: Subject::Resource(&command.name),
         cost: Cost::Small,
         grows: Grows::Always,
@@ -141,6 +155,7 @@ commands! {
     }
     /// Makes a quota or changes its policy.
     SetQuota(command: Box<SetQuota>) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Always,
@@ -148,6 +163,7 @@ commands! {
     }
     /// Adds to or takes from a limit.
     AdjustQuota(command: AdjustQuota) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: match command.delta.is_sign_positive() {
             // A higher limit fits what lies below already.
@@ -159,6 +175,7 @@ commands! {
     }
     /// Removes a quota; its counters go on.
     DeleteQuota(command: DeleteQuota) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Small,
         grows: Grows::Never,
@@ -166,6 +183,7 @@ commands! {
     }
     /// Admits nothing new until unlocked.
     LockQuota(command: LockQuota) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Small,
         grows: Grows::Never,
@@ -173,6 +191,7 @@ commands! {
     }
     /// Ends a lock.
     UnlockQuota(command: UnlockQuota) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Small,
         grows: Grows::Always,
@@ -180,6 +199,7 @@ commands! {
     }
     /// Replaces a limit for a while.
     OverrideQuota(command: Box<OverrideQuota>) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Always,
@@ -187,6 +207,7 @@ commands! {
     }
     /// Takes back what was scheduled.
     CancelSchedule(command: CancelSchedule) {
+        since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Never,
@@ -194,6 +215,7 @@ commands! {
     }
     /// Passes a part of a limit to a sibling.
     TransferQuota(command: Box<TransferQuota>) {
+        since: 12,
         subject: Subject::Quota(&command.from, &command.resource),
         cost: Cost::Transfer(command),
         grows: Grows::Always,
@@ -201,6 +223,7 @@ commands! {
     }
     /// Makes a template or its next version.
     PutTemplate(command: PutTemplate) {
+        since: 12,
         subject: Subject::Template(&command.name),
         cost: Cost::Small,
         grows: Grows::Always,
@@ -208,6 +231,7 @@ commands! {
     }
     /// Sets the quotas of a scope as a template says.
     ApplyTemplate(command: ApplyTemplate) {
+        since: 12,
         subject: Subject::Scope(&command.scope),
         cost: Cost::Template(command),
         grows: Grows::Always,
@@ -215,6 +239,7 @@ commands! {
     }
     /// Makes everything as a document says.
     ApplyPlan(command: Plan) {
+        since: 12,
         subject: Subject::Ledger,
         cost: Cost::Plan(command),
         grows: Grows::Always,
@@ -222,6 +247,7 @@ commands! {
     }
     /// Takes all lines or nothing.
     Reserve(command: Reserve) {
+        since: 12,
         subject: Subject::Lines(command.lines()),
         cost: Cost::Small,
         grows: Grows::Always,
@@ -229,6 +255,7 @@ commands! {
     }
     /// Makes a hold final.
     Commit(command: Commit) {
+        since: 12,
         subject: Subject::Hold(command.hold),
         cost: Cost::Small,
         grows: Grows::BeyondHeld(command.hold, &command.lines),
@@ -236,6 +263,7 @@ commands! {
     }
     /// Gives back what is live of a hold.
     Release(command: Release) {
+        since: 12,
         subject: Subject::Hold(command.hold),
         cost: Cost::Small,
         grows: Grows::Never,
@@ -243,6 +271,7 @@ commands! {
     }
     /// Moves the end of a hold.
     Renew(command: Renew) {
+        since: 12,
         subject: Subject::Hold(command.hold),
         cost: Cost::Small,
         grows: Grows::Never,
@@ -250,6 +279,7 @@ commands! {
     }
     /// Changes how much a hold takes.
     Resize(command: Resize) {
+        since: 12,
         subject: Subject::Hold(command.hold),
         cost: Cost::Small,
         grows: Grows::BeyondLive(command.hold, &command.lines),
@@ -257,13 +287,23 @@ commands! {
     }
     /// Removes the oldest events: up to this one.
     CompactEvents(command: Revision) {
+        since: 12,
         subject: Subject::Ledger,
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::compact,
     }
+    /// Raises the cluster version.
+    UpgradeCluster(command: UpgradeCluster) {
+        since: 12,
+        subject: Subject::Ledger,
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::upgrade,
+    }
     /// All of these, or none.
     Batch(command: Batch) {
+        since: command.commands().iter().map(Command::since).fold(12, Version::max),
         subject: Subject::Each(command.commands()),
         cost: Cost::Each(command.commands()),
         grows: Grows::Any(command.commands()),

@@ -56,6 +56,10 @@ pub const MAX_REASON: usize = 256;
 /// Most commands of one batch, and most changes of one plan.
 pub const MAX_BATCH: usize = 8192;
 
+/// Only the call of its own asks the members whether they support a version.
+pub(crate) const NO_UPGRADE_IN_BATCH: &str =
+    "cannot raise the cluster version in a batch or a stream; use: quorate cluster upgrade";
+
 /// Commands that take effect together or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch {
@@ -80,6 +84,11 @@ impl Batch {
                     commands[position].name()
                 ),
             ));
+        }
+        if let Some(position) =
+            commands.iter().position(|command| matches!(command, Command::UpgradeCluster(_)))
+        {
+            return Err(Malformed::new(format!("commands[{position}]"), NO_UPGRADE_IN_BATCH));
         }
         Ok(Self { commands })
     }

@@ -43,6 +43,7 @@ use super::resource::ResourceId;
 use super::scope::Scope;
 use super::state::Due;
 use super::state::State;
+use super::version::UpgradeCluster;
 pub(super) use place::check_tree;
 pub(super) use place::check_where_it_is;
 pub(super) use policy::resolve;
@@ -90,6 +91,14 @@ pub(super) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
         return Ok(unchanged("CompactEvents", 0));
     }
     Ok(Decision::plain(Body::EventsCompacted { through, previous }))
+}
+
+pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
+    let (version, previous) = (command.version(), cx.state.version());
+    if version <= previous {
+        return Ok(unchanged("UpgradeCluster", 0));
+    }
+    Ok(Decision::plain(Body::ClusterUpgraded { version, previous }))
 }
 
 /// What happens on a quota or a transfer, since its time has come.

@@ -10,6 +10,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::timeout;
 use tonic::Request;
 
+use crate::ledger::version;
 use crate::node::Error;
 use crate::node::context::Context;
 use crate::node::disk_space::DiskSpace;
@@ -101,9 +102,9 @@ impl ClusterStatus {
 
     /// This node alone.
     pub(in crate::node) async fn own(&self, digest: bool) -> v1::NodeStatus {
-        let (mut revision, mut time) = {
+        let (mut revision, mut time, cluster_version) = {
             let state = self.context.state();
-            (state.revision(), state.time())
+            (state.revision(), state.time(), state.version())
         };
         let mut told = String::new();
         let mut unreadable = None;
@@ -154,6 +155,8 @@ impl ClusterStatus {
             verifier_key: self.verifier_key.clone(),
             disk_free_bytes: room.free_bytes,
             disk_nearly_full: room.is_nearly_full,
+            cluster_version,
+            max_cluster_version: version::NEWEST,
         }
     }
 

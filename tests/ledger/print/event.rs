@@ -110,6 +110,7 @@ fn body(state: &State, event: &Event) -> String {
         Body::EventsCompacted { through, previous } => {
             format!("events up to {through} removed; up to {previous} they were before")
         }
+        Body::ClusterUpgraded { version, previous } => format!("cluster version {previous} → {version}"),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
         Body::Reserved(_)

@@ -150,6 +150,7 @@ pub fn explain(rejection: &Rejection) -> (String, Vec<String>) {
         Rejection::RequestIdExpired { oldest_accepted_ms } => {
             head(format!("request id expired: accepted when made from {}", time(*oldest_accepted_ms)))
         }
+        Rejection::PreconditionFailed { reason, violations } => (reason.to_string(), violations.clone()),
         Rejection::PartFailed { index, command, rejection } => {
             let (head, lines) = explain(rejection);
             (format!("part {index} ({command}) failed, so nothing was done: {head}"), lines)

@@ -33,6 +33,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use quorate::client::v1::Event;
+use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::event::Body;
 use quorate::codec::event;
 use quorate::ledger::ResourceId;
@@ -75,6 +76,11 @@ fn is_by_time(event: &Event) -> bool {
     event.request_id.is_empty()
 }
 
+/// Whether it raises the cluster version. A node makes the request id of that, so no client has it in its history.
+fn is_upgrade(event: &Event) -> bool {
+    matches!(event.command.as_ref().and_then(|it| it.command.as_ref()), Some(Command::UpgradeCluster(_)))
+}
+
 /// Operations by their ids.
 pub fn operations(history: &[Operation]) -> BTreeMap<String, &Operation> {
     history.iter().map(|operation| (operation.request_id.to_string(), operation)).collect()
@@ -95,7 +101,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             Some(Body::TransferReturned(returned)) => Some(returned.transfer_id),
             _ => None,
         };
-        if is_asked || made.is_some_and(|made| elsewhere.contains(&made)) {
+        if is_asked || is_upgrade(event) || made.is_some_and(|made| elsewhere.contains(&made)) {
             elsewhere.insert(event.revision);
         }
     }

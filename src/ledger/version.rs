@@ -1,0 +1,67 @@
+//! The cluster version: which commands there are, and by which rules they are decided.
+//!
+//! It is part of the state and rises by an event, so every node and every later audit decides an entry by the rules
+//! that held at that entry. A rule that changes asks [`State::version`] and keeps its old branch.
+
+use super::command::Command;
+use super::rejection::Malformed;
+use super::rejection::Rejection;
+use super::state::State;
+
+/// A cluster version.
+pub type Version = u32;
+
+/// The version of a ledger that was never upgraded.
+pub const OLDEST: Version = 12;
+
+/// The newest version that this release supports.
+pub const NEWEST: Version = 13;
+
+/// Raises the cluster version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UpgradeCluster(Version);
+
+impl UpgradeCluster {
+    /// Refuses a version that this release has no rules for, and the oldest: a ledger that stays there must not get
+    /// an event that the older release cannot read.
+    pub fn to(version: Version) -> Result<Self, Malformed> {
+        if version > OLDEST && version <= NEWEST {
+            return Ok(Self(version));
+        }
+        let problem =
+            format!("is {version}; this release upgrades to versions above {OLDEST} and up to {NEWEST}");
+        Err(Malformed::new("version", problem))
+    }
+
+    /// The version to raise it to.
+    pub fn version(self) -> Version {
+        self.0
+    }
+}
+
+impl State {
+    /// The cluster version.
+    pub fn version(&self) -> Version {
+        self.globals.version
+    }
+}
+
+impl Command {
+    /// Refuses a command that a cluster version does not have yet. No event records that, since members that run an
+    /// older release could not read it.
+    #[inline]
+    pub(crate) fn check_version(&self, version: Version) -> Result<(), Rejection> {
+        if self.since() <= version { Ok(()) } else { Err(self.upgrade_required(version)) }
+    }
+
+    #[cold]
+    fn upgrade_required(&self, version: Version) -> Rejection {
+        let violation = format!(
+            "{} needs cluster version {} and the cluster is at {version}; when every member runs a release that \
+             supports it, run: quorate cluster upgrade",
+            self.name(),
+            self.since()
+        );
+        Rejection::PreconditionFailed { reason: "UPGRADE_REQUIRED".into(), violations: vec![violation] }
+    }
+}

@@ -1,0 +1,146 @@
+//! The cluster version: where a new cluster starts, and raising it.
+
+use super::Caller;
+use super::Failure;
+use super::Service;
+use super::command::identified;
+use super::command::result;
+use crate::ledger::Command;
+use crate::ledger::LogTime;
+use crate::ledger::Malformed;
+use crate::ledger::RequestId;
+use crate::ledger::Revision;
+use crate::ledger::version::NEWEST;
+use crate::ledger::version::OLDEST;
+use crate::ledger::version::UpgradeCluster;
+use crate::ledger::version::Version;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::proto::v1;
+
+impl Service {
+    pub(super) async fn initialize(
+        &self,
+        caller: &Caller,
+        request: v1::InitializeRequest,
+    ) -> Result<v1::InitializeResponse, Failure> {
+        let wanted = supported("cluster_version", request.cluster_version)?;
+        let mut nodes = self.node.status(false).await.nodes;
+        // Forming refuses these, and says why.
+        nodes.retain(|node| node.role() != v1::Role::Unreachable);
+        if let Some(version) = wanted {
+            check_members(&nodes, version)?;
+        }
+        let members = self.node.initialize().await?;
+        // Asked again: a member may have started in between.
+        let nodes = self.node.status(false).await.nodes;
+        let version =
+            wanted.unwrap_or_else(|| nodes.iter().filter_map(max_version).fold(NEWEST, Version::min));
+        if version > OLDEST {
+            let raised = async {
+                let now = self.node.linearize(caller.deadline).await?;
+                check_members(&nodes, version)?;
+                self.raise(caller, version, now).await
+            };
+            raised.await.map_err(|failure| {
+                let problem = format!(
+                    "the cluster is formed, but may still be at version {OLDEST} ({}); run: quorate cluster upgrade",
+                    failure.detail(usize::MAX).message
+                );
+                Error::new(ErrorKind::Unavailable, problem)
+            })?;
+        }
+        Ok(v1::InitializeResponse { members, cluster_version: version })
+    }
+
+    pub(super) async fn upgrade_cluster(
+        &self,
+        caller: &Caller,
+        request: v1::UpgradeClusterRequest,
+    ) -> Result<v1::UpgradeClusterResponse, Failure> {
+        let version = supported("version", request.version)?.unwrap_or(NEWEST);
+        // This also makes the list of members current.
+        let now = self.node.linearize(caller.deadline).await?;
+        let (previous_version, mut revision) = {
+            let state = self.node.state();
+            (state.version(), state.revision())
+        };
+        if version < previous_version {
+            let problem =
+                format!("the cluster is at version {previous_version}, and a version is never lowered");
+            return Err(Error::new(ErrorKind::Refused, problem).into());
+        }
+        if version > previous_version {
+            check_members(&self.node.status(false).await.nodes, version)?;
+            revision = self.raise(caller, version, now).await?;
+        }
+        Ok(v1::UpgradeClusterResponse { previous_version, version, revision })
+    }
+
+    async fn raise(&self, caller: &Caller, version: Version, now: LogTime) -> Result<Revision, Failure> {
+        // The node makes the id: an entry that is refused for a client's clock would leave the cluster at its
+        // version, with a command in the log that the older release cannot read.
+        let id = RequestId::made_at(now.max(self.node.state().time()), version.into());
+        let request = identified(caller, id, Command::UpgradeCluster(UpgradeCluster::to(version)?));
+        Ok(result(self.node.decide(request, caller.deadline).await?)?.revision)
+    }
+}
+
+/// The version in a request; `None` for the default.
+fn supported(field: &str, version: u32) -> Result<Option<Version>, Malformed> {
+    match version {
+        0 => Ok(None),
+        OLDEST..=NEWEST => Ok(Some(version)),
+        _ => Err(Malformed::new(field, format!("is {version}; this node supports {OLDEST} to {NEWEST}"))),
+    }
+}
+
+/// `None` for a node that does not answer. The release that knows only the oldest version reports none.
+fn max_version(node: &v1::NodeStatus) -> Option<Version> {
+    (node.role() != v1::Role::Unreachable).then_some(node.max_cluster_version.max(OLDEST))
+}
+
+fn check_members(nodes: &[v1::NodeStatus], version: Version) -> Result<(), Error> {
+    let obstacle = |node: &v1::NodeStatus| {
+        let id = node.member.as_ref().map_or(0, |member| member.node_id);
+        match max_version(node) {
+            None => Some(format!("node {id} does not answer ({}): start it, or remove it", node.problem)),
+            Some(max) if max < version => {
+                Some(format!("node {id} supports up to {max}: install a newer release"))
+            }
+            Some(_) => None,
+        }
+    };
+    let obstacles: Vec<_> = nodes.iter().filter_map(obstacle).collect();
+    if obstacles.is_empty() {
+        return Ok(());
+    }
+    let problem =
+        format!("cluster version {version} needs every member to support it; {}", obstacles.join("; "));
+    Err(Error::new(ErrorKind::Refused, problem))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_upgrade_names_every_member_that_is_old_or_silent() {
+        let node = |node_id, role: v1::Role, max_cluster_version| v1::NodeStatus {
+            member: Some(v1::Member { node_id, ..Default::default() }),
+            role: role.into(),
+            max_cluster_version,
+            ..Default::default()
+        };
+        let nodes =
+            [node(1, v1::Role::Leader, 13), node(2, v1::Role::Learner, 0), node(3, v1::Role::Unreachable, 0)];
+        assert_eq!(check_members(&nodes[..1], 13), Ok(()));
+        assert_eq!(check_members(&nodes[..2], 12), Ok(()));
+        let problem = check_members(&nodes, 13).expect_err("two are in the way").problem;
+        assert!(
+            problem.contains("node 2 supports up to 12") && problem.contains("node 3 does not"),
+            "{problem}"
+        );
+        assert!(!problem.contains("node 1"), "{problem}");
+    }
+}
