@@ -23,7 +23,7 @@ pub fn export(state: &State, within: Option<ScopeId>) -> Plan {
 /// As [`export`], without what is more than so many levels below the scope, or the roots.
 pub fn export_to(state: &State, within: Option<ScopeId>, depth: usize) -> Plan {
     Plan {
-        resources: state.resources().to_vec(),
+        resources: state.catalogue().map(|(_, resource)| resource.clone()).collect(),
         templates: state.templates().map(|template| planned_template(state, template)).collect(),
         scopes: scopes(state, within, depth).map(|scope| planned_scope(state, scope)).collect(),
     }
@@ -31,7 +31,7 @@ pub fn export_to(state: &State, within: Option<ScopeId>, depth: usize) -> Plan {
 
 /// Whether such a plan names at most so many things. No more of them are looked at.
 pub fn is_at_most(state: &State, within: Option<ScopeId>, depth: usize, most: usize) -> bool {
-    let mut things = state.resources().len() + state.templates().count();
+    let mut things = state.catalogue().count() + state.templates().count();
     things <= most
         && scopes(state, within, depth).all(|scope| {
             things += 1 + scope.accounts().iter().filter(|account| account.quota.is_some()).count();

@@ -241,10 +241,7 @@ impl State {
             }
             (RowKey::Globals, None) => self.globals = Globals::default(),
             (RowKey::Globals, Some(Row::Globals(globals))) => self.globals = globals,
-            (RowKey::Resource(_), None) => {
-                let resource = self.resources.pop().expect("a new resource is the last one");
-                self.resource_ids.remove(&resource.name);
-            }
+            (RowKey::Resource(_), None) => self.pop_resource(),
             (RowKey::Template(_), None) => {
                 let template = self.templates.pop().expect("a new template is the last one");
                 self.template_ids.remove(&template.name);

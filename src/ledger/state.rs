@@ -160,6 +160,12 @@ impl State {
         id
     }
 
+    /// Undoes [`State::add_resource`].
+    pub(super) fn pop_resource(&mut self) {
+        let resource = self.resources.pop().expect("a new resource is the last one");
+        self.resource_ids.remove(&resource.name);
+    }
+
     /// The number that a new template gets.
     pub(super) fn next_template(&self) -> TemplateId {
         TemplateId(u32::try_from(self.templates.len()).expect("fewer than 2^32 templates"))
@@ -291,9 +297,15 @@ impl State {
         self.resource_ids.get(name).copied()
     }
 
-    /// All resources, in the order of registration.
+    /// Every resource that was ever registered, indexed by its number. Listings use [`State::catalogue`].
     pub fn resources(&self) -> &[Resource] {
         &self.resources
+    }
+
+    /// The resources that can be named, in the order of registration.
+    pub fn catalogue(&self) -> impl Iterator<Item = (ResourceId, &Resource)> {
+        let all = (0..).map(ResourceId).zip(&self.resources);
+        all.filter(|(id, resource)| self.resource_id(&resource.name) == Some(*id))
     }
 
     /// A template by its name.

@@ -77,10 +77,10 @@ impl Service {
         };
         let state = self.view(caller, request.read).await?;
         let (resources, next_page_token) = page::take(
-            state.resources().iter().zip(0u32..).skip(from as usize),
+            state.catalogue().skip_while(|(id, _)| id.0 < from),
             size,
-            |(resource, _)| Some(view::resource(resource)),
-            |(_, number)| number.to_string(),
+            |(_, resource)| Some(view::resource(resource)),
+            |(id, _)| id.0.to_string(),
         );
         let revision = state.revision();
         Ok(v1::ListResourcesResponse { resources, revision, next_page_token })

@@ -100,7 +100,7 @@ impl InitialSnapshot {
         let mut part = Part::default();
         match std::mem::replace(&mut self.next, Next::Done) {
             Next::Resources => {
-                let resources = state.resources().iter();
+                let resources = state.catalogue().map(|(_, resource)| resource);
                 let wanted = resources.filter(|resource| filter.wants_resource(resource.name.as_str()));
                 part.snapshot.resources = wanted.map(view::resource).collect();
                 self.next = Next::Scopes(tops(&state, filter));
