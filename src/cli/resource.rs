@@ -18,8 +18,10 @@ use crate::client::v1;
 
 #[derive(Debug, Subcommand)]
 pub enum ResourceCommand {
-    /// Add a resource to the catalogue, for good
+    /// Add a resource to the catalogue
     Register(RegisterArgs),
+    /// Remove a resource that no quota, template or hold refers to and of which nothing is used
+    Delete(DeleteResourceArgs),
     /// Show the catalogue
     List(ListResourcesArgs),
 }
@@ -49,6 +51,14 @@ pub struct RegisterArgs {
     preview: Preview,
 }
 
+#[derive(Debug, Args)]
+pub struct DeleteResourceArgs {
+    /// As in `quorate resource list`
+    name: String,
+    #[command(flatten)]
+    preview: Preview,
+}
+
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Kind {
     /// Given back on release: GPUs, memory
@@ -59,12 +69,17 @@ enum Kind {
 
 impl ResourceCommand {
     pub(super) fn has_request_id(&self) -> bool {
-        matches!(self, Self::Register(arguments) if !arguments.preview.is_wanted())
+        match self {
+            Self::Register(RegisterArgs { preview, .. })
+            | Self::Delete(DeleteResourceArgs { preview, .. }) => !preview.is_wanted(),
+            Self::List(_) => false,
+        }
     }
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         match self {
             Self::Register(arguments) => arguments.run(context).await,
+            Self::Delete(arguments) => arguments.run(context).await,
             Self::List(arguments) => arguments.run(context).await,
         }
     }
@@ -110,6 +125,21 @@ impl RegisterArgs {
             let told = Told::from(response);
             preview.sentence(&format!("registered: resource {name}"), &told)
         })?;
+        Ok(())
+    }
+}
+
+impl DeleteResourceArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { name, preview } = self;
+        let done = format!("deleted: resource {name}");
+        let message = v1::DeleteResourceRequest {
+            resource: name,
+            validate_only: preview.is_wanted(),
+            ..Default::default()
+        };
+        let response = context.client.delete_resource(context.request_id, message).await?;
+        context.output.show(&response, |response| preview.sentence(&done, &Told::from(response)))?;
         Ok(())
     }
 }

@@ -160,6 +160,13 @@ pub enum Body {
         /// What it is.
         resource: Resource,
     },
+    /// A resource was removed, with its counters, all of which were zero.
+    ResourceDeleted {
+        /// Its number, which is never used again.
+        id: ResourceId,
+        /// Its name, which may be.
+        name: Name,
+    },
     /// A quota was made or its policy changed.
     QuotaSet {
         /// Where.
@@ -529,6 +536,7 @@ impl Event {
             | Body::ScopeMoved { .. }
             | Body::ScopeDeleted { .. }
             | Body::ResourceRegistered { .. }
+            | Body::ResourceDeleted { .. }
             | Body::ScheduleFailed { .. }
             | Body::OverrideSwitched { .. }
             | Body::ClockEnded { .. }

@@ -223,6 +223,7 @@ impl State {
                 self.mark(RowKey::Resource(*id));
                 assert_eq!(self.add_resource(resource.clone()), *id, "resources are numbered in order");
             }
+            Body::ResourceDeleted { id, .. } => self.delete_resource(*id),
             Body::TemplatePut { template } => self.put_template(template),
             Body::TemplateApplied { scope, template, version, quotas, .. } => {
                 self.mark(RowKey::Scope(*scope));
@@ -417,6 +418,16 @@ impl State {
         };
         siblings.remove(scope.path.name());
         self.paths.remove(&scope.path, id);
+    }
+
+    fn delete_resource(&mut self, resource: ResourceId) {
+        let counted = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
+        for scope in counted.map(|scope| scope.id).collect::<Vec<_>>() {
+            self.mark(RowKey::Account(scope, resource));
+            self.scope_mut(scope).accounts.retain(|account| account.resource != resource);
+        }
+        self.mark(RowKey::Globals);
+        self.globals.deleted_resources.insert(resource);
     }
 
     fn put_template(&mut self, template: &Arc<Template>) {

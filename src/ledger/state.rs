@@ -49,6 +49,7 @@ pub struct State {
     pub(super) compacted_at: Revision,
     pub(super) globals: Globals,
     pub(super) resources: Vec<Resource>,
+    /// The last that was registered under each name; it may be deleted.
     pub(super) resource_ids: BTreeMap<Name, ResourceId>,
     pub(super) templates: Vec<Arc<Template>>,
     pub(super) template_ids: BTreeMap<Name, TemplateId>,
@@ -85,11 +86,13 @@ pub struct State {
 pub struct Globals {
     /// The cluster version.
     pub version: Version,
+    /// They keep their rows, so that numbers stay indexes and old events can be decoded.
+    pub deleted_resources: BTreeSet<ResourceId>,
 }
 
 impl Default for Globals {
     fn default() -> Self {
-        Self { version: version::OLDEST }
+        Self { version: version::OLDEST, deleted_resources: BTreeSet::new() }
     }
 }
 
@@ -163,7 +166,12 @@ impl State {
     /// Undoes [`State::add_resource`].
     pub(super) fn pop_resource(&mut self) {
         let resource = self.resources.pop().expect("a new resource is the last one");
-        self.resource_ids.remove(&resource.name);
+        // Its predecessor's deletion may be undone next.
+        let mut deleted = self.globals.deleted_resources.iter().rev();
+        match deleted.find(|id| self.resource(**id).name == resource.name) {
+            Some(id) => self.resource_ids.insert(resource.name, *id),
+            None => self.resource_ids.remove(&resource.name),
+        };
     }
 
     /// The number that a new template gets.
@@ -294,7 +302,7 @@ impl State {
 
     /// The number of a resource.
     pub fn resource_id(&self, name: &Name) -> Option<ResourceId> {
-        self.resource_ids.get(name).copied()
+        self.resource_ids.get(name).copied().filter(|id| !self.globals.deleted_resources.contains(id))
     }
 
     /// Every resource that was ever registered, indexed by its number. Listings use [`State::catalogue`].

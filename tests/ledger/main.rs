@@ -20,6 +20,7 @@
 //! upgrade VERSION                   every script begins at cluster version 12
 //! delete_scope PATH [recursive]
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
+//! delete_resource NAME
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -161,6 +162,7 @@ scripts! {
     the_largest_holders_are_known: "holders",
     the_oldest_events_are_let_go: "compact",
     the_cluster_version_only_rises: "upgrade",
+    a_resource_that_nothing_refers_to_is_deleted: "delete_resource",
 }
 
 #[test]

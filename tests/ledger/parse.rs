@@ -43,6 +43,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
         "reserve" | "commit" | "release" | "renew" | "resize" => hold(name, arguments),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
+        "delete_resource" => Ok(Ok(Command::DeleteResource(arguments.name(0)?))),
         "upgrade" => Ok(UpgradeCluster::to(arguments.word(0)?.parse()?).map(Command::UpgradeCluster)),
         "template" => Ok(template(arguments)?.map(Command::PutTemplate)),
         "apply_template" => {

@@ -183,6 +183,7 @@ impl World {
                 Command::DeleteScope(DeleteScope { path, recursive: *recursive })
             }
             Wish::Compact(age) => Command::CompactEvents(self.revision.saturating_add_signed(-age)),
+            Wish::DeleteResource(text) => Command::DeleteResource(name(text)),
             Wish::Upgrade => Command::UpgradeCluster(UpgradeCluster::to(13).ok()?),
             Wish::Register(text, other) => Command::RegisterResource(resource(text, *other)?),
             Wish::PutTemplate { name: text, long, quotas, guess } => {

@@ -81,6 +81,7 @@ const KINDS: &[&str] = &[
     "BelowUse",
     "Uncountable",
     "Denied",
+    "PreconditionFailed",
     "PartFailed",
     // Events.
     "ScopeCreated",
@@ -88,6 +89,7 @@ const KINDS: &[&str] = &[
     "ScopeMoved",
     "ScopeDeleted",
     "ResourceRegistered",
+    "ResourceDeleted",
     "QuotaSet",
     "QuotaDeleted",
     "QuotaLocked",

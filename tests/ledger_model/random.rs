@@ -242,6 +242,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         1 => (select(&RESOURCES[..5]), any::<bool>()).prop_map(|(name, other)| Wish::Register(name, other)),
         1 => (-2..30i64).prop_map(Wish::Compact),
         1 => Just(Wish::Upgrade),
+        2 => select(&RESOURCES[2..]).prop_map(Wish::DeleteResource),
     ]
 }
 

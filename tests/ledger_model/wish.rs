@@ -132,6 +132,7 @@ pub enum Wish {
     /// Counted from the newest event; below 0 is beyond it.
     Compact(i64),
     Upgrade,
+    DeleteResource(&'static str),
     Set {
         target: Target,
         policy: PolicyWish,

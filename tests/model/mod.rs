@@ -112,6 +112,9 @@ impl Model {
         if made_ms > self.world.now + AHEAD_MS {
             return unseen(malformed("request_id"));
         }
+        if self.world.version < 13 && needs_version_13(&request.command) {
+            return unseen(precondition("UPGRADE_REQUIRED"));
+        }
         let verdict = self.world.answer(&request.command, &request.actor).map_err(Box::new);
         let revision = self.world.revision;
         self.decided_at = self.world.now;
@@ -146,6 +149,7 @@ impl World {
             Command::MoveScope(command) => self.move_scope(command),
             Command::DeleteScope(command) => self.delete_scope(command),
             Command::RegisterResource(resource) => self.register_resource(resource),
+            Command::DeleteResource(name) => self.delete_resource(name.as_str()),
             Command::SetQuota(command) => self.set_quota(command, actor),
             Command::AdjustQuota(command) => self.adjust_quota(command),
             Command::DeleteQuota(command) => self.delete_quota(command),
@@ -197,6 +201,17 @@ impl World {
         self.happen(Happened::new("Unchanged"), &[], &before);
         Grant::plain(Granted::Version(version))
     }
+}
+
+fn needs_version_13(command: &Command) -> bool {
+    match command {
+        Command::Batch(batch) => batch.commands().iter().any(needs_version_13),
+        command => matches!(command, Command::DeleteResource(_)),
+    }
+}
+
+fn precondition(reason: &str) -> Rejection {
+    Rejection::PreconditionFailed { reason: reason.into(), violations: Vec::new() }
 }
 
 fn malformed(field: impl Into<String>) -> Rejection {

@@ -33,10 +33,13 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
         ..World::default()
     };
     let mut counters = Counters::new();
+    let mut deleted = std::collections::BTreeSet::new();
     for row in rows {
         match row {
             Row::Ledger { next_scope, .. } => world.next_scope = next_scope.0,
+            Row::Resource(id, _) if deleted.contains(id) => {}
             Row::Resource(_, resource) => world.kinds.push(kind_of(resource)),
+            Row::Globals(globals) => deleted.clone_from(&globals.deleted_resources),
             Row::Template(_, template) => world.templates.push(template_of(state, template)),
             Row::Scope { id, kind, labels, rules, template, .. } => {
                 let rules = rules.as_ref().map(|rules| Rules {
@@ -81,7 +84,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             Row::Closed(closing) => {
                 world.closed.insert(closing.hold, (closing.state, closing.revision));
             }
-            Row::Globals(_) | Row::Request(..) => {}
+            Row::Request(..) => {}
         }
     }
     world.templates.sort_by(|a, b| a.name.cmp(&b.name));

@@ -296,6 +296,25 @@ impl World {
         self.happen(Happened::new("ResourceRegistered"), &[], &before);
         Ok(Grant::plain(Granted::Done))
     }
+
+    pub fn delete_resource(&mut self, name: &str) -> Result<Grant, Rejection> {
+        self.unknown_resources([name])?;
+        let is_of_it = |place: &Place| place.1 == name;
+        if self.templates.iter().any(|template| template.policies.contains_key(name))
+            || self.quotas.keys().any(is_of_it)
+            || self.transfers.values().any(|transfer| transfer.resource == name)
+            || self.consumed.iter().any(|(place, used)| is_of_it(place) && *used > 0)
+            || self.holds.values().flat_map(|hold| &hold.parts).any(|part| is_of_it(&part.place))
+        {
+            return Err(super::precondition("RESOURCE_IN_USE"));
+        }
+        self.kinds.retain(|kind| kind.name != name);
+        self.accounts.retain(|place, _| !is_of_it(place));
+        self.consumed.retain(|place, _| !is_of_it(place));
+        let before = self.counters();
+        self.happen(Happened::new("ResourceDeleted"), &[], &before);
+        Ok(Grant::plain(Granted::Done))
+    }
 }
 
 pub fn kind_of(resource: &Resource) -> Kind {

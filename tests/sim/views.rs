@@ -56,7 +56,7 @@ pub async fn check_views(events: &[Event], node: &Client) -> Verdict {
     }
     let state = state(events)?;
     for root in state.trees() {
-        for resource in state.resources().iter().filter(|it| it.kind != ResourceKind::Budget) {
+        for resource in state.catalogue().map(|(_, it)| it).filter(|it| it.kind != ResourceKind::Budget) {
             let (scope, resource) = (root.path.to_string(), resource.name.to_string());
             let shown = shown_holders(node, &scope, &resource).await?;
             let expected = holders(&state, &scope, &resource)?;

@@ -40,7 +40,7 @@ const TEMPLATES: [&str; 2] = ["cage", "tank"];
 const TTL_MS: std::ops::Range<u64> = 300..4_000;
 
 /// The kinds of commands that it chooses from.
-const KINDS: usize = 22;
+const KINDS: usize = 23;
 
 /// What a result says that nobody knows, or that the disk of a node is nearly full.
 const UNDECIDED: [i32; 2] = [tonic::Code::Unavailable as i32, tonic::Code::ResourceExhausted as i32];
@@ -105,6 +105,10 @@ impl Keeper {
             for command in sent {
                 let answer = results.iter().find(|result| result.tag == command.tag);
                 match answer.filter(|result| result.revision > 0 || !UNDECIDED.contains(&result.code)) {
+                    Some(result) if result.reason == "UPGRADE_REQUIRED" => {
+                        self.upgrade().await;
+                        commands.push(command);
+                    }
                     Some(result) => self.note(base, command, result, invoked),
                     None => commands.push(command),
                 }
@@ -115,6 +119,14 @@ impl Keeper {
         }
         let pause = self.random.random_range(PAUSE_MS);
         sleep(Duration::from_millis(pause)).await;
+    }
+
+    /// Works only while every member answers, so it waits out the faults that are under way.
+    async fn upgrade(&self) {
+        while let Err(error) = self.client.upgrade_cluster(0).await {
+            trace::line(format_args!("keeper: not upgraded yet: {error}"));
+            sleep(AGAIN * 5).await;
+        }
     }
 
     async fn batch(&self, base: Uuid, commands: &[BatchCommand]) -> Vec<BatchResult> {
@@ -312,6 +324,10 @@ impl Keeper {
                     scopes: vec![PlannedScope { path: scope, kind: "cage".into(), ..Default::default() }],
                     ..Default::default()
                 }),
+                ..Default::default()
+            }),
+            22 => Command::DeleteResource(DeleteResourceRequest {
+                resource: pick(random, &RESOURCES[3..]).into(),
                 ..Default::default()
             }),
             number => Command::Reserve(ReserveRequest {

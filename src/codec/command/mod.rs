@@ -152,6 +152,7 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         Message::MoveScope(message) => tree::move_scope(&message),
         Message::DeleteScope(message) => tree::delete_scope(&message),
         Message::RegisterResource(message) => tree::register_resource(&message),
+        Message::DeleteResource(message) => name("resource", &message.resource).map(Command::DeleteResource),
         Message::SetQuota(message) => policy::set_quota(&message),
         Message::AdjustQuota(message) => policy::adjust_quota(&message),
         Message::DeleteQuota(message) => policy::delete_quota(&message),
@@ -185,6 +186,10 @@ pub fn encode(command: &Command) -> Message {
         Command::RegisterResource(resource) => {
             Message::RegisterResource(tree::encode_register_resource(resource))
         }
+        Command::DeleteResource(name) => Message::DeleteResource(v1::DeleteResourceRequest {
+            resource: name.to_string(),
+            ..Default::default()
+        }),
         Command::SetQuota(command) => Message::SetQuota(Box::new(policy::encode_set_quota(command))),
         Command::AdjustQuota(command) => Message::AdjustQuota(policy::encode_adjust_quota(command)),
         Command::DeleteQuota(command) => Message::DeleteQuota(policy::encode_delete_quota(command)),

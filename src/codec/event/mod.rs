@@ -166,6 +166,9 @@ fn encode_body(event: &Event) -> Message {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::Resized { .. } => hold::encode(&event.body, event.revision),
+        Body::ResourceDeleted { id, name } => {
+            Message::ResourceDeleted(v1::ResourceDeleted { resource_id: id.0, resource: name.to_string() })
+        }
         Body::TimeRefused { clock, node } => {
             Message::TimeRefused(v1::TimeRefused { clock_ms: *clock, node_id: *node })
         }
@@ -211,6 +214,10 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Expired(_)
         | Message::Renewed(_)
         | Message::Resized(_) => hold::decode(message, revision, decimals),
+        Message::ResourceDeleted(body) => Ok(Body::ResourceDeleted {
+            id: ResourceId(body.resource_id),
+            name: name("resource", &body.resource).map_err(Corrupt::from_malformed(WHAT))?,
+        }),
         Message::TimeRefused(body) => Ok(Body::TimeRefused { clock: body.clock_ms, node: body.node_id }),
         Message::EventsCompacted(body) => {
             Ok(Body::EventsCompacted { through: body.through_revision, previous: body.previous })

@@ -147,7 +147,10 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
                 compacted_at: *compacted_at,
             })
         }
-        Row::Globals(globals) => Message::Globals(storage::GlobalsRow { cluster_version: globals.version }),
+        Row::Globals(globals) => Message::Globals(storage::GlobalsRow {
+            cluster_version: globals.version,
+            deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
+        }),
         Row::Resource(id, resource) => Message::Resource(storage::ResourceRow {
             resource_id: id.0,
             resource: Some(encode_resource(resource)),
@@ -219,7 +222,10 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             request_floor: RequestId::floor_from_bytes(array(&row.request_floor, WHAT, "request_floor")?),
             compacted_at: row.compacted_at,
         },
-        Message::Globals(row) => Row::Globals(Globals { version: row.cluster_version }),
+        Message::Globals(row) => Row::Globals(Globals {
+            version: row.cluster_version,
+            deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
+        }),
         Message::Resource(row) => Row::Resource(
             ResourceId(row.resource_id),
             decode_resource(&required(row.resource, WHAT, "resource")?)

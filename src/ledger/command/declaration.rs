@@ -153,6 +153,14 @@ commands! {
         grows: Grows::Always,
         decide: decide::tree::register_resource,
     }
+    /// Removes a resource that nothing refers to.
+    DeleteResource(name: Name) {
+        since: 13,
+        subject: Subject::Resource(name),
+        cost: Cost::Ledger,
+        grows: Grows::Never,
+        decide: decide::tree::delete_resource,
+    }
     /// Makes a quota or changes its policy.
     SetQuota(command: Box<SetQuota>) {
         since: 12,

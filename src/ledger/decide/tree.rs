@@ -29,6 +29,7 @@ use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Taken;
 use crate::ledger::resource::Resource;
 use crate::ledger::resource::ResourceId;
+use crate::ledger::scope::Account;
 use crate::ledger::scope::Scope;
 use crate::ledger::scope::ScopeId;
 use crate::ledger::transfer::MAX_LOANS;
@@ -279,4 +280,30 @@ pub(in crate::ledger) fn register_resource(cx: Context<'_>, resource: &Resource)
     }
     let id = ResourceId(u32::try_from(cx.state.resources().len()).expect("fewer than 2^32 resources"));
     Ok(Decision::plain(Body::ResourceRegistered { id, resource: resource.clone() }))
+}
+
+/// Most references that the refusal to delete a resource names.
+const MOST_REFERENCES: usize = 32;
+
+pub(in crate::ledger) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
+    let state = cx.state;
+    let id = state.resource_id(name).ok_or_else(|| Rejection::UnknownResources(vec![name.clone()]))?;
+    let templates = state.templates().filter(|template| template.policy(id).is_some());
+    let templates = templates.map(|template| format!("template {} has a quota on {name}", template.name));
+    // A loan needs no look of its own: it keeps the quotas on both of its sides.
+    let scopes = state.trees().flat_map(|root| state.subtree(root.id));
+    let quotas = scopes.filter(|scope| scope.quota(id).is_some());
+    let quotas = quotas.map(|scope| format!("{} has a quota on {name}", scope.path));
+    let taken = state.trees().filter_map(|root| {
+        let Account { used, held, .. } = root.account(id).filter(|account| !account.taken().is_zero())?;
+        Some(format!("{} has {used} used and {held} held of {name}", root.path))
+    });
+    let holds = state.holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
+    let holds = holds.map(|hold| format!("hold {} has a line of {name}", hold.id));
+    let violations: Vec<_> =
+        templates.chain(quotas).chain(taken).chain(holds).take(MOST_REFERENCES).collect();
+    if !violations.is_empty() {
+        return Err(Rejection::PreconditionFailed { reason: "RESOURCE_IN_USE".into(), violations });
+    }
+    Ok(Decision::plain(Body::ResourceDeleted { id, name: name.clone() }))
 }

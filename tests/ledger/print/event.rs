@@ -97,6 +97,7 @@ fn body(state: &State, event: &Event) -> String {
             "resource {} registered: {} in {}, {} decimals, {:?}",
             id.0, resource.name, resource.unit, resource.decimals, resource.kind
         ),
+        Body::ResourceDeleted { id, name } => format!("resource {} deleted: {name}", id.0),
         Body::TemplatePut { template } => {
             format!("template {} is now version {}", template.name, template.version)
         }
