@@ -36,6 +36,7 @@ mod proofs;
 mod race;
 mod reads;
 mod snapshots;
+mod upgrade;
 mod watches;
 #[path = "../watching/mod.rs"]
 mod watching;

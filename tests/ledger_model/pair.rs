@@ -153,6 +153,9 @@ impl Pair {
         };
         let mut wishes: Vec<Wish> =
             PATHS[..PATHS_AT_FIRST].iter().map(|path| Wish::Create(scope(path))).collect();
+        if furnished != Some(ChildPolicy::SumWithinParent) {
+            wishes.push(Wish::Upgrade);
+        }
         if furnished.is_some() {
             wishes.extend([Wish::Register("tokens", false), Wish::Register("dust", false)]);
             let set = |path, resource, limit| {

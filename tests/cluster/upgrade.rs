@@ -1,0 +1,206 @@
+//! The cluster version on real processes: raising it, what waits for it, and a rolling upgrade from the release.
+
+use std::fs;
+use std::path::PathBuf;
+
+use quorate::client::new_request_id;
+use quorate::client::v1;
+use quorate::client::v1::batch_command::Command;
+
+use crate::behind::PROGRESS;
+use crate::behind::SMALL_LOG;
+use crate::behind::leave_behind;
+use crate::command_line::Shell;
+use crate::harness::Cluster;
+use crate::harness::Directory;
+use crate::harness::Node;
+use crate::harness::Seat;
+use crate::harness::Settings;
+use crate::harness::eventually;
+use crate::history::History;
+use crate::history::all_events;
+use crate::history::create_scope;
+use crate::load;
+use crate::load::Load;
+
+fn format_of(node: &Node) -> String {
+    fs::read_to_string(node.data_dir.join("FORMAT")).expect("a data directory")
+}
+
+fn delete_resource(name: &str) -> Command {
+    Command::DeleteResource(v1::DeleteResourceRequest { resource: name.into(), ..Default::default() })
+}
+
+fn batch(atomic: bool, commands: Vec<Command>) -> v1::BatchRequest {
+    let commands = commands.into_iter().map(|command| v1::BatchCommand { tag: 0, command: Some(command) });
+    v1::BatchRequest { atomic, commands: commands.collect(), ..Default::default() }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgrade() {
+    let mut cluster = Cluster::start(Settings::default()).await.formed_at(12).await;
+    let shell = Shell::new(&cluster);
+    let client = cluster.client(cluster.follower().await);
+    cluster.converge().await;
+    let log = cluster.nodes[0].told().await.last_log_index;
+    for words in ["resource delete backups", "resource delete backups --preview"] {
+        shell.failure(words, 4, &["needs cluster version 13", "quorate cluster upgrade"]).await;
+    }
+    let atomic = batch(true, vec![create_scope("acme"), delete_resource("backups")]);
+    let refused = client.batch(new_request_id(), atomic).await.expect_err("it is refused as a whole");
+    assert!(refused.to_string().contains("needs cluster version 13"), "{refused}");
+    let sneaked = || vec![Command::UpgradeCluster(v1::UpgradeClusterRequest { version: 13 })];
+    let refused = client.batch(new_request_id(), batch(true, sneaked())).await.expect_err("it is malformed");
+    let results = client.batch(new_request_id(), batch(false, sneaked())).await.expect("results").results;
+    for message in [refused.to_string(), results[0].message.clone()] {
+        assert!(message.contains("cannot raise the cluster version in a batch"), "{message}");
+    }
+    cluster.converge().await;
+    // An election adds an entry of its own, so the terms are counted too.
+    let status = cluster.nodes[0].told().await;
+    assert!(status.last_log_index - log < status.term && status.revision == 0, "{log}, {status:?}");
+
+    let each = batch(false, vec![create_scope("acme"), delete_resource("backups"), create_scope("other")]);
+    let results = client.batch(new_request_id(), each).await.expect("results").results;
+    let reasons: Vec<_> = results.iter().map(|result| result.reason.as_str()).collect();
+    assert_eq!(reasons, ["", "UPGRADE_REQUIRED", ""]);
+    assert!(shell.run("cluster status").await.stderr.contains("run: quorate cluster upgrade"));
+    assert!(cluster.nodes.iter().all(|node| format_of(node) == "quorate data 12\n"));
+
+    let away = cluster.follower().await;
+    cluster.nodes[away].kill();
+    let id = cluster.nodes[away].id;
+    let leader = cluster.nodes[cluster.leader().await].client();
+    let refused = leader.upgrade_cluster(0).await.expect_err("a member is away");
+    assert!(refused.to_string().contains(&format!("node {id} does not answer")), "{refused}");
+    cluster.start_node(away);
+    eventually("the cluster is upgraded", async || client.upgrade_cluster(0).await.ok()).await;
+
+    assert_eq!(shell.answer("cluster upgrade").await, "nothing to change: the cluster is at version 13\n");
+    shell.failure("cluster upgrade --to 12", 4, &["never lowered"]).await;
+    shell.failure("cluster upgrade --to 99", 2, &["supports 12 to 13"]).await;
+    assert_eq!(shell.answer("resource delete backups").await, "deleted: resource backups at revision 4\n");
+    cluster.converge().await;
+    for node in &cluster.nodes {
+        let status = node.told().await;
+        assert_eq!((status.cluster_version, status.max_cluster_version), (13, 13));
+        assert_eq!(format_of(node), "quorate data 13\n");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_resource_is_gone_from_every_listing_and_its_name_begins_anew() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    for words in ["resource register seats --unit seat", "scope create acme", "quota set acme seats 5"] {
+        shell.answer(words).await;
+    }
+    let hold = shell.json("reserve acme:seats=2").await["hold_id"].clone();
+    let held = format!("hold {hold} has a line of seats");
+    shell.failure("resource delete seats", 4, &["acme has a quota on seats", &held]).await;
+    shell.answer(&format!("release {hold}")).await;
+    shell.answer("quota delete acme seats").await;
+    assert!(shell.answer("resource delete seats --preview").await.contains("deleted resource seats"));
+    let deleted = shell.json("resource delete seats").await["revision"].as_u64().expect("a revision");
+    for words in ["resource list", "export", "usage tree acme", "quota list"] {
+        let listed = shell.answer(words).await;
+        assert!(!listed.contains("seats"), "{words}: {listed}");
+    }
+    assert!(shell.answer(&format!("resource list --at {}", deleted - 1)).await.contains("seats"));
+    let events = shell.json("events list --kind resource_deleted --resource seats").await;
+    assert_eq!(events["revision"], deleted);
+    shell.failure("resource delete seats", 1, &["there is no resource seats"]).await;
+
+    shell.answer("resource register seats --unit chair --decimals 1").await;
+    assert_eq!(shell.json("quota set acme seats 2.5").await["version"], 1);
+    assert_eq!(shell.json("history quota acme seats").await["revision"], deleted + 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_joins_by_snapshot_learns_the_version_from_it() {
+    let mut cluster = Cluster::form(Settings { raft: SMALL_LOG, ..Settings::default() }).await;
+    let history = History::default();
+    let client = cluster.client(0);
+    load::plant(&history, &client).await;
+    history.granted(&client, delete_resource("backups")).await;
+    let load = Load::start(&cluster, &history, 41);
+    let away = leave_behind(&mut cluster, &load, Node::kill).await;
+    load.stop().await;
+    let mut new = cluster.node(4);
+    new.write_config(&cluster.name, &[], &cluster.settings);
+    new.start();
+    assert_eq!(new.told().await.cluster_version, 12);
+    client.add_node(new.member()).await.expect("it is added");
+    cluster.nodes.push(new);
+    cluster.start_node(away);
+    let end = cluster.converge().await;
+    assert_eq!(cluster.nodes[3].told().await.cluster_version, 13);
+    assert_eq!(format_of(&cluster.nodes[3]), "quorate data 13\n");
+    history.check(&client, &end).await;
+}
+
+/// Restarts a node as another program, and waits until it has caught up and the cluster has gone on.
+async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf) {
+    assert!(cluster.nodes[at].stop("TERM").await.success());
+    load.progress(PROGRESS).await;
+    cluster.nodes[at].run_as(program);
+    cluster.start_node(at);
+    let goal = cluster.nodes[cluster.leader().await].told().await.applied_index;
+    let node = &cluster.nodes[at];
+    eventually("it catches up", async || node.status(false).await.filter(|it| it.applied_index >= goal))
+        .await;
+    // Each program leads the other at some time.
+    eventually("it leads", async || cluster.client(at).transfer_leadership(node.id).await.ok()).await;
+    load.progress(PROGRESS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the program of commit 57ea054 in QUORATE_RELEASED_BIN; run scripts/test.sh --full"]
+async fn released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost() {
+    let released = PathBuf::from(std::env::var_os("QUORATE_RELEASED_BIN").expect("QUORATE_RELEASED_BIN"));
+    let directory = Directory::new();
+    let ours = Seat::here(directory.path());
+    let seats = vec![Seat { program: released.clone(), ..ours.clone() }];
+    // A node that was away gets a snapshot, from either program.
+    let settings = Settings { raft: SMALL_LOG, ..Settings::default() };
+    let mut cluster = Cluster::start_on(settings, seats, Some(directory)).await.formed_at(12).await;
+    let history = History::default();
+    let client = cluster.client(0);
+    load::plant(&history, &client).await;
+    // Its workers fail the test when a command gets no outcome.
+    let load = Load::start(&cluster, &history, 42);
+
+    for at in 0..3 {
+        let refused = cluster.nodes[0].client().upgrade_cluster(0).await.expect_err("a node is too old");
+        let why = if at == 0 { "UNIMPLEMENTED" } else { "node 3 supports up to 12" };
+        assert!(refused.to_string().contains(why), "{refused}");
+        replace(&mut cluster, &load, at, ours.program.clone()).await;
+        // The released nodes would stop on it, had it reached the log.
+        let message = v1::DeleteResourceRequest { resource: "backups".into(), ..Default::default() };
+        let refused = cluster.nodes[at].client().delete_resource(new_request_id(), message).await;
+        assert!(refused.is_err_and(|error| error.to_string().contains("quorate cluster upgrade")));
+    }
+    replace(&mut cluster, &load, 1, released.clone()).await;
+    replace(&mut cluster, &load, 1, ours.program.clone()).await;
+
+    let upgraded = eventually("the version is raised", async || client.upgrade_cluster(0).await.ok()).await;
+    assert_eq!(upgraded.version, 13);
+    history.granted(&client, delete_resource("backups")).await;
+    load.progress(PROGRESS).await;
+    load.stop().await;
+    let end = cluster.converge().await;
+    history.check(&client, &end).await;
+    let events = all_events(&client).await;
+    assert!(events.iter().any(|event| matches!(event.body, Some(v1::event::Body::ClusterUpgraded(_)))));
+
+    // There is no way back: the release refuses the data, and the cluster refuses the release.
+    cluster.nodes[2].kill();
+    cluster.nodes[2].run_as(released);
+    assert!(cluster.nodes[2].fails().await.stderr.contains("quorate data 13"));
+    let mut old = cluster.node(4);
+    old.write_config(&cluster.name, &[], &cluster.settings);
+    old.start();
+    old.told().await;
+    let refused = cluster.nodes[cluster.leader().await].client().add_node(old.member()).await;
+    assert!(refused.as_ref().is_err_and(|error| error.to_string().contains("number 13")), "{refused:?}");
+}
