@@ -25,7 +25,7 @@ Faults go on until each kind has happened, for at least 60 seconds, and until th
   --power          the end of a process is a loss of power: what RocksDB had written and not synced
                    is gone. The nodes are those of tests/power, which has files for it
   --other REVISION another version of the program, built from that revision of git: nodes go back and
-                   forth between the two, one at a time
+                   forth between the two, one at a time, at cluster version 12
   --loopback       no namespaces, no mounts: without the faults that need them
   --keep           leave logs and data behind; after a failure they stay in any case
 
@@ -81,36 +81,13 @@ cd "$QUORATE_ROOT"
 set_up
 [[ -n ${QUORATE_CHAOS_LOOPBACK:-} ]] || scripts/setup.sh --faults
 
-# Cargo tells sources by their paths below the repository and by their age. Those of another revision are
-# younger there, and what was built of them would pass for what is here.
-rejuvenate() { find build.rs src proto power -type f -exec touch {} +; }
-
-clean_up() {
-    git worktree remove --force "$folder/tree" 2>/dev/null || true
-    rm -rf "$folder"
-}
-
-# Into the same target directory, whose dependencies are compiled.
-build_other() {
-    local revision
-    revision=$(git rev-parse --verify --quiet "$other^{commit}") || die "there is no revision $other"
-    folder=$(mktemp -d)
-    trap 'clean_up; rejuvenate' EXIT
-    git worktree add --quiet --detach "$folder/tree" "$revision"
-    (cd "$folder/tree" && cargo build --release --quiet --locked)
+if [[ -n $other ]]; then
+    program=$(scripts/build-commit.sh "$other")
     # A failed run names the revision by the name of the program.
-    cp "$CARGO_TARGET_DIR/release/quorate" "$folder/$revision"
-    rejuvenate
-    trap clean_up EXIT
-    export QUORATE_CHAOS_OTHER=$folder/$revision
-}
-
-if [[ -n $other ]]; then build_other; fi
-if [[ -n ${QUORATE_CHAOS_POWER:-} ]]; then
-    # Together with a test, since dependencies then have the features that they have below.
-    cargo build --release --quiet --workspace --bins --test chaos
+    QUORATE_CHAOS_OTHER=${program%/*}/$(git rev-parse "$other^{commit}")
+    ln -f "$program" "$QUORATE_CHAOS_OTHER"
+    export QUORATE_CHAOS_OTHER
 fi
-cargo test --release --quiet --test chaos --no-run
-chaos=(cargo test --release --quiet --test chaos -- --exact chaos --ignored --nocapture)
-if [[ -z $other ]]; then exec "${chaos[@]}"; fi
-"${chaos[@]}"
+# The whole workspace, so that dependencies have the features of the gate's build.
+if [[ -n ${QUORATE_CHAOS_POWER:-} ]]; then cargo build --quiet --workspace --example quorate-power --test chaos; fi
+exec cargo test --quiet --workspace --test chaos -- --exact chaos --ignored --nocapture

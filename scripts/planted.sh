@@ -34,9 +34,9 @@ every bug was caught.
 The bugs are in $SOURCE; where one is planted a line asks for it. Another is a line there, and a
 line where it belongs. To look at one by hand:
 
-  cargo test --release --features $FEATURE --test $SIMULATION --no-run
+  cargo test --features $FEATURE --test $SIMULATION --no-run
   QUORATE_PLANTED=NAME QUORATE_SIMULATION_SEED=7 QUORATE_SIMULATION_TRACE=/tmp/trace \\
-    cargo test --release --features $FEATURE --test $SIMULATION -- --exact $TEST
+    cargo test --features $FEATURE --test $SIMULATION -- --exact $TEST
 
 The build with the bugs takes the program's place until the next ordinary build, which this makes, too.
 EOF
@@ -92,14 +92,14 @@ trap finish EXIT
 build() {
     local said
     set_up
-    said=$(cargo test --release --features "$FEATURE" --test "$SIMULATION" --no-run 2>&1) || die "$said"
+    said=$(cargo test --features "$FEATURE" --test "$SIMULATION" --no-run 2>&1) || die "$said"
     local path
     path=$(sed -nE 's/^ *Executable .*\((.*)\)$/\1/p' <<<"$said")
     cp "$path" "$folder/sim"
-    cp "$CARGO_TARGET_DIR/release/quorate" "$folder/planted"
+    cp "$CARGO_TARGET_DIR/debug/quorate" "$folder/planted"
     # The ordinary program takes its place again: as it is built for tests, so that nothing else is compiled anew.
-    said=$(cargo build --release --bin quorate --test "$SIMULATION" 2>&1) || die "$said"
-    cp "$CARGO_TARGET_DIR/release/quorate" "$folder/ordinary"
+    said=$(cargo build --bin quorate --test "$SIMULATION" 2>&1) || die "$said"
+    cp "$CARGO_TARGET_DIR/debug/quorate" "$folder/ordinary"
 }
 
 # The names are in the simulation with the bugs, so that looking for them means something.

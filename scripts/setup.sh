@@ -2,7 +2,8 @@
 # Installs what the build needs and this machine lacks: a C++ compiler and libclang, for RocksDB,
 # and make, for the allocator. Then it has scripts/rocksdb.sh compile RocksDB.
 # Says nothing and changes nothing when all is there. Rust itself is left to you. With --faults it
-# installs what scripts/chaos.sh can do without, but with fewer kinds of fault, and never fails.
+# installs what scripts/chaos.sh can do without, but with fewer kinds of fault, and never fails. --tests adds
+# what scripts/test.sh needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
@@ -76,7 +77,9 @@ install_for_faults() {
     fi
 }
 
-if [[ ${1:-} == --faults ]]; then
+if [[ ${1:-} == --tests ]]; then command -v shellcheck >/dev/null || install_packages shellcheck; fi
+
+if [[ ${1:-} == --faults || ${1:-} == --tests ]]; then
     # Only root can use it.
     if ((EUID == 0)); then install_for_faults; fi
     exit

@@ -56,7 +56,7 @@ cd "$QUORATE_ROOT"
 set_up
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
-if ! cargo test --release --test sim --no-run 2>"$log"; then
+if ! cargo test --workspace --test sim --no-run 2>"$log"; then
     cat "$log" >&2
     die "the simulation cannot be built"
 fi

@@ -1,50 +1,114 @@
 #!/usr/bin/env bash
-# Everything that must hold before a change goes in: format, lints, all tests, each fuzz harness for
-# a minute. Exits with 0 only when all of it holds.
+# The gate: what a change has to pass. Prints the time of each step, and exits with 0 only when all pass.
+#
+#   scripts/test.sh          format, lints, the suites without their slowest cases, a few seeds, real kills
+#   scripts/test.sh --full   also the long runs: see docs/testing.md
 set -euo pipefail
+# shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
+readonly RELEASED=57ea054
+
+# Left to --full, by a part of their names.
+readonly SLOW=(
+    a_change_of_members_whose_leader_dies_in_the_middle_can_be_finished
+    memory_is_compared_with_that_of_empty_nodes
+    nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens
+    one_changed_byte_anywhere_in_the_events_is_found
+    the_same_seed_gives_the_same_trace
+    the_scenarios_that_are_kept_pass
+    the_seed_of_the_environment
+    watchers_that_do_not_read_cost_a_node_no_memory_and_get_everything_later
+    whatever_goes_wrong_no_answer_is_lost_and_all_nodes_agree
+)
+
+# Older than the shellcheck step, and exempt from it.
+readonly UNLINTED=" bench chaos cluster dist env peers planted quickstart rocksdb setup sim "
+
+full=""
+case "$*" in
+"") ;;
+--full) full=yes ;;
+*)
+    sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' scripts/test.sh
+    [[ $* == -h || $* == --help ]] || exit 2
+    exit
+    ;;
+esac
+
+minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
+
+times="" running="start"
 finish() {
-    local code=$?
-    local verdict="all passed"
+    local code=$? verdict="all passed"
     # The code may be 0 when the script is ended from outside.
-    if [[ -n $step ]]; then
-        verdict="failed in: $step"
+    if [[ -n $running ]]; then
+        verdict="failed in: $running"
         if ((code == 0)); then code=1; fi
     fi
-    printf '\n%s after %d min %02d s\n' "$verdict" $((SECONDS / 60)) $((SECONDS % 60))
+    printf '\n%s%s  %s\n' "$times" "$(minutes $SECONDS)" "$verdict"
     exit "$code"
 }
-step="set-up"
 trap finish EXIT
 
-run() {
-    step=$*
-    printf '\n$ %s\n' "$step"
+step() { # NAME COMMAND...
+    local begin=$SECONDS
+    running=$1
+    shift
+    printf '\n== %s\n' "$running"
     "$@"
+    times+="$(minutes $((SECONDS - begin)))  $running"$'\n'
 }
 
-set_up
-scripts/setup.sh --faults
-for script in scripts/*.sh .ci/run; do run bash -n "$script"; done
-run cargo fmt --all --check
-# The same profile everywhere: dependencies are compiled once.
-run cargo clippy --release --workspace --all-targets -- -D warnings
-# The fuzz tests are those of `tests/fuzz`, two at a time on two cores: six minutes. All others take
-# no notice. With them go those of `power`, files that forget what was not synced: by itself that package would
-# have everything compiled once more, with fewer features of the dependencies.
-run env QUORATE_FUZZ_SECONDS="${QUORATE_FUZZ_SECONDS:-60}" cargo test --release --workspace
-run cargo test --release --locked --manifest-path patches/base2histogram/Cargo.toml
-# Whether what was acknowledged is there when nodes lose their power on files that forget.
-run scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
-# Many days on which everything goes wrong, and whether the first of them are the same when repeated: 200 and 20
-# together with those that the tests above began with.
-run scripts/sim.sh --first 8 --seeds 192 --twice 18
-# Whether the simulation still finds what is wrong: three known bugs, in a build of their own.
-run scripts/planted.sh --quick
-# Only whether it works: speed is measured by hand.
-run cargo test --release --bench ledger
-run cargo test --release --bench events
-run cargo test --release --bench steps
-step=""
+prepare() {
+    set_up
+    scripts/setup.sh --tests
+}
+
+lint_scripts() {
+    local script
+    for script in scripts/*.sh .ci/run; do
+        bash -n "$script"
+        [[ $UNLINTED == *" $(basename "$script" .sh) "* ]] || shellcheck --external-sources "$script"
+    done
+}
+
+# Alone, so that it gets the features of a client only; a dependency that compiles C or C++ fails.
+client_only() { CC=false CXX=false cargo clippy --locked --package quorate-released-client -- -D warnings; }
+
+suites() {
+    local skip=() fuzz_seconds=60
+    if [[ -z $full ]]; then skip=("${SLOW[@]/#/--skip=}") fuzz_seconds=1; fi
+    QUORATE_FUZZ_SECONDS=${QUORATE_FUZZ_SECONDS:-$fuzz_seconds} \
+        cargo test --locked --workspace --no-fail-fast -- ${skip[@]+"${skip[@]}"}
+}
+
+rolling_upgrade() {
+    local released
+    released=$(scripts/build-commit.sh "$RELEASED")
+    QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
+}
+
+step "set-up" prepare
+step "shell scripts" lint_scripts
+step "format" cargo fmt --all --check
+step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
+step "client without a C compiler" client_only
+step "build" cargo test --locked --workspace --no-run
+step "suites" suites
+step "patched crate" cargo test --locked --manifest-path patches/base2histogram/Cargo.toml
+if [[ -z $full ]]; then
+    step "simulation: 4 seeds, 2 of them twice" scripts/sim.sh --seeds 4 --twice 2
+    step "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
+else
+    step "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
+    # With those of the suites: 200 seeds, 20 of them twice.
+    step "simulation: 192 more seeds" scripts/sim.sh --first 8 --seeds 192 --twice 18
+    step "planted bugs" scripts/planted.sh --quick
+    # Only that they work: speed is measured by scripts/bench.sh.
+    step "benches" cargo test --workspace --bench ledger --bench events --bench steps
+    step "rolling upgrade from $RELEASED" rolling_upgrade
+    step "installation" scripts/test-install.sh
+fi
+running=""

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 
 use quorate::client::new_request_id;
 use quorate::client::v1;
-use quorate::client::v1::batch_command::Command;
+use quorate::codec::command::encode;
+use quorate::ledger::Command;
+use quorate::ledger::Name;
+use quorate::ledger::version::UpgradeCluster;
 
 use crate::behind::PROGRESS;
 use crate::behind::SMALL_LOG;
@@ -28,11 +31,11 @@ fn format_of(node: &Node) -> String {
 }
 
 fn delete_resource(name: &str) -> Command {
-    Command::DeleteResource(v1::DeleteResourceRequest { resource: name.into(), ..Default::default() })
+    Command::DeleteResource(Name::parse(name).expect("a name"))
 }
 
 fn batch(atomic: bool, commands: Vec<Command>) -> v1::BatchRequest {
-    let commands = commands.into_iter().map(|command| v1::BatchCommand { tag: 0, command: Some(command) });
+    let commands = commands.iter().map(|command| v1::BatchCommand { tag: 0, command: Some(encode(command)) });
     v1::BatchRequest { atomic, commands: commands.collect(), ..Default::default() }
 }
 
@@ -49,7 +52,7 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
     let atomic = batch(true, vec![create_scope("acme"), delete_resource("backups")]);
     let refused = client.batch(new_request_id(), atomic).await.expect_err("it is refused as a whole");
     assert!(refused.to_string().contains("needs cluster version 13"), "{refused}");
-    let sneaked = || vec![Command::UpgradeCluster(v1::UpgradeClusterRequest { version: 13 })];
+    let sneaked = || vec![Command::UpgradeCluster(UpgradeCluster::to(13).expect("a version"))];
     let refused = client.batch(new_request_id(), batch(true, sneaked())).await.expect_err("it is malformed");
     let results = client.batch(new_request_id(), batch(false, sneaked())).await.expect("results").results;
     for message in [refused.to_string(), results[0].message.clone()] {

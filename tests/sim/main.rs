@@ -27,10 +27,6 @@
 //! shows one again. Each runs in a process of its own, because some of what libraries draw is drawn once
 //! per process.
 
-// Without it tokio throws dice of its own. An exported RUSTFLAGS replaces .cargo/config.toml.
-#[cfg(not(tokio_unstable))]
-compile_error!("the simulation needs --cfg tokio_unstable; is RUSTFLAGS set?");
-
 mod archive;
 mod check;
 mod cluster;
@@ -69,7 +65,7 @@ use sweep::Sweep;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// How many seeds the first test runs, from 0 on, and the second. `scripts/test.sh` goes on where they end.
+/// How many seeds the first test runs, from 0 on, and the second. `scripts/test.sh --full` goes on where they end.
 const SEEDS: u64 = 8;
 const REPEATED: u64 = 2;
 
@@ -112,6 +108,11 @@ async fn the_sweep_of_the_environment() {
 /// One seed or scenario, chosen by the environment as the other tests do; by itself it runs one more seed.
 #[test]
 fn the_seed_of_the_environment() {
+    if !cfg!(tokio_unstable) {
+        panic!(
+            "a seed needs --cfg tokio_unstable to be repeatable: add it to RUSTFLAGS, or use scripts/sim.sh"
+        );
+    }
     let seed = std::env::var(SEED).ok().map(|seed| seed.parse().expect("the seed is a number"));
     let (seed, shape) = match std::env::var(SCENARIO) {
         Ok(name) => {
