@@ -6,9 +6,7 @@ use crate::codec::batch::Reader;
 use crate::codec::event::Position;
 use crate::codec::event::abridged::AbridgedEntry;
 use crate::ledger::Applying;
-use crate::ledger::Command;
 use crate::ledger::Outcome;
-use crate::ledger::Request;
 use crate::ledger::Stamp;
 use crate::ledger::State;
 use crate::long_work::aside_if;
@@ -40,17 +38,11 @@ pub fn decide(
         aside_if(count == 0, || Applying::begin(state, stamp, count, &mut |due| events.add_due(due)));
     loop {
         let Decoded { requests, commands, .. } = reader.part();
-        aside_if(requests.iter().any(may_take_long), || {
+        aside_if(requests.iter().any(|request| request.command.may_take_long()), || {
             events.add(applying.decide(requests), requests, commands);
         });
         if !reader.go_on()? {
             return Ok(Decided { outcomes: applying.outcomes(), block: events.finish() });
         }
     }
-}
-
-/// Whether it may lead to much, as to what becomes of everything below a scope.
-fn may_take_long(request: &Request) -> bool {
-    use Command::{ApplyPlan, ApplyTemplate, Batch, DeleteScope, MoveScope};
-    matches!(request.command, ApplyPlan(_) | ApplyTemplate(_) | Batch(_) | DeleteScope(_) | MoveScope(_))
 }

@@ -300,8 +300,8 @@ impl Replica {
         let Changes { rows: mut changed, counted } = state.take_changes();
         let turn = behind.take_turn(state, counted);
         if !turn.rows.is_empty() {
-            // Holds and requests are most of them, and stand behind all accounts.
-            let accounts = changed.partition_point(|key| *key < RowKey::Transfer(0));
+            // Holds and requests are most of them, and need not be sorted again.
+            let accounts = RowKey::accounts_in(&changed).end;
             let mut first = [&changed[..accounts], &turn.rows].concat();
             first.sort();
             first.dedup();
