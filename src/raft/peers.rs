@@ -22,8 +22,11 @@ use tower::service_fn;
 use super::fault::Faults;
 use super::types::Member;
 use super::types::NodeId;
+use crate::ledger::version::NEWEST;
+use crate::ledger::version::OLDEST;
+use crate::ledger::version::Version;
 use crate::net::Net;
-use crate::store;
+use crate::replica::version::SharedVersion;
 
 /// Largest message between nodes. An append holds at most a few batches, each bounded; this only
 /// stops nonsense.
@@ -41,7 +44,10 @@ const CLUSTER: &str = "quorate-cluster";
 const FROM: &str = "quorate-from";
 const TO: &str = "quorate-to";
 const KEY: &str = "quorate-key";
+/// The cluster version that the caller has applied. A release that supports 12 alone accepts no other.
 const FORMAT: &str = "quorate-format";
+/// The newest that the caller supports; if absent, the one above.
+const MAX_VERSION: &str = "quorate-max-version";
 
 /// What a connection is for. Each purpose has its own, so that a large transfer delays no
 /// heartbeat.
@@ -65,13 +71,24 @@ pub struct Peers {
     net: Arc<dyn Net>,
     cluster: String,
     me: NodeId,
+    version: SharedVersion,
     channels: Mutex<BTreeMap<(String, Purpose), Channel>>,
 }
 
 impl Peers {
     /// None yet; they are made when they are needed.
     pub fn new(net: Arc<dyn Net>, cluster: &str, me: NodeId) -> Arc<Self> {
-        Arc::new(Self { net, cluster: cluster.to_owned(), me, channels: Mutex::default() })
+        Self::at_version(net, cluster, me, SharedVersion::default())
+    }
+
+    /// The same for a node that knows its cluster version.
+    pub(crate) fn at_version(
+        net: Arc<dyn Net>,
+        cluster: &str,
+        me: NodeId,
+        version: SharedVersion,
+    ) -> Arc<Self> {
+        Arc::new(Self { net, cluster: cluster.to_owned(), me, version, channels: Mutex::default() })
     }
 
     /// The connection to a node for a purpose. It connects with the first call.
@@ -91,6 +108,7 @@ impl Peers {
             from: self.me.into(),
             to: to.into(),
             key: metadata(&member.verifier_key)?,
+            version: self.version.clone(),
         };
         Ok(InterceptedService::new(channel, introduce))
     }
@@ -129,6 +147,7 @@ pub struct Introduce {
     to: MetadataValue<tonic::metadata::Ascii>,
     /// Empty when the other is no member yet.
     key: MetadataValue<tonic::metadata::Ascii>,
+    version: SharedVersion,
 }
 
 impl Interceptor for Introduce {
@@ -138,14 +157,15 @@ impl Interceptor for Introduce {
         metadata.insert(FROM, self.from.clone());
         metadata.insert(TO, self.to.clone());
         metadata.insert(KEY, self.key.clone());
-        metadata.insert(FORMAT, store::FORMAT.into());
+        metadata.insert(FORMAT, self.version.get().into());
+        metadata.insert(MAX_VERSION, NEWEST.into());
         Ok(request)
     }
 }
 
 /// Refuses calls from another cluster, and calls that are meant for another node: an address may
-/// have been given to somebody else. Also those of a program whose entries this one may not understand, or the
-/// other way round.
+/// have been given to somebody else. Also calls where one side's release does not support the other side's
+/// cluster version.
 ///
 /// A call that is meant for this node with other data is a fault. What the other nodes count on was
 /// lost with that data, votes and entries: under its id this node could help to elect a leader that
@@ -156,12 +176,33 @@ pub struct Recognize {
     me: NodeId,
     key: Arc<str>,
     faults: Faults,
+    version: SharedVersion,
 }
 
 impl Recognize {
     /// For this node, which signs with the key of this name.
     pub fn new(cluster: &str, me: NodeId, key: &str, faults: Faults) -> Self {
-        Self { cluster: cluster.into(), me, key: key.into(), faults }
+        Self { cluster: cluster.into(), me, key: key.into(), faults, version: SharedVersion::default() }
+    }
+
+    pub(crate) fn at_version(self, version: SharedVersion) -> Self {
+        Self { version, ..self }
+    }
+
+    fn check_versions(&self, request: &Request<()>, from: &str) -> Result<(), Status> {
+        let number = |key| request.metadata().get(key)?.to_str().ok()?.parse::<Version>().ok();
+        let (me, ours) = (self.me, self.version.get());
+        let problem = match number(FORMAT) {
+            None => format!("node {from} has storage format 8 or less, and node {me} needs {OLDEST} or more"),
+            Some(theirs) if !(OLDEST..=NEWEST).contains(&theirs) => format!(
+                "node {from} is at cluster version {theirs}, and the release of node {me} supports {OLDEST} to {NEWEST}"
+            ),
+            Some(theirs) if number(MAX_VERSION).unwrap_or(theirs) < ours => {
+                format!("the cluster is at version {ours}, which the release of node {from} does not support")
+            }
+            Some(_) => return Ok(()),
+        };
+        Err(Status::unavailable(problem))
     }
 }
 
@@ -184,16 +225,7 @@ impl Interceptor for Recognize {
                 said(TO)
             )));
         }
-        let format = request.metadata().get(FORMAT).and_then(|value| value.to_str().ok());
-        if format.is_none_or(|format| format != store::FORMAT.to_string()) {
-            return Err(Status::unavailable(format!(
-                "the program of node {} writes data with the number {}, that of node {} with {}: all nodes need the same",
-                said(FROM),
-                format.unwrap_or("8 or less"),
-                self.me,
-                store::FORMAT
-            )));
-        }
+        self.check_versions(&request, said(FROM))?;
         let key = request.metadata().get(KEY).and_then(|value| value.to_str().ok()).unwrap_or_default();
         if !key.is_empty() && key != &*self.key {
             let me = self.me;
@@ -217,27 +249,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_those_who_mean_this_node_and_store_as_it_does_are_answered() {
+    fn only_callers_that_mean_this_node_and_support_its_version_are_answered() {
         let recognize = |call: &dyn Fn(&mut Request<()>)| {
             let text = |text| metadata(text).expect("it can be told");
-            let mut introduce =
-                Introduce { cluster: text("main"), from: text("2"), to: text("1"), key: text("") };
+            let mut introduce = Introduce {
+                cluster: text("main"),
+                from: text("2"),
+                to: text("1"),
+                key: text(""),
+                version: SharedVersion::default(),
+            };
             let mut request = introduce.call(Request::new(())).expect("it is introduced");
             call(&mut request);
-            let answer = Recognize::new("main", 1, "key", faults().0).call(request);
+            let answer = Recognize::new("main", 1, "key", faults().0).at_version(NEWEST.into()).call(request);
             answer.map(drop).map_err(|status| status.message().to_owned())
         };
         assert_eq!(recognize(&|_| {}), Ok(()));
         for (key, value, says) in [
             (CLUSTER, "other", "belongs to cluster \"main\""),
             (TO, "3", "is meant for node 3"),
-            (FORMAT, "1000", "writes data with the number 1000"),
+            (FORMAT, "1000", "is at cluster version 1000"),
+            (FORMAT, "11", "is at cluster version 11"),
+            (MAX_VERSION, "12", "the release of node 2 does not support"),
         ] {
             let refused = recognize(&|request| {
                 request.metadata_mut().insert(key, value.parse().expect("it can be told"));
             });
             assert!(refused.as_ref().is_err_and(|problem| problem.contains(says)), "{refused:?}");
         }
+        let released = recognize(&|request| drop(request.metadata_mut().remove(MAX_VERSION)));
+        assert!(released.is_err(), "a release that supports 12 alone is answered at {NEWEST}");
         let refused = recognize(&|request| drop(request.metadata_mut().remove(FORMAT)));
         assert!(refused.as_ref().is_err_and(|problem| problem.contains("8 or less")), "{refused:?}");
     }

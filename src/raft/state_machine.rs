@@ -165,7 +165,7 @@ impl Replica {
     /// Recovers what a store holds.
     pub fn open(store: Arc<dyn StateStore>) -> Result<Arc<Self>, RecoveryError> {
         let recovered = recover(&*store)?;
-        Ok(Self::new(store, recovered))
+        Ok(Self::new(store, recovered)?)
     }
 }
 

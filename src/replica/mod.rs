@@ -15,6 +15,7 @@
 //! | `recovery` | from stored rows and events back to the state |
 //! | `keyframe` | copies of all rows at past revisions |
 //! | `point_in_time` | rebuilds the state at an earlier revision |
+//! | `version` | passes the cluster version on to the store and the peer connections |
 //! | `digest` | the digest of the stored rows |
 //!
 //! Knows nothing of the consensus engine, the network or other nodes.
@@ -28,6 +29,7 @@ pub(crate) mod point_in_time;
 pub(crate) mod recent_events;
 pub(crate) mod records;
 pub(crate) mod recovery;
+pub(crate) mod version;
 mod write_behind;
 
 use std::io;
@@ -52,6 +54,7 @@ use self::events::visit_blocks;
 use self::recent_events::Fresh;
 use self::recent_events::FreshEvents;
 use self::recovery::AppliedState;
+use self::version::SharedVersion;
 use crate::codec::batch;
 use crate::codec::batch::Reader;
 use crate::codec::counted;
@@ -116,6 +119,7 @@ pub struct Replica {
     store: Arc<dyn StateStore>,
     current: RwLock<AppliedState>,
     progress: watch::Sender<Progress>,
+    version: SharedVersion,
     /// The newest events, for whoever folds them.
     fresh: FreshEvents,
     /// Commands of earlier entries.
@@ -147,12 +151,13 @@ pub struct Replica {
 
 impl Replica {
     /// A replica of `store`, from which `recovered` was loaded.
-    pub(crate) fn new(store: Arc<dyn StateStore>, recovered: AppliedState) -> Arc<Self> {
-        let progress = progress_of(&recovered);
-        Arc::new(Self {
+    pub(crate) fn new(store: Arc<dyn StateStore>, recovered: AppliedState) -> Result<Arc<Self>, StoreError> {
+        let (progress, version) = (progress_of(&recovered), recovered.state.version());
+        let replica = Self {
             store,
             current: RwLock::new(recovered),
             progress: watch::Sender::new(progress),
+            version: SharedVersion::default(),
             fresh: FreshEvents::default(),
             familiar: Mutex::default(),
             snapshot: Mutex::new(None),
@@ -165,7 +170,9 @@ impl Replica {
             keyframing: tokio::sync::Mutex::new(()),
             #[cfg(feature = "planted-bugs")]
             local_clock: Default::default(),
-        })
+        };
+        replica.adopt_version(version)?;
+        Ok(Arc::new(replica))
     }
 
     /// Reads the state. Nothing may be awaited while the guard lives.
@@ -407,6 +414,7 @@ impl Replica {
                 fresh = Some(Fresh { first, block });
             }
         }
+        self.adopt_version(current.state.version())?;
         current.position.last_applied = Some(id);
         if planted(Bug::StateInTwoBatches) {
             self.write(&writing, std::mem::take(&mut batch))?;
@@ -445,6 +453,7 @@ impl Replica {
             self.store.write(batch)?;
         }
         let recovered = recover(&*self.store)?;
+        self.adopt_version(recovered.state.version())?;
         let progress = progress_of(&recovered);
         *self.current_mut() = recovered;
         self.generation.fetch_add(1, Ordering::SeqCst);

@@ -35,7 +35,6 @@ use crate::proto::peer::v1::raft_server::RaftServer;
 use crate::proto::peer::v1::relay_server::RelayServer;
 use crate::proto::v1;
 use crate::raft;
-use crate::raft::Faults;
 use crate::raft::Log;
 use crate::raft::Member;
 use crate::raft::NodeId;
@@ -114,8 +113,8 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
 
     let Opened { log, state, medium } = parts.store.open()?;
     let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
-    let connections = Peers::new(Arc::clone(&parts.net), &config.cluster, config.node_id);
     if !identity.owns(&*log)? {
+        let connections = Peers::new(Arc::clone(&parts.net), &config.cluster, config.node_id);
         empty_disk_check::check(&connections, config.node_id, &members(&config)).await?;
     }
     let secret = match raft::identity::signing_key(&*log)? {
@@ -131,6 +130,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
     let log = Log::open(log)?;
+    let connections = Peers::at_version(parts.net, &config.cluster, config.node_id, applied.shared_version());
 
     let (faults, mut reports) = raft::fault::faults();
     let raft = raft::start(
@@ -169,11 +169,11 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
     )?;
     announce(&config, &*clients, &*peers);
     tasks.spawn(serve_peers(
-        &config,
         peers,
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),
         &node,
-        &faults,
+        Recognize::new(&config.cluster, config.node_id, &node.verifier_key(), faults.clone())
+            .at_version(applied.shared_version()),
     ));
     let (finish, finished) = tokio::sync::oneshot::channel();
     let (health, serving) = serve_clients(&config, clients, &node, finished);
@@ -275,13 +275,11 @@ fn announce(config: &Config, clients: &dyn Listener, peers: &dyn Listener) {
 
 /// The answering side of the peer port.
 fn serve_peers(
-    config: &Config,
     listener: Box<dyn Listener>,
     raft: RaftService,
     node: &Arc<Node>,
-    faults: &Faults,
+    recognize: Recognize,
 ) -> impl Future<Output = ()> + use<> {
-    let recognize = Recognize::new(&config.cluster, config.node_id, &node.verifier_key(), faults.clone());
     let raft = RaftServer::new(raft)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);

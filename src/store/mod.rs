@@ -18,10 +18,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-/// The number of how things are stored and sent, and of the rules by which they were decided. It is raised when an older
-/// program would take something for what it is not, or would decide in another way. Nodes with different numbers do not
-/// talk to each other.
+/// The storage format of a new data directory. It then follows the cluster version: see [`StateStore::raise_format`].
 pub const FORMAT: u32 = 12;
+
+/// The newest storage format that this release opens.
+pub(crate) const NEWEST_FORMAT: u32 = 13;
 
 /// What has one of these numbers is read, too: it lacks only what is written since.
 const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
@@ -210,6 +211,12 @@ pub trait StateStore: Read {
     /// Replaces everything in this store by a received snapshot, atomically and durably: after a
     /// crash there is either the old content or the new.
     fn install(&self, received: Received) -> Result<(), StoreError>;
+
+    /// Durably marks the data as of a newer storage format, which older releases refuse to open. Does nothing in a
+    /// store that no other release can open.
+    fn raise_format(&self, _format: u32) -> Result<(), StoreError> {
+        Ok(())
+    }
 }
 
 /// One file of a snapshot.

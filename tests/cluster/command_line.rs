@@ -167,7 +167,7 @@ fn tour() -> Vec<(String, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tour_of_the_rules_goes_as_the_readme_says() {
+async fn the_tour_of_the_rules_goes_as_the_manual_says() {
     let cluster = Cluster::of_three().await;
     let shell = Shell::new(&cluster);
     let tour = tour();

@@ -1,7 +1,7 @@
 //! What comes to the ports of a node and is no call, or a call without a message: it does no harm.
 
 use quorate::client::channel_settings;
-use quorate::store::FORMAT;
+use quorate::ledger::version::NEWEST;
 use rand::RngExt as _;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -130,7 +130,7 @@ async fn refusal(channel: &Channel, [cluster, to]: [&str; 2], method: &str, body
         .header("quorate-cluster", cluster)
         .header("quorate-from", "9")
         .header("quorate-to", to)
-        .header("quorate-format", FORMAT)
+        .header("quorate-format", NEWEST)
         .body(Body::new(body.to_owned()))
         .expect("a request");
     let response = channel.clone().oneshot(request).await.expect("an answer");

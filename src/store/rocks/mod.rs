@@ -42,6 +42,7 @@ use self::options::Shared;
 use self::state::RocksState;
 use super::FORMAT;
 use super::FORMATS_BEFORE;
+use super::NEWEST_FORMAT;
 use super::Opened;
 use super::Store;
 use super::StoreError;
@@ -85,7 +86,7 @@ impl Store for RocksStore {
         let log = Engine::open(&data_dir.join("log"), Instance::Log, create, &shared, Arc::clone(&lock))?;
         let state = RocksState::open(data_dir, create, shared, lock)?;
         // Nothing is written of what an older program would not know before this is.
-        if format != Some(name_of(FORMAT)) {
+        if format < Some(FORMAT) {
             complete(data_dir)?;
         }
         let (log, state) = (Arc::new(RocksLog::start(log)?), Arc::new(state));
@@ -97,16 +98,25 @@ impl Store for RocksStore {
 
 /// The format of a directory that has been made to the end. From then on a part that is missing is a part
 /// that was lost, and is never made anew: a node that forgot its vote could vote twice.
-fn format_of(data_dir: &Path) -> Result<Option<String>, StoreError> {
+fn format_of(data_dir: &Path) -> Result<Option<u32>, StoreError> {
     let path = data_dir.join("FORMAT");
-    match folder::read_file(OPEN, &path)? {
-        Some(format) if !FORMATS_BEFORE.into_iter().chain([FORMAT]).any(|known| format == name_of(known)) => {
-            let problem =
-                format!("{} says {:?}, which this version cannot read", path.display(), format.trim_end());
-            Err(StoreError::new(OPEN, problem))
-        }
-        format => Ok(format),
+    let Some(name) = folder::read_file(OPEN, &path)? else {
+        return Ok(None);
+    };
+    let known =
+        FORMATS_BEFORE.into_iter().chain(FORMAT..=NEWEST_FORMAT).find(|known| name == name_of(*known));
+    known.map(Some).ok_or_else(|| {
+        let problem =
+            format!("{} says {:?}, which this version cannot read", path.display(), name.trim_end());
+        StoreError::new(OPEN, problem)
+    })
+}
+
+fn raise_format(data_dir: &Path, format: u32) -> Result<(), StoreError> {
+    if format_of(data_dir)? >= Some(format) {
+        return Ok(());
     }
+    folder::replace_file("raise the storage format", &data_dir.join("FORMAT"), &name_of(format))
 }
 
 fn complete(data_dir: &Path) -> Result<(), StoreError> {

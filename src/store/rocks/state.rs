@@ -58,6 +58,7 @@ pub(super) struct RocksState {
     installing: Mutex<()>,
     /// Numbers the folders this process makes.
     folders: AtomicU64,
+    data_dir: PathBuf,
     state_dir: PathBuf,
     snapshots_dir: PathBuf,
     shared: Shared,
@@ -106,7 +107,8 @@ impl RocksState {
         let live = RwLock::new(Arc::new(Generation { engine, id, replaced: OnceLock::new() }));
         let (installing, folders) = (Mutex::new(()), AtomicU64::new(1));
         let threads = Arc::default();
-        Ok(Self { live, installing, folders, state_dir, snapshots_dir, shared, lock, threads })
+        let data_dir = data_dir.to_owned();
+        Ok(Self { live, installing, folders, data_dir, state_dir, snapshots_dir, shared, lock, threads })
     }
 
     fn guard(&self) -> RwLockReadGuard<'_, Arc<Generation>> {
@@ -207,6 +209,10 @@ impl StateStore for RocksState {
     fn receive(&self, files: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {
         let path = self.state_dir.join(generation::incoming(self.next_folder()));
         Ok(Box::new(Receiver::start(path, files, Arc::clone(&self.lock))?))
+    }
+
+    fn raise_format(&self, format: u32) -> Result<(), StoreError> {
+        super::raise_format(&self.data_dir, format)
     }
 
     fn install(&self, received: Received) -> Result<(), StoreError> {

@@ -1,0 +1,53 @@
+//! What follows the cluster version outside the ledger: the format of the data directory, and the peer handshake.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering;
+
+use super::Replica;
+use crate::ledger::version::NEWEST;
+use crate::ledger::version::OLDEST;
+use crate::ledger::version::Version;
+use crate::store;
+use crate::store::StoreError;
+
+const _: () =
+    assert!(OLDEST == store::FORMAT && NEWEST == store::NEWEST_FORMAT, "a format is a cluster version");
+
+/// The cluster version that a replica has applied, readable without its lock.
+#[derive(Debug, Clone)]
+pub(crate) struct SharedVersion(Arc<AtomicU32>);
+
+impl Default for SharedVersion {
+    fn default() -> Self {
+        Self::from(OLDEST)
+    }
+}
+
+impl From<Version> for SharedVersion {
+    fn from(version: Version) -> Self {
+        Self(Arc::new(version.into()))
+    }
+}
+
+impl SharedVersion {
+    pub(crate) fn get(&self) -> Version {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+impl Replica {
+    pub(crate) fn shared_version(&self) -> SharedVersion {
+        self.version.clone()
+    }
+
+    /// Called before the state of a new version is written, so that an older release refuses the directory with a
+    /// clear message. If it fails, all further writes fail.
+    pub(super) fn adopt_version(&self, version: Version) -> Result<(), StoreError> {
+        if version > self.version.get() {
+            self.store.raise_format(version).inspect_err(|_| self.is_broken.store(true, Ordering::SeqCst))?;
+            self.version.0.store(version, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
