@@ -17,6 +17,7 @@ mod background;
 mod engine;
 mod explain;
 mod folder;
+mod fullfsync;
 mod generation;
 mod log;
 mod medium;
@@ -77,6 +78,7 @@ impl RocksStore {
 
 impl Store for RocksStore {
     fn open(&self) -> Result<Opened, StoreError> {
+        fullfsync::warn_if_missing();
         let data_dir = &self.data_dir;
         fs::create_dir_all(data_dir).map_err(failed(OPEN, data_dir))?;
         let lock = DirectoryLock::take(data_dir)?;
