@@ -1,6 +1,7 @@
 //! The program: hands what the command line says to the one that does it.
 
-#![forbid(unsafe_code)]
+mod allocator;
+mod dev;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -13,17 +14,17 @@ use quorate::config;
 use quorate::config::Config;
 use quorate::config::StartArgs;
 use quorate::long_work::has_outlived_its_runtime;
+use quorate::net::Net;
 use quorate::net::TcpNet;
 use quorate::planted;
 use quorate::rng::SystemRng;
 use quorate::server;
+use quorate::server::ServerError;
 use quorate::store::rocks::RocksStore;
 use quorate::telemetry;
+use tokio::runtime::Runtime;
 use tokio::signal::unix::SignalKind;
 use tokio::signal::unix::signal;
-
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     if planted::POSSIBLE {
@@ -32,10 +33,12 @@ fn main() -> ExitCode {
         );
     }
     let (global, command) = cli::parse();
-    match command {
+    let ended = match command {
         Command::Start(arguments) => start(&arguments),
-        command => run(global, command),
-    }
+        Command::Dev(arguments) => dev::run(&arguments, &global.endpoints),
+        command => return run(global, command),
+    };
+    ended.map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS)
 }
 
 /// The client verbs wait for one call at a time: one thread is enough.
@@ -46,52 +49,51 @@ fn run(global: cli::Global, command: Command) -> ExitCode {
     }
 }
 
-fn start(arguments: &StartArgs) -> ExitCode {
-    let config = match config::load(arguments) {
-        Ok(config) => config,
-        Err(error) => return fail(&error.to_string()),
-    };
-    if let Err(error) = telemetry::init(&config.log) {
-        return fail(&error.to_string());
-    }
+fn start(arguments: &StartArgs) -> Result<(), String> {
+    let config = config::load(arguments).map_err(|error| error.to_string())?;
+    node_runtime(&config)?.block_on(async {
+        serve(config, Arc::new(TcpNet), stop_signal()?).await.map_err(|error| error.to_string())
+    })
+}
+
+/// Sets up the process for a node: logging, the panic hook and the runtime.
+fn node_runtime(config: &Config) -> Result<Runtime, String> {
+    telemetry::init(&config.log).map_err(|error| error.to_string())?;
     abort_on_panic();
     // A task in a worker's LIFO slot cannot be stolen, so blocking work must go through `long_work`, which hands
     // the slot over. Otherwise it would keep the consensus engine waiting.
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+    tokio::runtime::Builder::new_multi_thread()
         .worker_threads(config.workers.unwrap_or_else(processors))
         .enable_all()
-        .build();
-    let runtime = match runtime {
-        Ok(runtime) => runtime,
-        Err(error) => return fail(&format!("start the runtime: {error}")),
-    };
-    match runtime.block_on(serve(config)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => fail(&error),
-    }
+        .build()
+        .map_err(|error| format!("start the runtime: {error}"))
 }
 
 fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-async fn serve(config: Config) -> Result<(), String> {
+/// Completes at the first SIGINT or SIGTERM after this call.
+fn stop_signal() -> Result<impl Future<Output = ()>, String> {
     let handler = |kind| signal(kind).map_err(|error| format!("listen for signals: {error}"));
     let mut interrupt = handler(SignalKind::interrupt())?;
     let mut terminate = handler(SignalKind::terminate())?;
-    let parts = server::Parts {
-        store: Box::new(RocksStore::new(config.data_dir.clone())),
-        clock: Arc::new(SystemClock),
-        net: Arc::new(TcpNet),
-        rng: Arc::new(SystemRng),
-    };
-    let stop = async move {
+    Ok(async move {
         tokio::select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
         }
+    })
+}
+
+async fn serve(config: Config, net: Arc<dyn Net>, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+    let parts = server::Parts {
+        store: Box::new(RocksStore::new(config.data_dir.clone())),
+        clock: Arc::new(SystemClock),
+        net,
+        rng: Arc::new(SystemRng),
     };
-    server::run(config, parts, stop).await.map_err(|error| error.to_string())
+    server::run(config, parts, stop).await
 }
 
 /// A panic is a broken invariant, in whatever task it happens: the node must not go on with the

@@ -82,8 +82,9 @@ const ALL: &[&str] = &[
 /// without that feature it is a constant.
 const EVERYWHERE: [&str; 1] = ["planted"];
 
-/// Files at the root that tie the modules together and may name all of them.
-const ROOTS: [&str; 2] = ["lib.rs", "main.rs"];
+/// Files at the root that tie the modules together and may name all of them: the library's, and the binary with its
+/// own modules.
+const ROOTS: [&str; 4] = ["lib.rs", "main.rs", "allocator.rs", "dev.rs"];
 
 /// Words that must not stand under `ledger`: the same command must have the same outcome on every
 /// node, today and at every replay.

@@ -14,6 +14,7 @@ mod event_text;
 mod events;
 mod failure;
 mod hold;
+mod man;
 mod output;
 mod pages;
 mod plan;
@@ -49,6 +50,7 @@ use crate::client::Client;
 use crate::client::ClientOptions;
 use crate::client::new_request_id;
 use crate::client::request_time_ms;
+use crate::config::DevArgs;
 use crate::config::StartArgs;
 
 const EXIT_CODES: &str = "\
@@ -124,6 +126,8 @@ pub struct Global {
 pub enum Command {
     /// Run a node
     Start(StartArgs),
+    /// Run a one-node cluster on this machine, without configuration
+    Dev(DevArgs),
     /// Make, move, remove and show scopes, the nodes of the tree
     #[command(subcommand)]
     Scope(scope::ScopeCommand),
@@ -180,6 +184,8 @@ pub enum Command {
     Bench(Box<bench::BenchArgs>),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
+    /// Print the manual page
+    Man(man::ManArgs),
 }
 
 /// Which shell to complete for.
@@ -250,6 +256,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
     // These need no node.
     match &command {
         Command::Completions(arguments) => return completions(arguments, output),
+        Command::Man(arguments) => return arguments.run(CommandLine::command(), output),
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
         // This one has its own clients, and may start its own nodes.
@@ -287,7 +294,9 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
         Command::Projection(command) => command.run(&mut context).await,
         Command::Cluster(command) => command.run(&mut context).await,
         Command::Start(_)
+        | Command::Dev(_)
         | Command::Completions(_)
+        | Command::Man(_)
         | Command::Verify(_)
         | Command::Replay(_)
         | Command::Bench(_) => {
@@ -312,6 +321,8 @@ impl Command {
             Self::Template(command) => command.has_request_id(),
             Self::Events(command) => command.has_request_id(),
             Self::Start(_)
+            | Self::Dev(_)
+            | Self::Man(_)
             | Self::Hold(_)
             | Self::Verify(_)
             | Self::Replay(_)

@@ -284,7 +284,7 @@ fn check_raft(raft: &RaftSettings, problems: &mut Problems) {
 
 /// The filter takes any word for the name of a module and would then show nothing of the rest, so
 /// a misspelt level has to be caught here.
-fn level_problem(level: &str) -> Option<String> {
+pub(super) fn level_problem(level: &str) -> Option<String> {
     const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
     let known = |directive: &str| {
         directive.contains(['=', '[']) || LEVELS.contains(&directive.to_ascii_lowercase().as_str())

@@ -5,12 +5,15 @@
 //! `docs/configuration.md`.
 
 mod check;
+mod dev;
 
 use std::fmt;
 use std::path::Path;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+
+pub use self::dev::DevArgs;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
 #[derive(Debug, Clone, Default, clap::Args)]

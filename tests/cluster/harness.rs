@@ -184,7 +184,7 @@ pub struct Process(Child);
 
 impl Process {
     /// Starts what these words say; what it says is added to these files.
-    fn start(line: &[&str], stdout: &Path, stderr: &Path) -> Self {
+    pub fn start(line: &[&str], stdout: &Path, stderr: &Path) -> Self {
         let file = |path: &Path| File::options().create(true).append(true).open(path).expect("a file");
         let child = Command::new(line[0])
             .args(&line[1..])

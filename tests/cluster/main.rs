@@ -12,11 +12,13 @@
 //! Nothing here sleeps to let something happen: a condition is polled until a deadline that only a
 //! broken system reaches. No test measures how long anything takes.
 
+mod allocator;
 mod bad_input;
 mod behind;
 mod bulk;
 mod command_line;
 mod deadlines;
+mod dev;
 mod disks;
 // Shared with tests/chaos, which uses more of them.
 #[allow(dead_code)]
@@ -27,6 +29,7 @@ mod hostile;
 mod installs;
 mod kills;
 mod load;
+mod man;
 mod membership;
 mod misuse;
 mod overload;

@@ -4,6 +4,8 @@
 //! Only `quorate start` is here. What is written without RocksDB (which generation of the state is live, the
 //! files of a snapshot that is received) is on files of the operating system, which outlive the process.
 
+#[path = "../../../src/allocator.rs"]
+mod allocator;
 mod files;
 
 use std::future::pending;
@@ -24,9 +26,6 @@ use tokio::signal::unix::SignalKind;
 use tokio::signal::unix::signal;
 
 use crate::files::Files;
-
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     match run() {

@@ -1,0 +1,169 @@
+//! `quorate dev`: runs a one-node cluster, forms it, and says what to try. A module of the binary.
+//!
+//! The node is the one of `quorate start`, and is formed through the public API like any other.
+
+use std::fs;
+use std::io;
+use std::io::Write as _;
+use std::net::SocketAddr;
+use std::net::TcpListener;
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use quorate::client::Client;
+use quorate::client::ClientError;
+use quorate::client::ClientOptions;
+use quorate::config::Config;
+use quorate::config::DevArgs;
+use quorate::net::Connection;
+use quorate::net::Listener;
+use quorate::net::Net;
+use quorate::net::TcpNet;
+use quorate::raft::identity::IdentityError;
+use quorate::server::ServerError;
+
+/// The README's first session.
+const FIRST_SESSION: &str = "  quorate scope create acme
+  quorate quota set acme memory_gb 20
+  quorate reserve acme:memory_gb=16 --job train-1   # granted
+  quorate reserve acme:memory_gb=16 --job train-2   # denied, short by 12: exit code 3
+  quorate quota get acme memory_gb";
+
+/// How long a call to the starting node may take; it may have a long log to replay.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Runs until SIGINT or SIGTERM. `endpoints` are those that client verbs use in this environment.
+pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
+    // Bound first: the configuration needs the real port, and only this process may be told to form a cluster.
+    let (listener, address) = bind(arguments.client_listen)?;
+    let config =
+        arguments.config(address).ok_or("there is no home directory for the data; give --data-dir")?;
+    refuse_other_files(&config.data_dir)?;
+    let net = PreboundNet { address: config.client.listen.clone(), listener: Mutex::new(Some(listener)) };
+    crate::node_runtime(&config)?.block_on(serve(config, net, endpoints))
+}
+
+async fn serve(config: Config, net: PreboundNet, endpoints: &[String]) -> Result<(), String> {
+    let (address, data_dir) = (config.client.listen.clone(), config.data_dir.clone());
+    let signal = crate::stop_signal()?;
+    let startup = async {
+        form(&address).await.map_err(|error| format!("form the cluster: {error}"))?;
+        // The node is of use even if nobody reads this.
+        drop(io::stdout().write_all(greeting(&address, &data_dir, endpoints).as_bytes()));
+        Ok(())
+    };
+    let mut started = Ok(());
+    let stop = async {
+        tokio::select! {
+            () = signal => {}
+            failure @ Err(_) = startup => started = failure,
+        }
+    };
+    Box::pin(crate::serve(config, Arc::new(net), stop)).await.map_err(|error| explain(&error, &data_dir))?;
+    started
+}
+
+fn bind(address: SocketAddr) -> Result<(TcpListener, SocketAddr), String> {
+    let bound = TcpListener::bind(address).and_then(|listener| {
+        listener.set_nonblocking(true)?;
+        listener.local_addr().map(|address| (listener, address))
+    });
+    bound.map_err(|error| match error.kind() {
+        io::ErrorKind::AddrInUse => format!(
+            "{address} is in use, perhaps by another `quorate dev`; stop that, or choose another port with \
+             --client-listen"
+        ),
+        _ => format!("listen on {address}: {error}; choose another address with --client-listen"),
+    })
+}
+
+/// The store clears folders such as `snapshots` in its directory, so `--data-dir .` must not get that far.
+fn refuse_other_files(data_dir: &Path) -> Result<(), String> {
+    // The store reports a directory that it cannot make or read.
+    let Ok(entries) = fs::read_dir(data_dir) else { return Ok(()) };
+    let mut names = entries.flatten().map(|entry| entry.file_name());
+    let has_files = names.any(|name| name != "lost+found" && !name.as_encoded_bytes().starts_with(b"."));
+    // The first file that a store makes.
+    if has_files && !data_dir.join("LOCK").exists() {
+        return Err(format!(
+            "{} holds files that are not Quorate's; choose an empty or new directory with --data-dir",
+            data_dir.display()
+        ));
+    }
+    Ok(())
+}
+
+/// Forms the cluster unless an earlier run has, and returns once it accepts commands.
+async fn form(address: &str) -> Result<(), ClientError> {
+    let options = ClientOptions { timeout: STARTUP_TIMEOUT, ..ClientOptions::default() };
+    let client = Client::new(&[address.to_owned()], options)?;
+    let is_formed = async || {
+        let status = client.status(false, true).await?;
+        Ok::<_, ClientError>(status.nodes.iter().any(|node| node.voter))
+    };
+    while !is_formed().await? {
+        match client.initialize().await {
+            Ok(_) => break,
+            Err(ClientError::Unknown { .. }) => {}
+            // By a try whose answer was lost.
+            Err(_) if is_formed().await? => break,
+            Err(error) => return Err(error),
+        }
+    }
+    // A linearizable read needs a leader that has committed an entry in its term, and records no event.
+    client.list_resources(1, "").await.map(drop)
+}
+
+fn greeting(address: &str, data_dir: &Path, endpoints: &[String]) -> String {
+    let is_found = endpoints.first().is_some_and(|first| first == address);
+    let export = if is_found { String::new() } else { format!("  export QUORATE_ENDPOINTS='{address}'\n") };
+    format!(
+        "Quorate is ready at {address}\n\
+         One node, for development. Its data stays in {}\n\n\
+         Try this in another terminal:\n\n\
+         {export}{FIRST_SESSION}\n\n\
+         Ctrl-C stops it.\n",
+        data_dir.display()
+    )
+}
+
+/// The node's own advice names configuration keys, which `dev` does not have.
+fn explain(error: &ServerError, data_dir: &Path) -> String {
+    match error {
+        ServerError::Identity(IdentityError::Foreign { found, .. }) => format!(
+            "{} belongs to node {} of cluster {:?}, not to `quorate dev`; choose another directory with --data-dir",
+            data_dir.display(),
+            found.node_id,
+            found.cluster
+        ),
+        ServerError::Open(error) => format!("{error}; --data-dir chooses another directory"),
+        other => other.to_string(),
+    }
+}
+
+/// TCP, with one listener that is bound already.
+struct PreboundNet {
+    address: String,
+    listener: Mutex<Option<TcpListener>>,
+}
+
+type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
+
+impl Net for PreboundNet {
+    fn bind<'a>(&'a self, address: &'a str) -> NetFuture<'a, Box<dyn Listener>> {
+        let mut listener = self.listener.lock().expect("a panic ends the process");
+        match listener.take_if(|_| address == self.address) {
+            Some(listener) => Box::pin(async move {
+                Ok(Box::new(tokio::net::TcpListener::from_std(listener)?) as Box<dyn Listener>)
+            }),
+            None => TcpNet.bind(address),
+        }
+    }
+
+    fn connect<'a>(&'a self, address: &'a str) -> NetFuture<'a, Connection> {
+        TcpNet.connect(address)
+    }
+}
