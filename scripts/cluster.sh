@@ -23,6 +23,9 @@ usage: scripts/cluster.sh COMMAND
   wipe       down, then remove the data of all nodes
 
 Node N serves clients at the port 7100 + N. Its data is in data/nodeN, its log in data/nodeN.log.
+
+`up` and `start` run `cargo build --release` first, which takes minutes after a change of the source.
+QUORATE_BIN names a program to run instead, such as an installed one.
 HELP
 }
 
@@ -90,8 +93,8 @@ build() {
     # One that was named with QUORATE_BIN is taken as it is; the built one must be of this checkout.
     if [[ $QUORATE_BIN == "$CARGO_TARGET_DIR/release/quorate" ]]; then
         set_up
-        [[ -x $QUORATE_BIN ]] || echo "Building quorate; the first time this takes 5 to 15 minutes."
-        cargo build --release --quiet --bin quorate
+        [[ -x $QUORATE_BIN ]] || echo "Building the optimised program; the first time takes tens of minutes on two cores."
+        cargo build --release --locked --quiet --bin quorate
     fi
     [[ -x $QUORATE_BIN ]] || die "the build left no $QUORATE_BIN; unset QUORATE_BIN to use the one that was built"
 }

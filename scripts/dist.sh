@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Builds the program as it is shipped: optimized as a whole, and for what it does most. It is built twice:
-# first with counters, to be watched at work on three nodes of this machine for a minute, then with what was
-# seen. Much faster than the build that is tested every day, and half an hour in the making.
-# Prints where it is.
+# Builds the release program with profile-guided optimisation, and prints its path. It is built twice: first
+# with counters, to be profiled on three nodes of this machine for a minute, then with that profile. This takes
+# half an hour or more on two cores.
 #
 #   scripts/dist.sh
-#   scripts/dist.sh --untrained   optimized as a whole only, in ten minutes
+#   scripts/dist.sh --untrained   without a profile: the program of `cargo build --release`
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
@@ -29,9 +28,9 @@ set_up >&2
 cd "$QUORATE_ROOT"
 
 if [[ -z $trained ]]; then
-    echo "Building the program." >&2
-    cargo build --profile dist --locked --quiet --bin quorate >&2
-    echo "$CARGO_TARGET_DIR/dist/quorate"
+    echo "Building the release program." >&2
+    cargo build --release --locked --quiet --bin quorate >&2
+    echo "$CARGO_TARGET_DIR/release/quorate"
     exit
 fi
 

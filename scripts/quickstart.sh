@@ -5,6 +5,8 @@
 # usage: scripts/quickstart.sh [--once]
 #
 #   --once   stop the cluster afterwards and remove what this run made, also after a failure
+#
+# It builds the optimised program, unless QUORATE_BIN names another one.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
@@ -138,11 +140,11 @@ build() {
     [[ $QUORATE_BIN == "$CARGO_TARGET_DIR/release/quorate" ]] || return 0
     set_up
     if [[ -x $QUORATE_BIN ]]; then
-        tell "Building quorate."
+        tell "Building the optimised program; after a change of the source this takes minutes."
     else
-        tell "Building quorate. The first time this takes 5 to 15 minutes; later builds take a minute or a few."
+        tell "Building the optimised program; the first time takes tens of minutes on two cores."
     fi
-    cargo build --release --bin quorate
+    cargo build --release --locked --bin quorate
 }
 
 reserve_at() { # NODE ACTOR
@@ -232,7 +234,7 @@ if [[ $once == no ]]; then
 
 The cluster goes on. The program is
     $QUORATE_BIN
-Try next, or the tour of the rules in README.md:
+Try next, or the tour of the rules in docs/cli.md:
     quorate quota list acme                       what is used, held and available
     quorate quota lock $project memory_gb --reason "maintenance"
     quorate reserve $project:memory_gb=1     denied, with your reason
