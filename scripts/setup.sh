@@ -77,7 +77,11 @@ install_for_faults() {
     fi
 }
 
-if [[ ${1:-} == --tests ]]; then command -v shellcheck >/dev/null || install_packages shellcheck; fi
+if [[ ${1:-} == --tests ]]; then
+    command -v shellcheck >/dev/null || install_packages shellcheck
+    # For the .deb of --full.
+    command -v dpkg-shlibdeps >/dev/null || ! command -v apt-get >/dev/null || install_packages dpkg-dev
+fi
 
 if [[ ${1:-} == --faults || ${1:-} == --tests ]]; then
     # Only root can use it.

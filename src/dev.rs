@@ -113,8 +113,8 @@ async fn form(address: &str) -> Result<(), ClientError> {
             Err(error) => return Err(error),
         }
     }
-    // A linearizable read needs a leader that has committed an entry in its term, and records no event.
-    client.list_resources(1, "").await.map(drop)
+    // Forming may have been cut short, or the data is of an older release. This also waits for a leader.
+    client.upgrade_cluster(0).await.map(drop)
 }
 
 fn greeting(address: &str, data_dir: &Path, endpoints: &[String]) -> String {

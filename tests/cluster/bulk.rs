@@ -53,7 +53,7 @@ async fn the_largest_batch_is_decided_in_order_in_a_few_entries_whichever_node_i
         let tags: Vec<_> = answer.results.iter().map(|result| result.tag).collect();
         assert_eq!(tags, (0..COMMANDS).collect::<Vec<_>>());
         for result in &answer.results {
-            assert_eq!(result.revision, last.max(2) + 1, "they are decided one after the other");
+            assert_eq!(result.revision, last.max(3) + 1, "they are decided one after the other");
             last = result.revision;
         }
         let granted = answer.results.iter().filter_map(hold).count() as u64;

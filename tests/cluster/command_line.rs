@@ -133,7 +133,8 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
 
     let listed = shell.answer("events list --output json").await;
     assert_eq!(listed.lines().count(), all_events(&cluster.client(0)).await.len().min(100), "{listed}");
-    for line in listed.lines() {
+    // The first is of the harness, which formed the cluster.
+    for line in listed.lines().skip(1) {
         let event: serde_json::Value = serde_json::from_str(line).expect("JSON");
         assert_eq!(event["actor"], "alice", "{event}");
     }

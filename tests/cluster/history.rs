@@ -129,6 +129,10 @@ async fn send(client: &Client, id: Uuid, command: &Command) -> Result<Told, Clie
             .set_quota(id, *message)
             .await
             .map(|reply| (reply.revision, reply.replayed, Granted::Version(reply.version))),
+        Message::DeleteResource(message) => client
+            .delete_resource(id, message)
+            .await
+            .map(|reply| (reply.revision, reply.replayed, Granted::Done)),
         Message::Reserve(message) => client.reserve(id, message).await.map(|reply| {
             let expires_at = NonZeroU64::new(reply.expires_at_ms);
             (reply.revision, reply.replayed, Granted::Hold { hold: reply.hold_id, expires_at })

@@ -68,7 +68,7 @@ async fn what_is_exported_verifies_and_replays_to_the_state_of_every_node() {
             (&report["to_revision"], &report["state_digest"]),
             (&revision.into(), &digest.as_str().into())
         );
-        assert_eq!(report["older_checkpoints"][0], 1);
+        assert_eq!(report["older_checkpoints"][0], 2);
         let replayed = shell.json(&format!("replay --from {export}")).await;
         assert_eq!(replayed["state_digest"], digest.as_str());
 

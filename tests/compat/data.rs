@@ -97,6 +97,10 @@ impl Nodes {
     /// Every node gives the recorded answers, and its export extends the released checkpoint.
     async fn check(&self, folder: &Path, revision: u64) {
         let answers = fs::read_to_string(released("answers.jsonl")).expect("the answers");
+        let status = self.ask(0, &["cluster", "status", "--no-digest"]).await.remove(0);
+        let members = status["nodes"].as_array().expect("nodes").iter();
+        let keys: Vec<_> =
+            members.flat_map(|node| ["--key", node["verifier_key"].as_str().expect("a key")]).collect();
         for node in 0..NODES.len() {
             for line in answers.lines() {
                 let mut recorded: Value = serde_json::from_str(line).expect("a recorded answer");
@@ -111,7 +115,7 @@ impl Nodes {
             }
             let export = folder.join(format!("export-{revision}-{node}.jsonl"));
             quorate(&["--endpoints", &self.endpoints[node], "events", "export", "-o", text(&export)]).await;
-            verify(&export).await;
+            verify(&export, &keys).await;
         }
     }
 }
@@ -148,8 +152,9 @@ async fn quorate(words: &[&str]) -> String {
     run(env!("CARGO_BIN_EXE_quorate"), &[&["--timeout", "60s"], words].concat()).await
 }
 
-async fn verify(export: &Path) -> String {
-    quorate(&["verify", text(export), "--checkpoint", text(&released("checkpoint.txt"))]).await
+async fn verify(export: &Path, keys: &[&str]) -> String {
+    quorate(&[&["verify", text(export), "--checkpoint", text(&released("checkpoint.txt"))], keys].concat())
+        .await
 }
 
 fn text(path: &Path) -> &str {
@@ -206,6 +211,6 @@ async fn the_released_export_verifies() {
     let folder = tempfile::tempdir().expect("a folder");
     let export = folder.path().join("events.jsonl");
     fs::write(&export, run("gzip", &["-dc", text(&released("events.jsonl.gz"))]).await).expect("a file");
-    let report = verify(&export).await;
+    let report = verify(&export, &[]).await;
     assert!(report.contains(&REVISION.to_string()), "{report}");
 }

@@ -43,6 +43,25 @@ pub const LADDERS: &[Ladder] = &[
         ],
     },
     Ladder {
+        of: "DeleteResource",
+        setup: "upgrade 13
+            scope acme",
+        rungs: &[
+            ("UnknownResources", "delete_resource seats"),
+            (
+                "PreconditionFailed",
+                "resource seats unit=seat decimals=0 kind=capacity
+                quota acme seats 1
+                delete_resource seats",
+            ),
+            (
+                "granted",
+                "delete_quota acme seats
+                delete_resource seats",
+            ),
+        ],
+    },
+    Ladder {
         of: "CreateScope, the parent missing",
         setup: "scope acme schema=organization/team",
         rungs: &[

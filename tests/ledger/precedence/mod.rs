@@ -19,7 +19,7 @@ use ladders::LADDERS;
 use ladders::Ladder;
 
 /// All reasons, the first first.
-const ORDER: [&str; 30] = [
+const ORDER: [&str; 31] = [
     "RequestIdReused",
     "RequestIdExpired",
     "Malformed",
@@ -36,6 +36,7 @@ const ORDER: [&str; 30] = [
     "HasChildren",
     "InUse",
     "OnLoan",
+    "PreconditionFailed",
     "Locked",
     "VersionMismatch",
     "TemplateVersionMismatch",
