@@ -13,7 +13,10 @@ pub enum Skew {
     Hot,
 }
 
-/// Random numbers of splitmix64: cheap, and repeatable.
+/// The step of splitmix64. It is odd, so the state takes every value once in 2^64 steps.
+const GAMMA: u64 = 0x9E37_79B9_7F4A_7C15;
+
+/// Random numbers of splitmix64: cheap, and repeatable. No number occurs twice in a stream.
 #[derive(Debug, Clone)]
 pub(super) struct Random(u64);
 
@@ -25,8 +28,13 @@ impl Random {
         random
     }
 
+    /// The same stream, `count` numbers later.
+    pub(super) fn skip(self, count: u64) -> Self {
+        Self(self.0.wrapping_add(count.wrapping_mul(GAMMA)))
+    }
+
     pub(super) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        self.0 = self.0.wrapping_add(GAMMA);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);

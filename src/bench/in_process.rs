@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::BenchError;
 use super::Figure;
 use super::Observer;
+use super::Options;
 use super::Outcomes;
 use super::Plan;
 use super::Report;
@@ -20,11 +21,14 @@ use super::draw::Draw;
 use super::draw::Random;
 use super::meter::Meter;
 use super::meter::Outcome;
+use super::realistic::Realistic;
+use super::tree::LIMIT;
 use super::tree::Tree;
 use crate::client::new_request_id;
 use crate::client::numbered_request_id;
 use crate::client::request_time_ms;
 use crate::ledger::Command;
+use crate::ledger::Labels;
 use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::Rejection;
@@ -39,11 +43,10 @@ use crate::ledger::command::NewLimit;
 use crate::ledger::command::NewPolicy;
 use crate::ledger::command::Reserve;
 use crate::ledger::command::SetQuota;
+use crate::ledger::hold::Tags;
 
 /// One of those that every ledger counts.
 const RESOURCE: &str = "concurrent_gpus";
-
-const LIMIT: u64 = 1_000_000_000_000;
 
 /// After so many entries what has changed is forgotten, as a checkpoint does.
 const CHECKPOINT: u64 = 100;
@@ -57,11 +60,17 @@ struct Rules<'a> {
     leaves: Vec<Path>,
     base: uuid::Uuid,
     made: u64,
+    realistic: Option<Realistic>,
 }
 
-pub(super) async fn run(plan: &Plan, size: usize, observer: &dyn Observer) -> Result<Report, BenchError> {
+pub(super) async fn run(
+    plan: &Plan,
+    options: &Options,
+    size: usize,
+    observer: &dyn Observer,
+) -> Result<Report, BenchError> {
     let tree = Tree::new(plan.shape, 0, plan.ttl);
-    let mut rules = Rules::new(&tree)?;
+    let mut rules = Rules::new(&tree, options.realistic(plan, 0))?;
     rules.plant(observer).await?;
     let draw = Draw::new(plan.skew, tree.leaves());
     let mut random = Random::new(plan.seed, 0);
@@ -129,7 +138,7 @@ fn milliseconds(time: Duration) -> u64 {
 }
 
 impl<'a> Rules<'a> {
-    fn new(tree: &'a Tree) -> Result<Self, BenchError> {
+    fn new(tree: &'a Tree, realistic: Option<Realistic>) -> Result<Self, BenchError> {
         let leaves = (0..tree.leaves()).map(|leaf| Path::parse(&tree.leaf(leaf)).map_err(impossible));
         Ok(Self {
             state: State::default(),
@@ -139,6 +148,7 @@ impl<'a> Rules<'a> {
             leaves: leaves.collect::<Result<_, _>>()?,
             base: new_request_id(),
             made: 0,
+            realistic,
         })
     }
 
@@ -199,14 +209,21 @@ impl<'a> Rules<'a> {
     }
 
     fn reservation(&mut self, leaf: usize, ttl: Option<Duration>) -> Result<Request, BenchError> {
+        let (tags, amount) = match &mut self.realistic {
+            Some(realistic) => {
+                let tags = Tags::new(&realistic.job(), "", Labels::default()).map_err(impossible)?;
+                (Some(Arc::new(tags)), realistic.amount())
+            }
+            None => (None, 1),
+        };
         let line = Line {
             scope: self.leaves[leaf].clone(),
             resource: self.resource.clone(),
-            amount: 1.into(),
+            amount: amount.into(),
             minimum: None,
             if_sequence: None,
         };
-        let reserve = Reserve::with(vec![line], Mode::Strict, false, ttl.map(milliseconds), None);
+        let reserve = Reserve::with(vec![line], Mode::Strict, false, ttl.map(milliseconds), tags);
         let reserve = reserve.map_err(impossible)?;
         self.request(Command::Reserve(reserve))
     }

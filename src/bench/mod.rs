@@ -19,6 +19,7 @@ mod memory;
 mod meter;
 mod process;
 mod pulse;
+mod realistic;
 mod recovery;
 mod site;
 mod spawn;
@@ -33,6 +34,8 @@ pub use self::error::BenchError;
 pub use self::meter::Interval;
 pub use self::meter::Outcomes;
 pub use self::process::Usage;
+use self::realistic::MAX_AMOUNT;
+use self::realistic::Realistic;
 use self::site::Site;
 use self::spawn::Cluster;
 pub use self::tree::Shape;
@@ -152,6 +155,32 @@ pub struct Plan {
     pub client: ClientOptions,
 }
 
+/// Settings beside the [`Plan`], which cannot gain fields: its users construct it with a literal.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Options {
+    /// Gives every reservation a distinct job and a random amount.
+    pub(crate) realistic: bool,
+    /// The program that spawned nodes run; the current one by default.
+    pub(crate) node_program: Option<PathBuf>,
+}
+
+impl Options {
+    /// The jobs and amounts of one client; none when commands are repeated.
+    fn realistic(&self, plan: &Plan, client: usize) -> Option<Realistic> {
+        self.realistic.then(|| Realistic::new(plan.seed, client))
+    }
+
+    /// Its lines of the report.
+    fn facts(&self, work: &Work) -> impl Iterator<Item = (&'static str, String)> {
+        let workload = work.has_workload().then(|| match self.realistic {
+            true => format!("realistic: a distinct job and 1 to {MAX_AMOUNT} units per reservation"),
+            false => "repeated: one unit per reservation".to_owned(),
+        });
+        let program = self.node_program.as_ref().map(|path| ("node program", path.display().to_string()));
+        workload.map(|words| ("workload", words)).into_iter().chain(program)
+    }
+}
+
 /// What was measured.
 #[derive(Debug)]
 pub struct Report {
@@ -228,15 +257,31 @@ pub trait Observer: Send + Sync {
 /// [`BenchError`] when there is nothing to measure: no node answers or starts, or the tree cannot be
 /// made. What goes wrong with single calls is counted in the report.
 pub async fn measure(plan: &Plan, observer: Arc<dyn Observer>) -> Result<Report, BenchError> {
+    measure_with(plan, &Options::default(), observer).await
+}
+
+/// [`measure`] with [`Options`].
+pub(crate) async fn measure_with(
+    plan: &Plan,
+    options: &Options,
+    observer: Arc<dyn Observer>,
+) -> Result<Report, BenchError> {
+    let mut report = run(plan, options, observer).await?;
+    report.facts.extend(options.facts(&plan.work));
+    Ok(report)
+}
+
+async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Result<Report, BenchError> {
     if let Work::InProcess { size } = plan.work {
-        return in_process::run(plan, size, observer.as_ref()).await;
+        return in_process::run(plan, options, size, observer.as_ref()).await;
     }
     let endpoints = match &plan.place {
         Place::Running(endpoints) => endpoints,
         Place::Spawn { nodes, directory, keep } => {
             observer.begins("starting nodes", *nodes);
-            let mut cluster = Cluster::start(*nodes, directory.as_deref(), *keep).await?;
-            let report = on_own_nodes(plan, &mut cluster, observer).await;
+            let program = options.node_program.as_deref();
+            let mut cluster = Cluster::start(*nodes, program, directory.as_deref(), *keep).await?;
+            let report = on_own_nodes(plan, options, &mut cluster, observer).await;
             let left = cluster.stop();
             return report.map(|mut report| {
                 report.notes.extend(left);
@@ -250,7 +295,7 @@ pub async fn measure(plan: &Plan, observer: Arc<dyn Observer>) -> Result<Report,
     }
     let site = Site::find(endpoints, None, &plan.client).await?;
     let tree = plant(plan, &site, observer.as_ref()).await?;
-    let mut report = load::run(plan, &site, tree, observer).await?;
+    let mut report = load::run(plan, options, &site, tree, observer).await?;
     let root = report.facts.iter().find(|(name, _)| *name == "tree").map(|(_, words)| words.as_str());
     report.notes.extend(root.map(|root| format!("left behind on the cluster: {root}, and the holds in it")));
     Ok(report)
@@ -258,6 +303,7 @@ pub async fn measure(plan: &Plan, observer: Arc<dyn Observer>) -> Result<Report,
 
 async fn on_own_nodes(
     plan: &Plan,
+    options: &Options,
     cluster: &mut Cluster,
     observer: Arc<dyn Observer>,
 ) -> Result<Report, BenchError> {
@@ -270,9 +316,9 @@ async fn on_own_nodes(
         Work::Failover { kills } => failover::run(plan, kills, cluster, &tree, observer.as_ref()).await,
         Work::Recovery { events, holds, restarts } => {
             let past = recovery::Past { events, holds };
-            recovery::run(plan, past, restarts, cluster, &tree, observer.as_ref()).await
+            recovery::run(plan, options, past, restarts, cluster, &tree, observer.as_ref()).await
         }
-        _ => load::run(plan, &site, tree, observer).await,
+        _ => load::run(plan, options, &site, tree, observer).await,
     }
 }
 
@@ -291,6 +337,11 @@ impl Work {
     /// Whether it does to nodes what is not done to those of others.
     pub fn needs_own_nodes(&self) -> bool {
         matches!(self, Self::Failover { .. } | Self::Recovery { .. } | Self::Memory)
+    }
+
+    /// Whether the result depends on what is reserved. Failover reserves only to probe for a leader.
+    pub(crate) fn has_workload(&self) -> bool {
+        !matches!(self, Self::Read { .. } | Self::Memory | Self::Failover { .. })
     }
 
     /// For people.

@@ -11,6 +11,7 @@ use super::BenchError;
 use super::Figure;
 use super::NodeUse;
 use super::Observer;
+use super::Options;
 use super::Outcomes;
 use super::Plan;
 use super::Report;
@@ -55,6 +56,7 @@ impl Past {
 
 pub(super) async fn run(
     plan: &Plan,
+    options: &Options,
     past: Past,
     restarts: u64,
     cluster: &mut Cluster,
@@ -65,7 +67,7 @@ pub(super) async fn run(
     let before = Usage::of(std::process::id()).unwrap_or_default();
     let leader = cluster.leader().await?;
     let client = cluster.client_from(leader, &plan.client)?;
-    let live = make(past, plan, &client, tree, observer).await?;
+    let live = make(past, plan, options, &client, tree, observer).await?;
     cluster.wait_until_level().await?;
     observer.begins("restarting a node", restarts);
     let mut latency = histogram();
@@ -108,19 +110,28 @@ pub(super) async fn run(
 async fn make(
     past: Past,
     plan: &Plan,
+    options: &Options,
     client: &Client,
     tree: &Tree,
     observer: &dyn Observer,
 ) -> Result<u64, BenchError> {
     let draw = Draw::new(plan.skew, tree.leaves());
     let mut random = Random::new(plan.seed, 0);
+    let mut realistic = options.realistic(plan, 0);
+    let mut reserve = || {
+        let mut reservation = tree.reserve(draw.pick(&mut random));
+        if let Some(realistic) = &mut realistic {
+            realistic.vary(&mut reservation);
+        }
+        Command::Reserve(reservation)
+    };
     observer.begins("making the past", past.events);
     // What is released was reserved: both are events.
     let (mut reserves, mut releases) = past.parts();
     let mut live = Vec::new();
     while reserves + releases > 0 {
         let wanted = CHUNK.min(reserves);
-        let commands = (0..wanted).map(|_| Command::Reserve(tree.reserve(draw.pick(&mut random))));
+        let commands = (0..wanted).map(|_| reserve());
         reserves -= send(client, commands, &mut live).await?;
         let wanted = usize::try_from(CHUNK.min(releases)).unwrap_or_default().min(live.len());
         let released: Vec<u64> = live.drain(live.len() - wanted..).collect();

@@ -45,6 +45,7 @@ struct Node {
     id: u64,
     client: String,
     peer: String,
+    program: PathBuf,
     folder: PathBuf,
     process: Option<Child>,
 }
@@ -71,8 +72,18 @@ impl Drop for Node {
 }
 
 impl Cluster {
-    /// Starts so many nodes, forms the cluster and waits for its leader.
-    pub(super) async fn start(count: u64, below: Option<&Path>, keep: bool) -> Result<Self, BenchError> {
+    /// Starts so many nodes of `program`, or of this one, forms the cluster and waits for its leader.
+    pub(super) async fn start(
+        count: u64,
+        program: Option<&Path>,
+        below: Option<&Path>,
+        keep: bool,
+    ) -> Result<Self, BenchError> {
+        let program = match program {
+            // Absolute, so that a bare file name is not looked up in PATH.
+            Some(path) => std::path::absolute(path).map_err(BenchError::machine("find the program", path))?,
+            None => std::env::current_exe().map_err(BenchError::machine("find the program", "quorate"))?,
+        };
         let directory = Directory::make(below, keep)?;
         let mut ports = Vec::new();
         for _ in 0..2 * count {
@@ -83,6 +94,7 @@ impl Cluster {
             id,
             client: addresses[0].clone(),
             peer: addresses[1].clone(),
+            program: program.clone(),
             folder: directory.path.join(format!("node{id}")),
             process: None,
         });
@@ -282,8 +294,7 @@ impl Node {
         let log = File::options().create(true).append(true).open(&path);
         let log = log.map_err(BenchError::machine("open the log", &path))?;
         let second = log.try_clone().map_err(BenchError::machine("open the log", &path))?;
-        let program = std::env::current_exe().map_err(BenchError::machine("find the program", "quorate"))?;
-        let child = Command::new(&program)
+        let child = Command::new(&self.program)
             .arg("start")
             .arg("--config")
             .arg(self.config())
@@ -295,7 +306,7 @@ impl Node {
             // A Ctrl-C of the terminal is for this process, which stops its nodes.
             .process_group(0)
             .spawn()
-            .map_err(BenchError::machine("start a node with", program))?;
+            .map_err(BenchError::machine("start a node with", &self.program))?;
         self.process = Some(child);
         Ok(())
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::BenchError;
 use super::Observer;
+use super::realistic::MAX_AMOUNT;
 use crate::client::Client;
 use crate::client::new_request_id;
 use crate::client::v1;
@@ -17,8 +18,9 @@ use crate::client::v1::batch_command::Command;
 /// What is counted.
 pub(super) const RESOURCE: &str = "bench_units";
 
-/// More than any measurement reserves.
-const LIMIT: &str = "1000000000000000";
+/// More than any measurement reserves: 10^12 live holds of the largest amount fit.
+pub(super) const LIMIT: u64 = 1_000_000_000_000_000;
+const _: () = assert!(LIMIT / MAX_AMOUNT as u64 >= 1_000_000_000_000);
 
 /// How many commands make the tree at once.
 const CHUNK: usize = 4_096;
@@ -162,7 +164,7 @@ impl Tree {
 }
 
 fn quota(scope: String) -> v1::SetQuotaRequest {
-    let limit = v1::Limit { limit: Some(v1::limit::Limit::Amount(LIMIT.to_owned())) };
+    let limit = v1::Limit { limit: Some(v1::limit::Limit::Amount(LIMIT.to_string())) };
     let policy = v1::Policy { limit: Some(limit), ..Default::default() };
     v1::SetQuotaRequest { scope, resource: RESOURCE.to_owned(), policy: Some(policy), ..Default::default() }
 }

@@ -1,6 +1,8 @@
 //! `quorate bench` as people run it: each mode with a handful of calls, on nodes that it starts itself
 //! and of which nothing is left.
 
+mod realistic;
+
 use std::fs;
 use std::path::Path;
 use std::path::PathBuf;
@@ -198,6 +200,7 @@ fn what_cannot_be_measured_together_is_a_usage_error() {
         "in-process --spawn 3",
         "unary --depth 1",
         "memory --rate 5 --spawn 3",
+        "unary --node-program quorate",
     ] {
         let output = directory.command(words).output().expect("it runs");
         assert_eq!(output.status.code(), Some(2), "{}", ended(words, &output));
@@ -205,7 +208,23 @@ fn what_cannot_be_measured_together_is_a_usage_error() {
     assert_eq!(directory.entries(), 0);
 }
 
-/// A measurement that is under way, ended when it is dropped.
+#[test]
+fn spawned_nodes_run_the_program_that_is_named() {
+    let program = env!("CARGO_BIN_EXE_quorate");
+    let report = measured(&format!("unary --spawn 1 --count 5 --node-program {program}"));
+    assert_eq!(report["facts"]["node_program"], program);
+
+    let directory = Directory::new();
+    for (program, problem) in [("/bin/false", "node 1 ended by itself"), ("missing", "start a node with")] {
+        let words = format!("unary --spawn 1 --count 5 --node-program {program}");
+        let output = directory.command(&words).output().expect("it runs");
+        assert_eq!(output.status.code(), Some(1), "{}", ended(&words, &output));
+        assert!(ended(&words, &output).contains(problem), "{}", ended(&words, &output));
+    }
+    assert_eq!(directory.entries(), 0);
+}
+
+/// A process that is under way, ended when it is dropped.
 struct Running(Child);
 
 impl Drop for Running {

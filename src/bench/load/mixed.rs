@@ -51,8 +51,7 @@ impl Asker {
         template: &v1::ReserveRequest,
         holds: &mut VecDeque<Next>,
     ) -> Result<Outcome, ClientError> {
-        let mut message = template.clone();
-        message.lines[0].scope = self.tree.leaf(self.draw.pick(&mut self.random));
+        let mut message = self.reservation(template);
         let fate = self.random.below(100);
         if fate >= COMMITTED + RELEASED {
             message.ttl_ms = Some(SHORT_TTL_MS);

@@ -22,6 +22,7 @@ use super::Figure;
 use super::Interval;
 use super::NodeUse;
 use super::Observer;
+use super::Options;
 use super::Plan;
 use super::Report;
 use super::Target;
@@ -31,9 +32,11 @@ use super::course::Course;
 use super::draw::Draw;
 use super::draw::Random;
 use super::meter::Meter;
+use super::realistic::Realistic;
 use super::site::Site;
 use super::tree::Tree;
 use crate::client::Client;
+use crate::client::v1;
 
 /// How often it is told how far it has come.
 const TOLD: Duration = Duration::from_millis(250);
@@ -49,14 +52,28 @@ struct Asker {
     tree: Arc<Tree>,
     draw: Draw,
     random: Random,
+    realistic: Option<Realistic>,
     ids: Ids,
     course: Arc<Course>,
     meter: Arc<Meter>,
 }
 
+impl Asker {
+    /// The template at the next leaf, with the next job and amount if they vary.
+    fn reservation(&mut self, template: &v1::ReserveRequest) -> v1::ReserveRequest {
+        let mut message = template.clone();
+        message.lines[0].scope = self.tree.leaf(self.draw.pick(&mut self.random));
+        if let Some(realistic) = &mut self.realistic {
+            realistic.vary(&mut message);
+        }
+        message
+    }
+}
+
 /// Asks as the plan says, and reports.
 pub(super) async fn run(
     plan: &Plan,
+    options: &Options,
     site: &Site,
     tree: Arc<Tree>,
     observer: Arc<dyn Observer>,
@@ -65,7 +82,7 @@ pub(super) async fn run(
     let clients = site.clients(plan.target, connections, &plan.client)?;
     let draw = Draw::new(plan.skew, tree.leaves());
     let templates = match plan.work {
-        Work::Batch { size } => batch::templates(size, &tree, &draw, plan.seed),
+        Work::Batch { size } => batch::templates(size, &tree, &draw, plan.seed, options.realistic(plan, 0)),
         _ => Arc::default(),
     };
     let everyone = site.clients(Target::All, 1, &plan.client)?;
@@ -89,6 +106,7 @@ pub(super) async fn run(
             tree: Arc::clone(&tree),
             draw: draw.clone(),
             random: Random::new(plan.seed, number as u64),
+            realistic: options.realistic(plan, number),
             ids: Ids::new(),
             course: Arc::clone(&course),
             meter: Arc::clone(&meter),

@@ -97,9 +97,8 @@ impl Asker {
     }
 
     fn command(&mut self, due: Instant, template: &v1::ReserveRequest) -> v1::BatchCommand {
-        let mut message = template.clone();
+        let mut message = self.reservation(template);
         message.request_id = self.ids.next(due).to_string();
-        message.lines[0].scope = self.tree.leaf(self.draw.pick(&mut self.random));
         v1::BatchCommand { tag: 0, command: Some(Command::Reserve(message)) }
     }
 

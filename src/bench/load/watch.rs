@@ -126,8 +126,8 @@ impl Asker {
     pub(super) async fn be_watched(mut self, begun: Arc<Begun>) {
         let template = self.tree.reserve(0);
         while let Some(due) = self.course.next().await {
-            let mut message = template.clone();
-            message.lines[0].scope = self.tree.leaf(self.draw.pick(&mut self.random));
+            let mut message = self.reservation(&template);
+            // Watchers find the start time by the job, which is distinct either way.
             message.job = begun.add(due).to_string();
             match self.client.reserve(self.ids.next(due), message).await {
                 Ok(response) => {

@@ -27,6 +27,7 @@ use super::times::timeout;
 use crate::bench;
 use crate::bench::BenchError;
 use crate::bench::Observer;
+use crate::bench::Options;
 use crate::bench::Place;
 use crate::bench::Plan;
 use crate::bench::Report;
@@ -46,10 +47,13 @@ One thread asks, from this machine. Latency is that of a call, from when it shou
 fixed --rate that may be long before it did. Throughput is what was granted or answered; what was
 denied, refused or unknown is counted by itself.
 
+Without --realistic every reservation is for one unit and has no job, so commands repeat and nodes
+serve them from their decode cache. Use --realistic to see what a scheduler would get.
+
 Examples:
-  quorate bench unary --spawn 3
-  quorate bench batch --size 8192 --clients 2 --spawn 3 --duration 30s
-  quorate bench stream --window 16 --clients 64 --spawn 3
+  quorate bench unary --realistic --spawn 3
+  quorate bench batch --realistic --size 8192 --clients 2 --spawn 3 --duration 30s
+  quorate bench stream --realistic --window 16 --clients 64 --spawn 3
   quorate bench read --clients 64 --spawn 3
   quorate bench unary --rate 5000 --clients 64 --duration 1m --plot unary.svg --spawn 3
   quorate bench failover --kills 50 --spawn 3
@@ -141,6 +145,12 @@ struct Common {
     /// Leave the data and the logs of started nodes behind
     #[arg(long, global = true, requires = "spawn")]
     keep: bool,
+    /// The quorate program that started nodes run, to measure another build [default: this one]
+    #[arg(long, global = true, value_name = "FILE", requires = "spawn")]
+    node_program: Option<PathBuf>,
+    /// Give every reservation a distinct job and a random amount from 1 to 1000, so that no command repeats
+    #[arg(long, global = true)]
+    realistic: bool,
     /// How many ask at once [default: 64; of batch: 1]
     #[arg(long, global = true, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     clients: Option<u32>,
@@ -184,7 +194,7 @@ struct Common {
     /// Draw throughput and latency over time into this SVG file
     #[arg(long, global = true, value_name = "FILE")]
     plot: Option<PathBuf>,
-    /// Of the random picks: the same seed, the same picks
+    /// Of the random leaves, jobs and amounts: the same seed, the same picks
     #[arg(long, global = true, default_value_t = 1)]
     seed: u64,
 }
@@ -200,12 +210,14 @@ enum To {
 impl BenchArgs {
     pub(super) async fn run(&self, global: &Global, output: &mut Output) -> Result<(), Failure> {
         let plan = self.plan(global)?;
+        let options =
+            Options { realistic: self.common.realistic, node_program: self.common.node_program.clone() };
         let bar = Arc::new(Bar::new(std::io::stderr().is_terminal()));
         let observer: Arc<dyn Observer> = Arc::<Bar>::clone(&bar);
         // Before the first node is started, which must not outlive this program.
         let mut stop = Stop::listen()?;
         let report = tokio::select! {
-            report = bench::measure(&plan, observer) => report,
+            report = bench::measure_with(&plan, &options, observer) => report,
             signal = stop.wanted() => {
                 Err(BenchError::Plan(format!("stopped by {signal}: nothing was measured")))
             }
@@ -296,6 +308,10 @@ impl BenchArgs {
             }
             _ if !is_calls && common.rate.is_some() => {
                 "this mode makes no calls at a rate: leave --rate out, or choose one that does"
+            }
+            _ if common.realistic && !work.has_workload() => {
+                "this mode has no load of reservations to vary: leave --realistic out, or choose unary, batch, \
+                 stream, mixed, watch, recovery or in-process"
             }
             _ => return Ok(()),
         };
