@@ -4,8 +4,8 @@
 # Prints one line per measurement, KEY and FIGURE with a tab between; what is not installed says so.
 # Installs nothing.
 #
-#   scripts/peers.sh [etcd] [postgres] [redis] [tigerbeetle]     all of them when none is named; of TigerBeetle,
-#                                                                which takes long, also one KEY alone
+#   scripts/peers.sh [etcd] [postgres] [redis] [tigerbeetle]     all of them when none is named; of etcd and
+#                                                                TigerBeetle also one KEY alone
 #
 #   PEERS_SECONDS   how long each is measured; 8
 #   TIGERBEETLE     its program; tigerbeetle
@@ -55,7 +55,7 @@ wait_until() { # SECONDS COMMAND…
     done
 }
 
-etcd_peer() {
+etcd_peer() { # [KEY]
     local program=$CARGO_TARGET_DIR/peers/release/examples/quorate-peer-etcd node cluster endpoints line
     if ! command -v etcd >/dev/null; then
         say etcd_unary_64 "not installed"
@@ -79,10 +79,14 @@ etcd_peer() {
     done
     # Planting fails as long as there is no leader.
     wait_until 30 "$program" "$endpoints" 1 1 flat 1 || silent etcd "$work/etcd1.log"
-    line=$("$program" "$endpoints" 64 "$SECONDS_EACH" hier "$USERS")
-    say etcd_unary_64 "$(field reserves/s "$line")/s on 3 nodes"
-    line=$("$program" "$endpoints" 1 "$SECONDS_EACH" flat "$USERS")
-    say etcd_unary_1 "$(field p50_us "$line") / $(field p99_us "$line") µs on 3 nodes, without a tree"
+    if [[ ${1:-} != etcd_unary_1 ]]; then
+        line=$("$program" "$endpoints" 64 "$SECONDS_EACH" hier "$USERS")
+        say etcd_unary_64 "$(field reserves/s "$line")/s on 3 nodes"
+    fi
+    if [[ ${1:-} != etcd_unary_64 ]]; then
+        line=$("$program" "$endpoints" 1 "$SECONDS_EACH" flat "$USERS")
+        say etcd_unary_1 "$(field p50_us "$line") / $(field p99_us "$line") µs on 3 nodes, without a tree"
+    fi
     stop_all
 }
 
@@ -120,7 +124,8 @@ redis_peer() {
         say redis_64 "not installed"
         return
     fi
-    redis-server --port 16379 --dir "$work" --appendonly yes --appendfsync always --save '' >"$work/redis.log" 2>&1 &
+    redis-server --bind 127.0.0.1 --port 16379 --dir "$work" --appendonly yes --appendfsync always --save '' \
+        >"$work/redis.log" 2>&1 &
     pids+=($!)
     wait_until 10 redis-cli -p 16379 ping || silent redis-server "$work/redis.log"
     sha=$(redis-cli -p 16379 -x script load <"$HERE/redis.lua")
@@ -172,6 +177,7 @@ peers=("$@")
 for peer in "${peers[@]}"; do
     case $peer in
     etcd | postgres | redis | tigerbeetle) "${peer}_peer" ;;
+    etcd_unary_64 | etcd_unary_1) etcd_peer "$peer" ;;
     tigerbeetle_*) tigerbeetle_peer "$peer" ;;
     *) die "$peer is not a peer: etcd, postgres, redis or tigerbeetle" ;;
     esac
