@@ -2,6 +2,7 @@
 //! and of which nothing is left.
 
 mod realistic;
+mod script;
 
 use std::fs;
 use std::path::Path;

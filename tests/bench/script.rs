@@ -1,0 +1,70 @@
+//! The arithmetic and the verdicts of `scripts/bench.sh`, with a stub in place of the program.
+
+use std::fs;
+use std::process::Command;
+
+use super::Directory;
+
+struct Run {
+    code: Option<i32>,
+    table: String,
+    /// The arguments of each call of the stub.
+    calls: Vec<String>,
+}
+
+/// Runs the script; the stub reports `rates` in order.
+fn run(words: &str, rates: &str) -> Run {
+    let directory = Directory::new();
+    let calls = directory.0.join("calls");
+    let output = Command::new("scripts/bench.sh")
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .args(["--program", "tests/bench/stub.sh"])
+        .args(words.split_whitespace())
+        .env("CALLS", &calls)
+        .env("RATES", rates)
+        .output()
+        .expect("it runs");
+    eprint!("{}", String::from_utf8_lossy(&output.stderr));
+    let calls = fs::read_to_string(calls).unwrap_or_default().lines().map(str::to_owned).collect();
+    Run { code: output.status.code(), table: String::from_utf8_lossy(&output.stdout).into_owned(), calls }
+}
+
+#[test]
+fn builds_alternate_and_the_median_ratio_is_judged() {
+    let run = run("--against /bin/true --rows unary --pairs 3", "1000 950 1000 2000 3000 3600");
+    assert_eq!(run.code, Some(0));
+    assert!(run.table.contains("| 2,000/s | 1,000/s | 0.950× | 0.50× to 1.20× | met |"), "{}", run.table);
+    let baseline = run.calls.iter().map(|call| call.contains("--node-program /bin/true"));
+    assert!(baseline.eq([true, false, false, true, true, false]), "{:?}", run.calls);
+    assert!(run.calls.iter().all(|call| call.contains("--realistic")), "{:?}", run.calls);
+}
+
+#[test]
+fn one_slow_row_fails_the_comparison() {
+    let run = run("--against /bin/true --rows batch,read --pairs 1", "10000 9499 1000 1000");
+    assert_eq!(run.code, Some(3));
+    assert!(run.table.contains("**missed**") && run.table.contains("| met |"), "{}", run.table);
+}
+
+#[test]
+fn a_failed_run_is_an_error_and_no_verdict() {
+    let run = run("--against /bin/true --rows read --pairs 1", "1000");
+    assert_eq!((run.code, &*run.table), (Some(1), ""));
+}
+
+#[test]
+fn a_row_without_its_peer_has_no_verdict_and_a_ratio_of_own_runs_has_one() {
+    let run = run("--no-peers --rows stream,scopes --pairs 1", "5000 1000 699");
+    assert_eq!(run.code, Some(0));
+    assert!(run.table.contains("| Redis: not measured | – | at least 1.76× | – |"), "{}", run.table);
+    assert!(run.table.contains("| 0.699× | at least 0.7× | **missed** |"), "{}", run.table);
+    assert!(run.calls[0].contains("--realistic"), "{:?}", run.calls);
+}
+
+#[test]
+fn bad_options_are_refused_before_anything_runs() {
+    for words in ["--rows stream,nothing", "--against /bin/true --rows memory", "--pairs 0", "--seconds 1s"] {
+        let run = run(words, "");
+        assert_eq!((run.code, run.calls.len()), (Some(2), 0), "{words}");
+    }
+}
