@@ -34,15 +34,18 @@ peak_memory() {
 
 # Called right before the run that the peers are compared with, because a shared machine's speed drifts.
 measure_peers() { # KEY…
-    local key figure directory=${TMPDIR:-/tmp}
+    local name key figure directory=${TMPDIR:-/tmp}
     [[ -n $with_peers ]] || return 0
     if [[ -n $data_dir ]]; then directory=$(mkdir -p "$data_dir" && cd "$data_dir" && pwd); fi
-    echo "scripts/peers.sh $*" >&2
-    while IFS=$'\t' read -r key figure; do
-        peer[$key]=$figure
-        echo "    $key: $figure" >&2
-    done < <(TMPDIR=$directory PEERS_SECONDS=$peer_seconds "$QUORATE_ROOT/scripts/peers.sh" "$@")
-    wait $! || echo "    this failed: scripts/peers.sh $*" >&2
+    # One call each, so that a peer that fails does not take the others with it.
+    for name in "$@"; do
+        echo "scripts/peers.sh $name" >&2
+        while IFS=$'\t' read -r key figure; do
+            peer[$key]=$figure
+            echo "    $key: $figure" >&2
+        done < <(TMPDIR=$directory PEERS_SECONDS=$peer_seconds "$QUORATE_ROOT/scripts/peers.sh" "$name")
+        wait $! || echo "    this failed: scripts/peers.sh $name" >&2
+    done
 }
 
 # The first number that a peer reported; nothing when it was not measured.
