@@ -24,7 +24,7 @@ readonly SLOW=(
 )
 
 # Older than the shellcheck step, and exempt from it.
-readonly UNLINTED=" bench chaos cluster dist env peers planted quickstart rocksdb setup sim "
+readonly UNLINTED=" chaos cluster dist env peers planted quickstart rocksdb setup sim "
 
 full=""
 case "$*" in
@@ -68,7 +68,7 @@ prepare() {
 
 lint_scripts() {
     local script
-    for script in scripts/*.sh .ci/run; do
+    for script in scripts/*.sh scripts/*/*.sh .ci/run; do
         bash -n "$script"
         [[ $UNLINTED == *" $(basename "$script" .sh) "* ]] || shellcheck --external-sources "$script"
     done

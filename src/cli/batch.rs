@@ -44,7 +44,7 @@ const UNTRIED: [&str; 3] = ["OVERLOADED", "NOT_TRIED", "DISK_NEARLY_FULL"];
 
 const HELP: &str = "\
 Each line of the file is one command as JSON, as in the message BatchCommand of
-proto/quorate/v1/ledger.proto; empty lines are skipped:
+proto/quorate/v1/command.proto; empty lines are skipped:
 
   {\"reserve\": {\"lines\": [{\"scope\": \"acme/ml\", \"resource\": \"vcpus\", \"amount\": 16}]}}
   {\"release\": {\"hold_id\": 17}}

@@ -7,6 +7,7 @@ use clap::Subcommand;
 
 use super::Context;
 use super::Failure;
+use super::failure::CONFLICT;
 use super::output::or_dash;
 use super::output::table;
 use super::output::text_or_dash;
@@ -82,6 +83,13 @@ impl ClusterCommand {
             Self::Init { cluster_version } => {
                 let response = client.initialize_at(cluster_version.unwrap_or(0)).await?;
                 context.output.show(&response, formed)?;
+                // A release that supports 12 alone ignores the request's version, and reports none.
+                if response.cluster_version == 0 && cluster_version.is_some_and(|version| version != 12) {
+                    context
+                        .output
+                        .note("error: the node asked runs an older release, and formed it at version 12");
+                    return Err(Failure::Answered(CONFLICT));
+                }
                 return Ok(());
             }
             Self::Status { no_digest } => {

@@ -16,6 +16,7 @@ use super::command::Plan;
 use super::command::PlannedScope;
 use super::command::SetQuota;
 use super::command::UpdateScope;
+use super::cost::Cost;
 use super::decide;
 use super::decide::Context;
 use super::decide::Decision;
@@ -44,6 +45,9 @@ use crate::planted::planted;
 /// for each. All of it is in memory until it is done, on each node, and a few commands can touch very much: a scope that
 /// moves to and fro touches all above both places, for each resource that is used.
 const MOST_TOUCHED: usize = 64 * MAX_BATCH;
+
+/// For a command that scans the whole ledger, so many scopes and holds count as one touched account.
+const VISITS_PER_TOUCH: usize = 64;
 
 /// Carries out a request that has parts; `None` for one that has none. When it is not carried out,
 /// the state is as before, and what happened instead is returned.
@@ -148,6 +152,9 @@ impl Parts<'_> {
         self.touched += decision.touched.len();
         if let Body::ScopeMoved { scope, .. } = &decision.body {
             self.touched += self.state.subtree(*scope).skip(1).count();
+        }
+        if let Cost::Ledger = command.cost() {
+            self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
         }
         if self.touched > MOST_TOUCHED {
             let (field, whole) = if self.is_document { ("plan", "it") } else { ("commands", "the batch") };

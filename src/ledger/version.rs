@@ -56,11 +56,17 @@ impl Command {
 
     #[cold]
     fn upgrade_required(&self, version: Version) -> Rejection {
+        let (name, since) = match self {
+            Self::Batch(batch) => {
+                let newer = batch.commands().iter().enumerate().find(|(_, part)| part.since() > version);
+                let (index, part) = newer.expect("a batch is as new as its newest command");
+                (format!("command {index} ({})", part.name()), part.since())
+            }
+            command => (command.name().to_owned(), command.since()),
+        };
         let violation = format!(
-            "{} needs cluster version {} and the cluster is at {version}; when every member runs a release that \
-             supports it, run: quorate cluster upgrade",
-            self.name(),
-            self.since()
+            "{name} needs cluster version {since} and the cluster is at {version}; when every member runs a release that \
+             supports it, run: quorate cluster upgrade"
         );
         Rejection::PreconditionFailed { reason: "UPGRADE_REQUIRED".into(), violations: vec![violation] }
     }

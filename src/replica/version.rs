@@ -41,8 +41,9 @@ impl Replica {
         self.version.clone()
     }
 
-    /// Called before the state of a new version is written, so that an older release refuses the directory with a
-    /// clear message. If it fails, all further writes fail.
+    /// Makes an older release refuse the directory with a clear message. Called before an entry of the new version is
+    /// written, but after a snapshot is installed: in between, that release fails on the globals row instead. If this
+    /// fails, all further writes fail.
     pub(super) fn adopt_version(&self, version: Version) -> Result<(), StoreError> {
         if version > self.version.get() {
             self.store.raise_format(version).inspect_err(|_| self.is_broken.store(true, Ordering::SeqCst))?;

@@ -1,5 +1,10 @@
 //! The cluster version: where a new cluster starts, and raising it.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio::time::sleep;
+
 use super::Caller;
 use super::Failure;
 use super::Service;
@@ -17,6 +22,8 @@ use crate::ledger::version::Version;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::proto::v1;
+
+const TIME_POLL: Duration = Duration::from_millis(20);
 
 impl Service {
     pub(super) async fn initialize(
@@ -38,7 +45,7 @@ impl Service {
             wanted.unwrap_or_else(|| nodes.iter().filter_map(max_version).fold(NEWEST, Version::min));
         if version > OLDEST {
             let raised = async {
-                let now = self.node.linearize(caller.deadline).await?;
+                let now = self.leader_time(caller).await?;
                 check_members(&nodes, version)?;
                 self.raise(caller, version, now).await
             };
@@ -60,7 +67,7 @@ impl Service {
     ) -> Result<v1::UpgradeClusterResponse, Failure> {
         let version = supported("version", request.version)?.unwrap_or(NEWEST);
         // This also makes the list of members current.
-        let now = self.node.linearize(caller.deadline).await?;
+        let now = self.leader_time(caller).await?;
         let (previous_version, mut revision) = {
             let state = self.node.state();
             (state.version(), state.revision())
@@ -77,10 +84,21 @@ impl Service {
         Ok(v1::UpgradeClusterResponse { previous_version, version, revision })
     }
 
+    /// A linearizable read of the time. A leader that has only just won or lost its term does not know it, and says 0.
+    async fn leader_time(&self, caller: &Caller) -> Result<LogTime, Error> {
+        while Instant::now() < caller.deadline {
+            match self.node.linearize(caller.deadline).await? {
+                0 => sleep(TIME_POLL).await,
+                time => return Ok(time),
+            }
+        }
+        Err(Error::new(ErrorKind::Untried, "it was not tried: no leader knew the time before the deadline"))
+    }
+
     async fn raise(&self, caller: &Caller, version: Version, now: LogTime) -> Result<Revision, Failure> {
-        // The node makes the id: an entry that is refused for a client's clock would leave the cluster at its
+        // The node makes the id: an entry that is refused for the age of its id would leave the cluster at its
         // version, with a command in the log that the older release cannot read.
-        let id = RequestId::made_at(now.max(self.node.state().time()), version.into());
+        let id = RequestId::made_at(now, version.into());
         let request = identified(caller, id, Command::UpgradeCluster(UpgradeCluster::to(version)?));
         Ok(result(self.node.decide(request, caller.deadline).await?)?.revision)
     }

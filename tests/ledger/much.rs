@@ -69,3 +69,26 @@ fn a_batch_of_moves_that_would_touch_very_many_counters_is_refused() {
     assert!(refused.contains("counters"), "{refused}");
     assert!(outcomes.iter().all(|outcome| outcome.verdict.is_ok()), "{outcomes:?}");
 }
+
+#[test]
+fn a_batch_that_would_scan_a_large_ledger_very_often_is_refused() {
+    let name = Name::parse("seats").expect("a name");
+    let resource = Resource::new(name.clone(), "seat", 0, ResourceKind::Capacity).expect("a resource");
+    let come_and_go = |pairs: usize| {
+        let pair = [Command::RegisterResource(resource.clone()), Command::DeleteResource(name.clone())];
+        Command::Batch(
+            command::Batch::new(pair.into_iter().cycle().take(2 * pairs).collect()).expect("a batch"),
+        )
+    };
+    let scopes = (0..8_400).map(|number| create(path(&[&format!("t{number}")])));
+    let upgrade = Command::UpgradeCluster(version::UpgradeCluster::to(13).expect("a version"));
+    let commands = scopes.chain([upgrade, come_and_go(10), come_and_go(4_096)]);
+    let requests: Vec<_> = (0..)
+        .zip(commands)
+        .map(|(number, command)| request(request_id(BEGIN_MS, number), "", command))
+        .collect();
+    let mut outcomes = apply(&mut State::default(), BEGIN_MS, &requests).outcomes;
+    let refused = outcomes.pop().expect("one for each").verdict.expect_err("it is too much");
+    assert!(format!("{refused:?}").contains("split the batch"), "{refused:?}");
+    assert!(outcomes.iter().all(|outcome| outcome.verdict.is_ok()));
+}

@@ -306,7 +306,8 @@ commands! {
         since: 12,
         subject: Subject::Ledger,
         cost: Cost::Small,
-        grows: Grows::Always,
+        // One small row; and forming a cluster must not depend on free space.
+        grows: Grows::Never,
         decide: decide::upgrade,
     }
     /// All of these, or none.
