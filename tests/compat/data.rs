@@ -7,7 +7,6 @@ use std::path::Path;
 use std::pin::Pin;
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate::clock::SystemClock;
 use quorate::config;
@@ -21,9 +20,9 @@ use quorate::server;
 use quorate::store::rocks::RocksStore;
 use serde_json::Value;
 use tokio::process::Command;
+use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 use crate::free_port::free_port;
 use crate::released;
@@ -165,45 +164,46 @@ fn formats(folder: &Path) -> [String; 3] {
     NODES.map(|id| fs::read_to_string(folder.join(format!("node{id}/FORMAT"))).expect("a format"))
 }
 
-/// A node that has stopped lets go of its directory when its last task has ended.
-async fn until_unlocked(folder: &Path) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    for id in NODES {
-        while fs::File::open(folder.join(format!("node{id}/LOCK"))).expect("a lock file").try_lock().is_err()
-        {
-            assert!(Instant::now() < deadline, "node {id} keeps its directory");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
+/// Runs the nodes on a runtime of their own: they let go of their directories when it ends, as a process would.
+fn with_nodes(folder: &Path, test: impl AsyncFnOnce(&Nodes)) {
+    Runtime::new().expect("a runtime").block_on(async {
+        let nodes = Nodes::start(folder).await;
+        test(&nodes).await;
+        nodes.stop().await;
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn released_data_gives_the_recorded_answers_before_and_after_the_upgrade() {
+#[test]
+fn released_data_gives_the_recorded_answers_before_and_after_the_upgrade() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
     let folder = folder.path();
-    run("tar", &["-xzf", text(&released("cluster.tar.gz")), "-C", text(folder)]).await;
-    let nodes = Nodes::start(folder).await;
-    nodes.check(folder, REVISION).await;
-    let checkpoint = fs::read_to_string(released("checkpoint.txt")).expect("the checkpoint");
-    let digest = checkpoint.lines().find_map(|line| line.strip_prefix("state ")).expect("a digest");
-    for node in nodes.ask(0, &["cluster", "status"]).await[0]["nodes"].as_array().expect("nodes") {
-        let told = (node["revision"].as_u64(), node["cluster_version"].as_u64(), node["digest"].as_str());
-        assert_eq!(told, (Some(REVISION), Some(12), Some(digest)));
-    }
-    assert_eq!(formats(folder), ["quorate data 12\n"; 3]);
+    let mut tar = std::process::Command::new("tar");
+    assert!(
+        tar.arg("-xzf").arg(released("cluster.tar.gz")).current_dir(folder).status().expect("tar").success()
+    );
+    with_nodes(folder, async |nodes| {
+        nodes.check(folder, REVISION).await;
+        let checkpoint = fs::read_to_string(released("checkpoint.txt")).expect("the checkpoint");
+        let digest = checkpoint.lines().find_map(|line| line.strip_prefix("state ")).expect("a digest");
+        for node in nodes.ask(0, &["cluster", "status"]).await[0]["nodes"].as_array().expect("nodes") {
+            let told = (node["revision"].as_u64(), node["cluster_version"].as_u64(), node["digest"].as_str());
+            assert_eq!(told, (Some(REVISION), Some(12), Some(digest)));
+        }
+        assert_eq!(formats(folder), ["quorate data 12\n"; 3]);
 
-    let upgraded = &nodes.ask(1, &["cluster", "upgrade"]).await[0];
-    assert_eq!((upgraded["previous_version"].as_u64(), upgraded["version"].as_u64()), (Some(12), Some(13)));
-    nodes.check(folder, REVISION + 1).await;
-    assert_eq!(formats(folder), ["quorate data 13\n"; 3]);
-    nodes.ask(2, &["resource", "delete", "floating_ips"]).await;
-
-    nodes.stop().await;
-    until_unlocked(folder).await;
-    let nodes = Nodes::start(folder).await;
-    nodes.check(folder, REVISION + 2).await;
-    assert!(!nodes.ask(0, &["resource", "list"]).await[0].to_string().contains("floating_ips"));
-    nodes.stop().await;
+        let upgraded = &nodes.ask(1, &["cluster", "upgrade"]).await[0];
+        assert_eq!(
+            (upgraded["previous_version"].as_u64(), upgraded["version"].as_u64()),
+            (Some(12), Some(13))
+        );
+        nodes.check(folder, REVISION + 1).await;
+        assert_eq!(formats(folder), ["quorate data 13\n"; 3]);
+        nodes.ask(2, &["resource", "delete", "floating_ips"]).await;
+    });
+    with_nodes(folder, async |nodes| {
+        nodes.check(folder, REVISION + 2).await;
+        assert!(!nodes.ask(0, &["resource", "list"]).await[0].to_string().contains("floating_ips"));
+    });
 }
 
 #[tokio::test]
