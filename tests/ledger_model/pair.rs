@@ -41,6 +41,7 @@ use crate::wish::PATHS;
 use crate::wish::PATHS_AT_FIRST;
 use crate::wish::PolicyWish;
 use crate::wish::RESOURCES;
+use crate::wish::SPARE;
 use crate::wish::ScopeWish;
 use crate::wish::Wish;
 
@@ -170,6 +171,10 @@ impl Pair {
             };
             wishes.extend(RESOURCES[..4].iter().map(|name| set("a", *name, LimitWish::Amount("20"))));
             wishes.push(set("a", "dust", LimitWish::Unlimited));
+            // Counted at a scope, and referred to by nothing.
+            let target = (At::Named("a"), SPARE);
+            wishes.extend([Wish::Register(SPARE, false), set("a", SPARE, LimitWish::Amount("1"))]);
+            wishes.push(Wish::DeleteQuota { target, lent: false, guess: Guess::None });
             wishes.push(set("z", "memory_gb", LimitWish::Amount("10")));
             wishes.extend(["a/b", "a/e"].map(|path| set(path, "memory_gb", LimitWish::Amount("8"))));
             let policy = PolicyWish::plain(LimitWish::Amount("5"));

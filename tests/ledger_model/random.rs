@@ -16,6 +16,7 @@ use crate::wish::PATHS;
 use crate::wish::Pick;
 use crate::wish::PolicyWish;
 use crate::wish::RESOURCES;
+use crate::wish::SPARE;
 use crate::wish::ScopeWish;
 use crate::wish::Share;
 use crate::wish::TEMPLATES;
@@ -242,7 +243,8 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         1 => (select(&RESOURCES[..5]), any::<bool>()).prop_map(|(name, other)| Wish::Register(name, other)),
         1 => (-2..30i64).prop_map(Wish::Compact),
         1 => Just(Wish::Upgrade),
-        2 => select(&RESOURCES[2..]).prop_map(Wish::DeleteResource),
+        1 => select(&RESOURCES[2..]).prop_map(Wish::DeleteResource),
+        1 => prop_oneof![2 => Just(Wish::DeleteResource(SPARE)), 1 => Just(Wish::Register(SPARE, false))],
     ]
 }
 

@@ -13,6 +13,8 @@ pub const PATHS_AT_FIRST: usize = 8;
 pub const DEEP: &str = "a/2/3/4/5/6/7/8/9/10/11/12/13/14/15";
 /// The last three are not in the catalogue and get registered at some time, or never.
 pub const RESOURCES: [&str; 6] = ["memory_gb", "gpu_hours", "concurrent_gpus", "tokens", "dust", "nothing"];
+/// A resource that only registering and deleting name.
+pub const SPARE: &str = "spare";
 pub const TEMPLATES: [&str; 4] = ["free", "small", "large", "none"];
 
 /// A scope: one that is there, or whatever is at a path.
