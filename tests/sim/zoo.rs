@@ -70,6 +70,8 @@ pub struct Keeper {
     /// Some of them are closed.
     holds: Vec<Held>,
     schedules: Vec<(String, String, u64)>,
+    /// Counts down to the first deletion of a resource, so that the upgrade which it needs may come among the faults.
+    put_off: u64,
 }
 
 impl Keeper {
@@ -84,7 +86,7 @@ impl Keeper {
         };
         let client = Client::from_channels(channels(nodes), options).expect("the options are right");
         let random = SmallRng::seed_from_u64(seed);
-        Self { client, random, history, holds: Vec::new(), schedules: Vec::new() }
+        Self { client, random, history, holds: Vec::new(), schedules: Vec::new(), put_off: 1 + seed / 2 % 3 }
     }
 
     /// Sends a few commands together, until each is answered.
@@ -204,7 +206,9 @@ impl Keeper {
         let until_ms = now + random.random_range(TTL_MS);
         let hold_id = held.as_ref().map_or(0, |held| held.id);
         let units = random.random_range(1..6u32).to_string();
-        match random.random_range(0..KINDS) {
+        let kind = random.random_range(0..KINDS);
+        self.put_off = self.put_off.saturating_sub((kind == 22).into());
+        match kind {
             0 => Command::CreateScope(CreateScopeRequest {
                 path: scope,
                 kind: "cage".into(),
@@ -326,7 +330,7 @@ impl Keeper {
                 }),
                 ..Default::default()
             }),
-            22 => Command::DeleteResource(DeleteResourceRequest {
+            22 if self.put_off == 0 => Command::DeleteResource(DeleteResourceRequest {
                 resource: pick(random, &RESOURCES[3..]).into(),
                 ..Default::default()
             }),
