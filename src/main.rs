@@ -60,9 +60,12 @@ fn start(arguments: &StartArgs) -> Result<(), String> {
 fn node_runtime(config: &Config) -> Result<Runtime, String> {
     telemetry::init(&config.log).map_err(|error| error.to_string())?;
     abort_on_panic();
-    // A task in a worker's LIFO slot cannot be stolen, so blocking work must go through `long_work`, which hands
-    // the slot over. Otherwise it would keep the consensus engine waiting.
-    tokio::runtime::Builder::new_multi_thread()
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    // Without the LIFO slot, tasks run in order and batches get larger. `cargo install --git` cannot set the flag, so
+    // nothing but throughput may depend on this: blocking work goes through `long_work`, which hands the slot over.
+    #[cfg(tokio_unstable)]
+    runtime.disable_lifo_slot();
+    runtime
         .worker_threads(config.workers.unwrap_or_else(processors))
         .enable_all()
         .build()

@@ -8,6 +8,7 @@ use std::time::Duration;
 use openraft::ReadPolicy;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot;
+use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio::time::timeout;
 use tokio::time::timeout_at;
@@ -119,6 +120,10 @@ impl ReadIndex {
 pub(in crate::node) async fn run(reads: Weak<ReadIndex>, mut waiting: mpsc::Receiver<Waiting>) {
     let mut gathered = Vec::new();
     while waiting.recv_many(&mut gathered, QUEUE).await > 0 {
+        // The first read may have woken this task ahead of others that are about to ask too.
+        yield_now().await;
+        let room = QUEUE - gathered.len();
+        gathered.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(room));
         let Some(reads) = reads.upgrade() else {
             return;
         };

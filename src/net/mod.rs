@@ -2,6 +2,8 @@
 //!
 //! Knows nothing of gRPC beyond what tonic asks of a connection.
 
+mod coalesce;
+
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -17,6 +19,8 @@ use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Sleep;
 use tokio::time::sleep;
+
+use self::coalesce::Coalescing;
 
 type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
@@ -82,7 +86,7 @@ impl Net for TcpNet {
         Box::pin(async move {
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
-            Ok(Connection::new(stream))
+            Ok(Connection::new(Coalescing::new(stream)))
         })
     }
 }
@@ -92,7 +96,7 @@ impl Listener for TcpListener {
         Box::pin(async move {
             let (stream, _) = TcpListener::accept(self).await?;
             stream.set_nodelay(true)?;
-            Ok(Connection::new(stream))
+            Ok(Connection::new(Coalescing::new(stream)))
         })
     }
 
