@@ -5,6 +5,7 @@
 #   CARGO_TARGET_DIR   where the build goes, outside the repository, so that a fresh checkout
 #                      finds RocksDB compiled; choose with QUORATE_TARGET_DIR
 #   QUORATE_BIN        the program
+#   QUORATE_TOOLS      the directory in which scripts/tools.sh leaves the programs that tests run
 #   QUORATE_ROCKSDB    where scripts/rocksdb.sh leaves RocksDB, which cargo is then told; empty where cargo
 #                      compiles it by itself
 #
@@ -45,6 +46,7 @@ fi
 # The scripts change the directory, so a relative one has to be pinned first.
 [[ $CARGO_TARGET_DIR == /* ]] || CARGO_TARGET_DIR=$PWD/$CARGO_TARGET_DIR
 export CARGO_TARGET_DIR
+export QUORATE_TOOLS=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}/tools/bin
 
 # The packages that are in it, as Cargo.lock names them.
 rocksdb_versions() { grep -A 1 -E '^name = "(librocksdb|lz4|zstd)-sys"' "$QUORATE_ROOT/Cargo.lock"; }

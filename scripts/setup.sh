@@ -81,6 +81,8 @@ if [[ ${1:-} == --tests ]]; then
     command -v shellcheck >/dev/null || install_packages shellcheck
     # For the .deb of --full.
     command -v dpkg-shlibdeps >/dev/null || ! command -v apt-get >/dev/null || install_packages dpkg-dev
+    python3 -c 'import ensurepip' 2>/dev/null || ! command -v apt-get >/dev/null || install_packages python3-venv
+    "$QUORATE_ROOT/scripts/tools.sh"
 fi
 
 if [[ ${1:-} == --faults || ${1:-} == --tests ]]; then

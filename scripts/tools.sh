@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# Installs the programs of others that the tests run, into QUORATE_TOOLS (see scripts/env.sh):
+#
+#   python, ruff    a virtual environment with scripts/tools-requirements.txt
+#   grpcurl, weed   from conda-forge, with micromamba; without it, those on the PATH
+#
+# Says nothing and changes nothing when all is there.
+set -euo pipefail
+# shellcheck source=scripts/env.sh
+source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
+
+readonly PREFIX=${QUORATE_TOOLS%/bin}
+readonly REQUIREMENTS=$QUORATE_ROOT/scripts/tools-requirements.txt
+
+install_python() {
+    local venv=$PREFIX/venv
+    if ! cmp -s "$REQUIREMENTS" "$venv/installed" || [[ ! -x $venv/bin/python ]]; then
+        echo "Installing for the tests: grpcio and ruff"
+        python3 -m venv --clear "$venv" || die "the tests need Python 3 with venv (Debian: python3-venv)"
+        "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: \
+            --requirement "$REQUIREMENTS" || die "pip could not install $REQUIREMENTS"
+        cp "$REQUIREMENTS" "$venv/installed"
+    fi
+    if [[ ! -x $QUORATE_TOOLS/python ]]; then
+        # Through a link, Python would not find its virtual environment.
+        printf '#!/usr/bin/env bash\nexec %q "$@"\n' "$venv/bin/python" >"$QUORATE_TOOLS/python"
+        chmod +x "$QUORATE_TOOLS/python"
+    fi
+    [[ -x $QUORATE_TOOLS/ruff ]] || ln -sf "$venv/bin/ruff" "$QUORATE_TOOLS/ruff"
+}
+
+install_program() { # PROGRAM PACKAGE VERSION
+    local prefix=$PREFIX/$2-$3 program
+    program=$prefix/bin/$1
+    if [[ ! -x $program ]] && command -v micromamba >/dev/null; then
+        echo "Installing for the tests: $2 $3"
+        rm -rf "$prefix"
+        micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$2=$3" \
+            >/dev/null || die "micromamba could not install $2 $3 from conda-forge"
+    elif [[ ! -x $program ]]; then
+        program=$(command -v "$1") ||
+            die "the tests need $1 ($2 $3): put it on the PATH, or install micromamba, and run this again"
+    fi
+    [[ $QUORATE_TOOLS/$1 -ef $program ]] || ln -sf "$program" "$QUORATE_TOOLS/$1"
+}
+
+mkdir -p "$QUORATE_TOOLS"
+# Checkouts may share the directory.
+if command -v flock >/dev/null; then
+    exec 9>"$PREFIX/lock"
+    flock 9
+fi
+install_python
+install_program grpcurl grpcurl 1.9.3
+install_program weed seaweedfs 4.18
