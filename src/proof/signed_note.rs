@@ -33,8 +33,8 @@ use crate::ledger::LogTime;
 /// The signature type of Ed25519.
 const ED25519: u8 = 1;
 
-/// Most signatures of a note.
-const MOST_SIGNATURES: usize = 16;
+/// Most signatures of a note, those of witnesses included.
+const MOST_SIGNATURES: usize = 100;
 
 /// How a signature line begins.
 const DASH: &str = "\u{2014} ";
@@ -210,7 +210,8 @@ pub struct SignedNote {
 struct NoteSignature {
     name: String,
     key_hash: [u8; 4],
-    signature: [u8; 64],
+    /// Of any length: only the key says which algorithm made it.
+    signature: Vec<u8>,
 }
 
 impl SignedNote {
@@ -234,10 +235,8 @@ impl SignedNote {
             else {
                 continue;
             };
-            let signature = Signature::from_bytes(signature);
-            verifier
-                .key
-                .verify_strict(self.text.as_bytes(), &signature)
+            Signature::from_slice(signature)
+                .and_then(|signature| verifier.key.verify_strict(self.text.as_bytes(), &signature))
                 .map_err(|_| NoteError::new(format!("the signature of {name} is not of this text")))?;
             signer = Some(verifier);
         }
@@ -272,9 +271,9 @@ fn signature(line: &str) -> Result<NoteSignature, NoteError> {
     let bad = || NoteError::new(format!("{line:?} is no line with a signature"));
     let (name, signature) = line.strip_prefix(DASH).and_then(|rest| rest.split_once(' ')).ok_or_else(bad)?;
     let bytes = BASE64_STANDARD.decode(signature).map_err(|_| bad())?;
-    let (key_hash, signature) = bytes.split_first_chunk().ok_or_else(bad)?;
-    let signature = signature.try_into().map_err(|_| bad())?;
-    Ok(NoteSignature { name: name.to_owned(), key_hash: *key_hash, signature })
+    let (key_hash, signature) =
+        bytes.split_first_chunk().filter(|(_, rest)| !rest.is_empty()).ok_or_else(bad)?;
+    Ok(NoteSignature { name: name.to_owned(), key_hash: *key_hash, signature: signature.to_vec() })
 }
 
 #[cfg(test)]
@@ -327,6 +326,27 @@ mod tests {
         assert!(forged.sign(&text).parse::<SignedNote>().unwrap().verify(&keys).is_err());
         let changed: SignedNote = note.replace("1042", "1043").parse().expect("a note");
         assert!(changed.verify(&keys).unwrap_err().to_string().contains("not of this text"));
+    }
+
+    #[test]
+    fn unknown_signatures_of_any_length_are_ignored() {
+        let (note, keys) = (signer(1).sign(&checkpoint().to_string()), [signer(1).verifier()]);
+        let verify = |lines: &str| format!("{note}{lines}").parse::<SignedNote>()?.verify(&keys).map(drop);
+        let line = |name: &str, key_hash: [u8; 4], length| {
+            format!(
+                "{DASH}{name} {}\n",
+                BASE64_STANDARD.encode([key_hash.to_vec(), vec![7; length]].concat())
+            )
+        };
+        // A witness's cosignature has a timestamp before its 64 bytes; ML-DSA-44 takes 2,420.
+        for length in [1, 64, 72, 2_420] {
+            assert_eq!(verify(&line("witness.example", [1; 4], length)), Ok(()), "{length}");
+            assert_eq!(verify(&line(keys[0].name(), [1; 4], length)), Ok(()), "another key of that name");
+            assert!(verify(&line(keys[0].name(), keys[0].key_hash(), length)).is_err(), "a known key");
+        }
+        assert_eq!(verify(&line("witness.example", [1; 4], 72).repeat(MOST_SIGNATURES - 1)), Ok(()));
+        assert!(verify(&line("witness.example", [1; 4], 72).repeat(MOST_SIGNATURES)).is_err());
+        assert!(verify(&line("witness.example", [1; 4], 0)).is_err());
     }
 
     #[test]

@@ -57,7 +57,10 @@ async fn what_is_exported_verifies_and_replays_to_the_state_of_every_node() {
     let keys: Vec<_> =
         keys["nodes"].as_array().expect("nodes").iter().map(|node| &node["verifier_key"]).collect();
     let keys: String = keys.iter().map(|key| format!(" --key {}", key.as_str().expect("a key"))).collect();
+    // A witness has co-signed it: a key id, a timestamp and a signature are 76 bytes.
+    let cosigned = format!("{}\n\u{2014} witness.example {}AA==\n", early.trim_end(), "BwcH".repeat(25));
     fs::write(file("early"), &early).expect("written");
+    fs::write(file("cosigned"), cosigned).expect("written");
     for form in ["jsonl", "protobuf"] {
         let export = file(form);
         shell.answer(&format!("events export --form {form} -o {export}")).await;
@@ -69,6 +72,8 @@ async fn what_is_exported_verifies_and_replays_to_the_state_of_every_node() {
             (&revision.into(), &digest.as_str().into())
         );
         assert_eq!(report["older_checkpoints"][0], 2);
+        let cosigned = format!("verify {export} --checkpoint {}{keys}", file("cosigned"));
+        assert_eq!(shell.json(&cosigned).await, report);
         let replayed = shell.json(&format!("replay --from {export}")).await;
         assert_eq!(replayed["state_digest"], digest.as_str());
 
