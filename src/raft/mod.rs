@@ -16,6 +16,7 @@ pub mod peers;
 mod purge;
 pub mod runtime;
 pub mod service;
+mod slow_link;
 pub mod snapshot;
 pub mod state_machine;
 mod turns;

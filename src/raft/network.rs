@@ -43,6 +43,7 @@ use super::peers::Purpose;
 use super::purge::KeptFrom;
 use super::purge::SentLog;
 use super::purge::Snapshots;
+use super::slow_link::Heartbeats;
 use super::snapshot::SnapshotData;
 use super::turns::Turns;
 use super::types::Member;
@@ -98,6 +99,7 @@ impl Factory {
             target,
             member: node.clone(),
             purpose,
+            heartbeats: Heartbeats::default(),
         }
     }
 }
@@ -129,6 +131,7 @@ pub struct Network {
     target: NodeId,
     member: Member,
     purpose: Purpose,
+    heartbeats: Heartbeats,
 }
 
 /// Whatever went wrong, the peer could not be reached: the engine then waits before it tries
@@ -176,7 +179,9 @@ impl RaftNetworkV2<TypeConfig> for Network {
         let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let mut message = tonic::Request::new(wire::encode_append(&request));
         self.acknowledged.tell(self.target, &request.vote, &mut message);
-        let reply = Self::within(option.soft_ttl(), client.append(message)).await?;
+        // Entries go by stream: only heartbeats come here.
+        let reply = self.heartbeats.send(self.target, &option, async move { client.append(message).await });
+        let reply = reply.await.map_err(|status| unreachable(&status))?.into_inner();
         let result = wire::decode_append_result(reply).map_err(|error| unreachable(&nonsense(error)))?;
         if let Ok(accepted) = &result {
             self.acknowledged.note(self.target, &request.vote, *accepted);
