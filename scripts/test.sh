@@ -92,6 +92,7 @@ rolling_upgrade() {
 
 step "set-up" prepare
 step "shell scripts" lint_scripts
+step "python" "$QUORATE_TOOLS/ruff" check --no-cache .
 step "format" cargo fmt --all --check
 step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
 step "client without a C compiler" client_only

@@ -16,6 +16,8 @@ pub use self::codec::Codec;
 pub use self::codec::Decoder;
 pub use self::codec::Undecoded;
 pub use self::codec::unreadable;
+#[cfg(feature = "server")]
+pub(crate) use self::tables::SERVICES;
 
 /// The public API and the event stream.
 pub mod v1 {

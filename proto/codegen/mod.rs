@@ -2,7 +2,7 @@
 //!
 //! | output | included by | content |
 //! |---|---|---|
-//! | `tables.rs` | `proto` | names and field numbers of commands and events |
+//! | `tables.rs` | `proto` | names of services; names and field numbers of commands and events |
 //! | `names.rs` | `codec::event::names` | the scopes, resources and holds that an event names |
 //! | `operations.rs` | `service::operation` | one operation per RPC, and its handler |
 //! | `shapes.rs` | `service::response` | the response of each command within a batch |
@@ -27,7 +27,7 @@ pub fn generate(public: FileDescriptorSet, out: &Path) -> Result<(), Box<dyn Err
     let pool = DescriptorPool::from_file_descriptor_set(public)?;
     let rpcs = rpc::all(&pool);
     let files = [
-        ("tables.rs", tables::generate(&pool)),
+        ("tables.rs", tables::generate(&pool) + &tables::services(&pool)),
         ("names.rs", names::generate(&pool)),
         ("operations.rs", server::operations(&rpcs)),
         ("shapes.rs", server::shapes(&pool, &rpcs)),

@@ -52,3 +52,9 @@ fn field_name(fields: &[FieldDescriptor]) -> String {
     let arms = lines(fields, |field| format!("Self::{}(_) => {:?},", camel_case(field.name()), field.name()));
     format!("pub(crate) fn field_name(&self) -> &'static str {{ match self {{\n{arms}}} }}")
 }
+
+/// The full names of the public services.
+pub fn services(pool: &DescriptorPool) -> String {
+    let names: Vec<_> = pool.services().map(|service| service.full_name().to_owned()).collect();
+    format!("pub(crate) const SERVICES: &[&str] = &{names:?};\n")
+}

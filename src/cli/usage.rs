@@ -210,9 +210,7 @@ impl TreeArgs {
                 async move {
                     let message = v1::GetUsageRequest { page_size, page_token, ..message.clone() };
                     let response = client.get_usage(message).await?;
-                    if !response.sums.is_empty() {
-                        sums.replace(response.sums);
-                    }
+                    sums.borrow_mut().extend(response.sums);
                     let (items, next_token) = (response.usages, response.next_page_token);
                     Ok(Page { items, next_token, revision: response.revision })
                 }

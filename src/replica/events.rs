@@ -15,7 +15,7 @@ use crate::store::Space;
 use crate::store::StateStore;
 use crate::store::StoreError;
 
-/// A page of events ends with the one that reaches this many bytes: a thousand readers that take
+/// A page of events has at most so many bytes, or one event: a thousand readers that take
 /// nothing more have one each on its way.
 const PAGE_BYTES: usize = 256 << 10;
 
@@ -201,6 +201,7 @@ impl Page {
         }
         let passed_over = usize::try_from(next.saturating_sub(first)).unwrap_or(usize::MAX);
         for (record, revision) in records.into_iter().zip(first..).skip(passed_over) {
+            self.is_ended |= !self.events.is_empty() && self.bytes + record.len() > PAGE_BYTES;
             if self.is_full() {
                 return Ok(Some(revision..end));
             }

@@ -21,6 +21,10 @@ use crate::raft::peers::WINDOW_BYTES;
 /// Most calls under way on one connection.
 const MAX_STREAMS: u32 = 4_096;
 
+/// Most calls on one connection that were cancelled before this node came to read them, as those that time out while
+/// it is paused. One more is taken for a rapid-reset attack and ends the connection; the default is 20.
+const MAX_UNREAD_RESETS: usize = 4 * MAX_STREAMS as usize;
+
 /// How long to wait after a connection could not be taken (too many open files, say).
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -34,6 +38,7 @@ pub(super) const SILENT_CLIENT: Duration = Duration::from_secs(10);
 pub(super) fn server(silence: Duration) -> Server {
     Server::builder()
         .max_concurrent_streams(Some(MAX_STREAMS))
+        .http2_max_pending_accept_reset_streams(Some(MAX_UNREAD_RESETS))
         .http2_keepalive_interval(Some(silence))
         .http2_keepalive_timeout(Some(KEEPALIVE * 4))
         .initial_stream_window_size(WINDOW_BYTES)

@@ -6,7 +6,9 @@
 //! error, and the process with it: nothing is served on top of a fault.
 
 mod checkpoint;
+mod health;
 mod listen;
+mod reflection;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -15,9 +17,11 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
+use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
-use tonic_health::server::HealthReporter;
+use tonic_health::pb::health_server::HealthServer;
 
+use self::health::Health;
 use crate::api;
 use crate::clock::Clock;
 use crate::config::Config;
@@ -33,7 +37,6 @@ use crate::proof::signed_note;
 use crate::proof::signed_note::NoteSigner;
 use crate::proto::peer::v1::raft_server::RaftServer;
 use crate::proto::peer::v1::relay_server::RelayServer;
-use crate::proto::v1;
 use crate::raft;
 use crate::raft::Log;
 use crate::raft::Member;
@@ -176,9 +179,9 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
             .at_version(applied.shared_version()),
     ));
     let (finish, finished) = tokio::sync::oneshot::channel();
-    let (health, serving) = serve_clients(&config, clients, &node, finished);
-    let mut serving = tokio::spawn(serving);
-    tasks.spawn(report_health(raft.clone(), health));
+    let health = Health::default();
+    let mut serving = tokio::spawn(serve_clients(&config, clients, &node, health.clone(), finished));
+    tasks.spawn(health.clone().probe(Arc::clone(&node)));
 
     let result = tokio::select! {
         // What broke says more than what ended because of it.
@@ -200,6 +203,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
     let result = match result {
         Ok(()) => {
             tracing::info!("stopping");
+            health.stop();
             tokio::select! {
                 biased;
                 fault = reports.first() => Err(ServerError::Fault(fault)),
@@ -308,15 +312,13 @@ fn serve_clients(
     config: &Config,
     listener: Box<dyn Listener>,
     node: &Arc<Node>,
+    health: Health,
     finished: tokio::sync::oneshot::Receiver<()>,
-) -> (HealthReporter, Serving) {
-    let (reporter, health) = tonic_health::server::health_reporter();
-    let reflection = tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(v1::DESCRIPTORS)
-        .build_v1()
-        .expect("the descriptors were compiled with the program");
-    let others = Routes::new(health.max_decoding_message_size(QUESTION_BYTES))
-        .add_service(reflection.max_decoding_message_size(QUESTION_BYTES));
+) -> Serving {
+    let health = HealthServer::new(health)
+        .accept_compressed(CompressionEncoding::Gzip)
+        .max_decoding_message_size(QUESTION_BYTES);
+    let others = reflection::add_to(Routes::new(health));
     let services = api::Services::new(node, config.client.max_message_bytes, others);
     let connections = listen::incoming(listener, listen::most_connections());
     let serving = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
@@ -327,41 +329,7 @@ fn serve_clients(
             drop(finished.await);
         },
     );
-    (reporter, Box::pin(serving))
-}
-
-/// The services whose health is told; "" is the whole server.
-const SERVICES: [&str; 6] = [
-    "",
-    "quorate.v1.Ledger",
-    "quorate.v1.Quotas",
-    "quorate.v1.Query",
-    "quorate.v1.Events",
-    "quorate.v1.Cluster",
-];
-
-/// Says SERVING while there is a leader to decide commands.
-async fn report_health(raft: Raft, reporter: HealthReporter) {
-    // Not those that change with every entry.
-    let mut metrics = raft.server_metrics();
-    let mut told = None;
-    loop {
-        let led = metrics.borrow_watched().current_leader.is_some();
-        if told != Some(led) {
-            told = Some(led);
-            let status = if led {
-                tonic_health::ServingStatus::Serving
-            } else {
-                tonic_health::ServingStatus::NotServing
-            };
-            for service in SERVICES {
-                reporter.set_service_status(service, status).await;
-            }
-        }
-        if metrics.changed().await.is_err() {
-            return;
-        }
-    }
+    Box::pin(serving)
 }
 
 /// Completes when the consensus engine has met a fault.

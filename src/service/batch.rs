@@ -19,6 +19,7 @@ use super::command as single;
 use super::command::CommandResult;
 use super::response;
 use super::results::Results;
+use super::size;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
 use crate::codec::command::sent::Reader;
@@ -382,9 +383,10 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
         response::done(asked.tag, response::shape(command), done, share(parts.len()))
     };
     let each = asked.iter().zip(commands.commands().iter().zip(parts));
-    let results = each.enumerate().map(result).collect();
+    let mut results: Vec<_> = each.enumerate().map(result).collect();
+    size::fit_results(&mut results);
     let mut would_write = preview.map(|preview| preview.events).unwrap_or_default();
-    let would_write_omitted = response::cut_events(&mut would_write);
+    let would_write_omitted = response::cut_events(&mut would_write, size::of_all(&results));
     v1::BatchResponse { results, revision, replayed, would_write, would_write_omitted }
 }
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use futures_util::stream;
-use prost::Message as _;
 
 use super::Caller;
 use super::Failure;
 use super::Service;
 use super::page;
+use super::size;
 use crate::codec::event::filter::Filter;
 use crate::ledger::Malformed;
 use crate::ledger::Revision;
@@ -104,14 +104,19 @@ impl Service {
                 if filter.is_past(event.log_time_ms) {
                     return Ok((page, end.max(event.revision + 1)));
                 }
-                next = event.revision + 1;
+                let revision = event.revision;
                 if filter.passes(&event) {
                     if omit_commands {
                         (event.command, event.batch) = (None, None);
                     }
-                    bytes += event.encoded_len();
+                    bytes += size::of(&event);
+                    // One that is too large for any response goes alone.
+                    if bytes > size::MAX_LIST_BYTES && !page.is_empty() {
+                        return Ok((page, next));
+                    }
                     page.push(event);
                 }
+                next = revision + 1;
             }
         }
         Ok((page, next))

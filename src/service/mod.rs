@@ -15,10 +15,12 @@
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
 //! | `cluster`, `upgrade` | status and membership; forming and upgrading |
+//! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
 //! | `read`, `page`, `walk` | read consistency; pagination; scopes in path order |
 //!
 //! Bad input is refused here with the field named, before anything is proposed.
 
+pub(crate) mod abbreviate;
 mod admission;
 mod batch;
 mod caller;
@@ -36,6 +38,7 @@ mod quotas;
 mod read;
 mod response;
 mod results;
+mod size;
 mod upgrade;
 mod usage;
 mod walk;

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use super::Failure;
 use super::Service;
 use super::page;
+use super::size;
 use crate::codec::command;
 use crate::codec::number;
 use crate::ledger::Malformed;
@@ -181,7 +182,8 @@ impl Service {
         let read = |store: &_| history::revisions(store, &subject, request.newest_first, from, size + 1);
         let (found, revision) = self.read_views(history::ABOUT, wanted, read).await?;
         let found: Vec<_> = found.into_iter().filter(|revision| *revision > compacted_at).collect();
-        let events = self.node.events_at(&found[..found.len().min(size)], page::MOST_BYTES)?;
+        let mut events = self.node.events_at(&found[..found.len().min(size)], page::MOST_BYTES)?;
+        events.truncate(size::fitting(&events, size::MAX_LIST_BYTES).max(1));
         // A number that is no hold has no history.
         let is_made = |event: &v1::Event| match (&subject, &event.body) {
             (Subject::Hold(hold), Some(v1::event::Body::Reserved(_))) => event.revision == *hold,

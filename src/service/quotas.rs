@@ -4,6 +4,7 @@ use super::Caller;
 use super::Failure;
 use super::Service;
 use super::page;
+use super::size;
 use crate::codec::command;
 use crate::codec::plan;
 use crate::codec::view;
@@ -16,6 +17,8 @@ use crate::ledger::drift::drift;
 use crate::ledger::export::export_to;
 use crate::ledger::export::is_at_most;
 use crate::proto::v1;
+
+const IN_PARTS: &str = "export it with a depth, and what is further down scope by scope";
 
 /// The scope at a path of a request; `None` for "".
 fn scope_at(state: &State, path: &str) -> Result<Option<ScopeId>, Failure> {
@@ -155,12 +158,11 @@ impl Service {
         // Counted before anything is copied: the ledger waits meanwhile.
         if !is_at_most(&state, within, depth, MAX_BATCH) {
             let problem = format!(
-                "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: export it \
-                 with a depth, and what is further down scope by scope"
+                "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: {IN_PARTS}"
             );
             return Err(Failure::from(Malformed::new("scope", problem)));
         }
         let plan = Some(plan::encode(&export_to(&state, within, depth)));
-        Ok(v1::ExportPlanResponse { plan, revision: state.revision() })
+        size::whole(v1::ExportPlanResponse { plan, revision: state.revision() }, "scope", IN_PARTS)
     }
 }

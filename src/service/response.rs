@@ -2,11 +2,10 @@
 
 use std::num::NonZeroU64;
 
-use prost::Message as _;
-
 use super::ErrorDetail;
 use super::Failure;
 use super::command::CommandResult;
+use super::size;
 use crate::codec::number;
 use crate::codec::rejection;
 use crate::ledger::Command;
@@ -18,16 +17,10 @@ use crate::proto::v1::batch_result::Result as Answer;
 /// stays below the 4 MiB that clients take.
 const MAX_EVENTS: usize = 2 << 20;
 
-/// Keeps the first events that there is room for; returns how many go. None may be kept: that of a
-/// large tree that is deleted is larger than an answer.
-pub(super) fn cut_events(events: &mut Vec<v1::Event>) -> u32 {
-    let mut bytes = 0;
-    let fitting = events.iter().take_while(|event| {
-        // A tag and a length come before each.
-        bytes += event.encoded_len() + 5;
-        bytes <= MAX_EVENTS
-    });
-    let kept = fitting.count();
+/// Keeps the first events that there is room for beside so many other bytes; returns how many go. None may be kept:
+/// that of a large tree that is deleted is larger than an answer.
+pub(super) fn cut_events(events: &mut Vec<v1::Event>, beside: usize) -> u32 {
+    let kept = size::fitting(events, MAX_EVENTS.min(size::MAX_LIST_BYTES.saturating_sub(beside)));
     let gone = events.len() - kept;
     events.truncate(kept);
     u32::try_from(gone).expect("a request writes fewer than 2^32 events")
@@ -73,7 +66,7 @@ impl CommandResult {
     fn would_write(&mut self) -> (Vec<v1::Event>, u32) {
         let mut events =
             self.preview.as_mut().map(|preview| std::mem::take(&mut preview.events)).unwrap_or_default();
-        let omitted = cut_events(&mut events);
+        let omitted = cut_events(&mut events, self.warning_bytes);
         (events, omitted)
     }
 }

@@ -5,10 +5,12 @@ use std::num::NonZeroU64;
 
 use bytes::Buf as _;
 use bytes::Bytes;
+use prost::Message as _;
 
 use super::command::CommandResult;
 use super::response;
 use super::response::Shape;
+use super::size;
 use crate::codec::fields::Writer;
 use crate::ledger::Granted;
 use crate::proto::v1;
@@ -64,14 +66,19 @@ impl Results {
         self.has_open
     }
 
-    /// As a `BatchResponse`.
+    /// As a `BatchResponse` that clients can receive.
     pub(super) fn together(self) -> Bytes {
-        self.bytes.into()
+        if self.bytes.len() <= size::MAX_LIST_BYTES {
+            return self.bytes.into();
+        }
+        let mut response = v1::BatchResponse::decode(&*self.bytes).expect("it was written here");
+        size::fit_results(&mut response.results);
+        response.encode_to_vec().into()
     }
 
     /// Each as a `BatchResult`.
     pub(super) fn each(self) -> impl Iterator<Item = Bytes> {
-        let mut rest = self.together();
+        let mut rest = Bytes::from(self.bytes);
         std::iter::from_fn(move || {
             let _field = rest.try_get_u8().ok()?;
             let length = prost::decode_length_delimiter(&mut rest).expect("it was written here");
@@ -82,8 +89,6 @@ impl Results {
 
 #[cfg(test)]
 mod tests {
-    use prost::Message as _;
-
     use super::*;
     use crate::ledger::Grant;
     use crate::ledger::outcome::Details;

@@ -7,6 +7,7 @@ use rust_decimal::Decimal;
 
 use super::Failure;
 use super::page;
+use super::size;
 use super::walk::Walk;
 use crate::codec::number;
 use crate::ledger::Amount;
@@ -25,34 +26,79 @@ const MOST_COUNTED: usize = 50_000;
 /// Digits of a utilisation behind the point.
 const UTILISATION_DIGITS: u32 = 4;
 
+/// Most bytes of the sums on one page, which leaves room for usages.
+const MAX_SUMS_BYTES: usize = 3 << 20;
+
+/// Where a page begins. The sums come first, then the scopes.
+enum Position {
+    /// The token "", or ":number" with the last resource that was shown.
+    Sums(Option<ResourceId>),
+    /// "path" after a whole scope, or "path:number" after a resource there.
+    Scopes(Path, Option<ResourceId>),
+}
+
+impl Position {
+    fn parse(token: &str) -> Result<Self, Failure> {
+        let (path, resource) = match token.split_once(':') {
+            Some((path, number)) => {
+                (path, Some(ResourceId(number.parse().map_err(|_| page::strange_token())?)))
+            }
+            None => (token, None),
+        };
+        Ok(if path.is_empty() {
+            Self::Sums(resource)
+        } else {
+            Self::Scopes(page::path_token(path)?, resource)
+        })
+    }
+}
+
 /// A page of what is taken at and below a scope.
 pub(super) fn usage(state: &State, request: &v1::GetUsageRequest) -> Result<v1::GetUsageResponse, Failure> {
-    let size = page::size(request.page_size)?;
+    let page_size = page::size(request.page_size)?;
     let within = page::within(&request.scope)?;
     let resource = wanted(state, &request.resource)?;
-    let after = match request.page_token.as_str() {
-        "" => None,
-        token => Some(page::path_token(token)?),
+    let token = |path: &str, last: &str| page::resource(state, last).map(|id| format!("{path}:{}", id.0));
+    let revision = state.revision();
+    let (mut sums, after, rest) = match Position::parse(&request.page_token)? {
+        Position::Sums(after) => (sums(state, within.as_ref(), resource, after), None, None),
+        Position::Scopes(path, last) => {
+            let rest = state.scope_at(&path).filter(|_| last.is_some()).map(|scope| (scope, last));
+            (Vec::new(), Some(path), rest)
+        }
     };
+    let scopes = page::scopes_after(state, &request.scope, after)?.map(|scope| (scope, None));
+    if let Some(last) = cut(&mut sums, MAX_SUMS_BYTES) {
+        let next_page_token = token("", &last.resource)?;
+        return Ok(v1::GetUsageResponse { usages: Vec::new(), sums, next_page_token, revision });
+    }
     let top = within.as_ref().map_or(1, depth);
     let deepest = request.depth.map_or(usize::MAX, |depth| top.saturating_add(depth as usize));
-    let rows = page::scopes_after(state, &request.scope, after.clone())?
-        .filter(|scope| depth(&scope.path) <= deepest);
-    // A scope is shown whole: its page may be somewhat longer.
-    let (shown, next_page_token) = page::take(
-        rows,
-        size,
-        |scope| {
-            let accounts = scope.accounts().iter().filter(|account| is_wanted(account, resource));
+    let (shown, mut next_page_token) = page::take(
+        rest.into_iter().chain(scopes).filter(|(scope, _)| depth(&scope.path) <= deepest),
+        page_size,
+        |(scope, last)| {
+            let is_shown =
+                |account: &&Account| Some(account.resource) > *last && is_wanted(account, resource);
+            let accounts = scope.accounts().iter().filter(is_shown);
             let usages: Vec<_> =
                 accounts.map(|account| row(state, scope, account, depth(&scope.path) - top)).collect();
             (!usages.is_empty()).then_some(v1::GetUsageResponse { usages, ..Default::default() })
         },
-        |scope| scope.path.to_string(),
+        |(scope, _)| scope.path.to_string(),
     );
-    let sums = if after.is_none() { sums(state, within.as_ref(), resource) } else { Vec::new() };
-    let usages = shown.into_iter().flat_map(|scope| scope.usages).collect();
-    Ok(v1::GetUsageResponse { usages, sums, next_page_token, revision: state.revision() })
+    let mut usages = shown.into_iter().flat_map(|scope| scope.usages).collect();
+    if let Some(last) = cut(&mut usages, size::MAX_LIST_BYTES - size::of_all(&sums)) {
+        next_page_token = token(&last.scope, &last.resource)?;
+    }
+    Ok(v1::GetUsageResponse { usages, sums, next_page_token, revision })
+}
+
+/// Keeps the first items that fit. Returns the last of them if there were more.
+fn cut<T: prost::Message>(items: &mut Vec<T>, bytes: usize) -> Option<&T> {
+    let (all, kept) = (items.len(), size::fitting(items, bytes));
+    items.truncate(kept);
+    items.last().filter(|_| kept < all)
 }
 
 fn depth(path: &Path) -> usize {
@@ -88,15 +134,20 @@ fn utilisation(account: &Account) -> Option<Decimal> {
     Some(share.trunc_with_scale(UTILISATION_DIGITS))
 }
 
-/// What is taken of each resource at and below a scope, or everywhere.
-fn sums(state: &State, within: Option<&Path>, resource: Option<ResourceId>) -> Vec<v1::UsageSum> {
+/// What is taken of each resource after `after`, at and below a scope or everywhere.
+fn sums(
+    state: &State,
+    within: Option<&Path>,
+    resource: Option<ResourceId>,
+    after: Option<ResourceId>,
+) -> Vec<v1::UsageSum> {
     let tops: Vec<&Scope> = match within {
         Some(path) => state.scope_at(path).into_iter().collect(),
         None => state.trees_from("").collect(),
     };
     let mut taken: BTreeMap<ResourceId, (Decimal, Decimal)> = BTreeMap::new();
     for account in tops.iter().flat_map(|scope| scope.accounts()) {
-        if is_wanted(account, resource) {
+        if is_wanted(account, resource) && Some(account.resource) > after {
             let (used, held) = taken.entry(account.resource).or_default();
             *used = used.saturating_add(account.used.number());
             *held = held.saturating_add(account.held.number());
@@ -192,5 +243,6 @@ pub(super) fn consumer_view(state: &State, path: &Path) -> Result<v1::GetConsume
             available: least(&mut accounts().filter_map(|account| room(account, state.time()))),
         }
     });
-    Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })
+    let view = v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() };
+    size::whole(view, "scope", "list its quotas page by page")
 }

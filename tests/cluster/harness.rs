@@ -197,6 +197,10 @@ impl Process {
         Self(child)
     }
 
+    pub fn id(&self) -> u32 {
+        self.0.id()
+    }
+
     pub fn signal(&self, name: &str) {
         // The shell has it built in, so this needs no other program.
         let line = format!("kill -{name} {}", self.0.id());

@@ -39,6 +39,7 @@ mod proofs;
 mod race;
 mod reads;
 mod snapshots;
+mod standard_clients;
 mod upgrade;
 mod watches;
 #[path = "../watching/mod.rs"]

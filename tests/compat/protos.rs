@@ -69,3 +69,17 @@ fn a_renumbered_field_and_a_removed_rpc_are_breaking_changes() {
     let [field, rpc] = &broken[..] else { panic!("{broken:?}") };
     assert!(field.contains("ReserveResponse.hold_id = 1") && rpc.contains("Ledger.Reserve("), "{broken:?}");
 }
+
+#[test]
+fn every_public_proto_names_the_same_go_and_java_package() {
+    let set = FileDescriptorSet::decode(v1::DESCRIPTORS).expect("descriptors");
+    let public: Vec<_> = set.file.iter().filter(|file| file.package() == "quorate.v1").collect();
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/proto/quorate/v1");
+    assert_eq!(public.len(), std::fs::read_dir(folder).expect("the protos").count());
+    for file in public {
+        let options = file.options.clone().unwrap_or_default();
+        // Java's is the one that protoc chose before there was an option, so generated code keeps its imports.
+        let packages = (options.go_package(), options.java_package());
+        assert_eq!(packages, ("quorate/v1;quoratev1", "quorate.v1"), "{}", file.name());
+    }
+}

@@ -5,10 +5,13 @@ mod export;
 mod faults;
 #[path = "../cluster/free_port.rs"]
 mod free_port;
+mod links;
 mod past;
 mod room;
+mod sizes;
 mod usage;
 mod watch;
+mod wires;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -123,7 +123,9 @@ impl Adapter {
     }
 
     fn grpc<C: codec::Codec>(&self, codec: C) -> Grpc<C> {
-        Grpc::new(codec).max_decoding_message_size(self.max_message_bytes)
+        Grpc::new(codec)
+            .accept_compressed(codec::CompressionEncoding::Gzip)
+            .max_decoding_message_size(self.max_message_bytes)
     }
 }
 

@@ -23,9 +23,10 @@ pub(super) fn explained_status(said: Status, max_message_bytes: usize) -> Status
     if is_too_large(&said) { status(max_message_bytes) } else { said }
 }
 
-/// Whether this is how the transport says it: what the ledger says has details.
+/// Whether this is how the transport says it: what the ledger says has details. The second code is for a message that
+/// is too large once it is decompressed, and would pass for a denial.
 fn is_too_large(said: &Status) -> bool {
-    said.code() == Code::OutOfRange && said.details().is_empty()
+    matches!(said.code(), Code::OutOfRange | Code::ResourceExhausted) && said.details().is_empty()
 }
 
 fn status(max_message_bytes: usize) -> Status {

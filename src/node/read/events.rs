@@ -22,7 +22,7 @@ use crate::node::watch::NoEvents;
 use crate::projection::ProjectionError;
 use crate::proto::v1;
 
-/// A page ends with the event with which it has so many bytes.
+/// A page has at most about so many bytes, or one event.
 const PAGE_BYTES: usize = 1 << 20;
 
 /// How long to wait before something is read again that was being replaced.
@@ -187,7 +187,7 @@ impl EventReader {
                 break;
             }
             for event in block.events_from(next)? {
-                if next > end || page.block.len() >= PAGE_BYTES {
+                if next > end || (next > first && page.block.len() + event.len() > PAGE_BYTES) {
                     break;
                 }
                 block::push(event, &mut page.block);

@@ -25,6 +25,9 @@ const MOST_LOOKED_AT: usize = 10_000;
 /// A part ends with the thing with which it has so many bytes.
 const MOST_BYTES: usize = 256 << 10;
 
+/// A scope and its quotas stay in one part up to so many bytes: clients receive 4 MiB.
+const MOST_BYTES_WITHIN_SCOPE: usize = 3 << 20;
+
 /// What is left to be said of a state.
 pub(super) struct InitialSnapshot {
     state: Arc<Shown>,
@@ -33,9 +36,9 @@ pub(super) struct InitialSnapshot {
 
 /// Where the next part begins.
 enum Next {
-    Resources,
-    /// Scopes with their quotas, the next one last; `None` before the first.
-    Scopes(Vec<ScopeId>),
+    Resources(ResourceId),
+    /// Scopes with their quotas, the next one last; and the next resource of that one, if a part ended within it.
+    Scopes(Vec<ScopeId>, Option<ResourceId>),
     Holds(HoldId),
     Done,
 }
@@ -59,13 +62,40 @@ impl Part {
         self.bytes += thing.encoded_len();
     }
 
-    fn add_scope(&mut self, state: &State, scope: &Scope, filter: &Filter) {
-        self.looked_at += 1;
-        let message = view::scope(scope);
-        self.count(&message);
-        self.snapshot.scopes.push(message);
-        let resources: Vec<ResourceId> = scope.accounts().iter().map(|account| account.resource).collect();
-        for resource in resources {
+    /// Adds the catalogue from a resource on. Returns the first for which there was no room.
+    fn add_resources(&mut self, state: &State, from: ResourceId, filter: &Filter) -> Option<ResourceId> {
+        for (id, resource) in state.catalogue().skip_while(|(id, _)| *id < from) {
+            if self.bytes >= MOST_BYTES {
+                return Some(id);
+            }
+            if filter.wants_resource(resource.name.as_str()) {
+                let resource = view::resource(resource);
+                self.count(&resource);
+                self.snapshot.resources.push(resource);
+            }
+        }
+        None
+    }
+
+    /// Adds a scope with its quotas, or only those from a resource on. Returns the first for which there was no room.
+    fn add_scope(
+        &mut self,
+        state: &State,
+        scope: &Scope,
+        from: Option<ResourceId>,
+        filter: &Filter,
+    ) -> Option<ResourceId> {
+        if from.is_none() {
+            self.looked_at += 1;
+            let message = view::scope(scope);
+            self.count(&message);
+            self.snapshot.scopes.push(message);
+        }
+        for resource in scope.accounts().iter().map(|account| account.resource).filter(|id| Some(*id) >= from)
+        {
+            if self.bytes >= MOST_BYTES_WITHIN_SCOPE {
+                return Some(resource);
+            }
             if filter.wants_resource(state.resource(resource).name.as_str())
                 && let Some(quota) = view::quota(state, scope, resource)
             {
@@ -73,12 +103,13 @@ impl Part {
                 self.snapshot.quotas.push(quota);
             }
         }
+        None
     }
 }
 
 impl InitialSnapshot {
     pub(super) fn new(state: Arc<Shown>) -> Self {
-        Self { state, next: Next::Resources }
+        Self { state, next: Next::Resources(ResourceId(0)) }
     }
 
     /// The revision that it shows.
@@ -99,19 +130,20 @@ impl InitialSnapshot {
         };
         let mut part = Part::default();
         match std::mem::replace(&mut self.next, Next::Done) {
-            Next::Resources => {
-                let resources = state.catalogue().map(|(_, resource)| resource);
-                let wanted = resources.filter(|resource| filter.wants_resource(resource.name.as_str()));
-                part.snapshot.resources = wanted.map(view::resource).collect();
-                self.next = Next::Scopes(tops(&state, filter));
+            Next::Resources(from) => {
+                let rest = part.add_resources(&state, from, filter);
+                self.next = rest.map_or_else(|| Next::Scopes(tops(&state, filter), None), Next::Resources);
             }
-            Next::Scopes(mut left) => {
+            Next::Scopes(mut left, mut rest) => {
                 while let Some(id) = left.pop_if(|_| !part.is_full()) {
                     let scope = state.scope(id);
-                    left.extend(scope.children.values().rev());
-                    part.add_scope(&state, scope, filter);
+                    rest = part.add_scope(&state, scope, rest, filter);
+                    match rest {
+                        Some(_) => left.push(id),
+                        None => left.extend(scope.children.values().rev()),
+                    }
                 }
-                self.next = if left.is_empty() { Next::Holds(0) } else { Next::Scopes(left) };
+                self.next = if left.is_empty() { Next::Holds(0) } else { Next::Scopes(left, rest) };
             }
             Next::Holds(from) => {
                 for hold in state.holds_from(from) {
