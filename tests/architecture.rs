@@ -38,6 +38,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "clock",
             "rng",
             "codec",
+            "describe",
             "proof",
             "store",
             "proto",

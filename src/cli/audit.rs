@@ -30,6 +30,7 @@ use crate::audit::export::Parsed;
 use crate::audit::replay;
 use crate::audit::verify;
 use crate::audit::verify::Report;
+use crate::client::Client;
 use crate::client::v1;
 use crate::client::v1::export_record::Record;
 use crate::client::v1::get_proof_request::Of;
@@ -340,7 +341,7 @@ impl CompactArgs {
         let validate_only = self.preview.is_wanted();
         let message =
             v1::CompactEventsRequest { through_revision: self.through, validate_only, ..Default::default() };
-        let response = context.client.compact_events(context.request_id, message).await?;
+        let response = context.send(message, Client::compact_events).await?;
         let unchanged = super::preview::was_unchanged(context, self.preview, response.revision).await;
         let done = format!("removed: the events up to {}", self.through);
         Ok(context.output.show(&response, |response| {

@@ -19,6 +19,7 @@ use super::output::one_line;
 use super::output::replayed;
 use super::preview::changes;
 use super::reserve::granted;
+use crate::client::Client;
 use crate::client::ClientError;
 use crate::client::code_name;
 use crate::client::number_commands;
@@ -113,12 +114,13 @@ impl BatchArgs {
                 validate_only: self.preview.preview,
                 ..Default::default()
             };
-            let response = context.client.batch(context.request_id, message).await?;
+            let response = context.send(message, Client::batch).await?;
             show(context, 0, &commands, &response.results, &mut shown)?;
             self.preview.note(context, &response)?;
         } else {
             // Numbered over all chunks, so that a repeat of the file is a repeat of each command.
-            number_commands(context.request_id, 0, &mut commands);
+            let request_id = context.settle_request_id().await?;
+            number_commands(request_id, 0, &mut commands);
             let (mut sent, mut most) = (0, CHUNK);
             while sent < commands.len() {
                 let chunk = &commands[sent..sent + chunk(&commands[sent..], most)];

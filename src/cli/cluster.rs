@@ -139,13 +139,17 @@ fn formed(response: &v1::InitializeResponse) -> String {
     format!("formed: a cluster of nodes {}", members.join(", "))
 }
 
-fn upgraded(
-    &v1::UpgradeClusterResponse { previous_version, version, revision }: &v1::UpgradeClusterResponse,
-) -> String {
-    if previous_version == version {
-        return format!("nothing to change: the cluster is at version {version}");
+fn upgraded(response: &v1::UpgradeClusterResponse) -> String {
+    let &v1::UpgradeClusterResponse { previous_version, version, revision, reopened_from_ms } = response;
+    let raised = (previous_version != version)
+        .then(|| format!("upgraded: cluster version {previous_version} to {version} at revision {revision}"));
+    let reopened = (reopened_from_ms > 0).then(|| {
+        format!("reopened: request ids from {} on are accepted again", super::times::utc(reopened_from_ms))
+    });
+    match raised.into_iter().chain(reopened).collect::<Vec<_>>() {
+        lines if lines.is_empty() => format!("nothing to change: the cluster is at version {version}"),
+        lines => lines.join("\n"),
     }
-    format!("upgraded: cluster version {previous_version} to {version} at revision {revision}")
 }
 
 fn upgrade_hint(nodes: &[v1::NodeStatus]) -> Option<String> {

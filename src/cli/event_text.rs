@@ -58,6 +58,12 @@ fn tree_event(body: &Body) -> Option<String> {
         Body::EventsCompacted(compacted) => {
             format!("removed the events up to {}", compacted.through_revision)
         }
+        Body::ClusterUpgraded(upgraded) if upgraded.reopened_from_ms > 0 => format!(
+            "reopened request ids from {} on, at cluster version {} (was {})",
+            utc(upgraded.reopened_from_ms),
+            upgraded.version,
+            upgraded.previous
+        ),
         Body::ClusterUpgraded(upgraded) => {
             format!("upgraded the cluster from version {} to {}", upgraded.previous, upgraded.version)
         }

@@ -19,6 +19,7 @@ use super::reserve::warnings;
 use super::times::span;
 use super::times::utc;
 use super::times::utc_and_distance;
+use crate::client::Client;
 use crate::client::v1;
 use crate::describe::hold_state;
 
@@ -121,7 +122,7 @@ impl CommitArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.commit(context.request_id, message).await?;
+        let response = context.send(message, Client::commit).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
             let over = warnings(&response.warnings, response.warnings_omitted);
@@ -137,7 +138,7 @@ impl ReleaseArgs {
         let part = if lines.is_empty() { "" } else { "a part of " };
         let validate_only = preview.is_wanted();
         let message = v1::ReleaseRequest { hold_id: hold, lines, validate_only, ..Default::default() };
-        let response = context.client.release(context.request_id, message).await?;
+        let response = context.send(message, Client::release).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
             preview.sentence(&format!("released: {part}hold {hold}"), &told)
@@ -152,7 +153,7 @@ impl RenewArgs {
         let response = if preview.is_wanted() {
             context.client.preview_renew(hold, ttl).await?
         } else {
-            context.client.renew(context.request_id, hold, ttl).await?
+            context.send(ttl, async |client, id, ttl| client.renew(id, hold, ttl).await).await?
         };
         let now_ms = context.now_ms();
         context.output.show(&response, |response| {
@@ -170,7 +171,7 @@ impl ResizeArgs {
         let response = if preview.is_wanted() {
             context.client.preview_resize(hold, lines).await?
         } else {
-            context.client.resize(context.request_id, hold, lines).await?
+            context.send(lines, async |client, id, lines| client.resize(id, hold, lines).await).await?
         };
         context.output.show(&response, |response| {
             let told = Told::from(response);

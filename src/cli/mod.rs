@@ -23,6 +23,7 @@ mod preview;
 mod quota;
 mod quota_view;
 mod read;
+mod request;
 mod reserve;
 mod resource;
 mod scope;
@@ -227,16 +228,12 @@ struct Context<'a> {
     client: Client,
     /// Given, or made for this command.
     request_id: Uuid,
+    /// Whether the command is bound to that id. Otherwise `send` makes its own.
+    is_id_settled: bool,
     output: &'a mut Output,
 }
 
 impl Context<'_> {
-    /// When the command was first given, which its request id says: a repeat that counts from now
-    /// ("+2h") is the same command.
-    fn command_ms(&self) -> u64 {
-        request_time_ms(self.request_id)
-    }
-
     /// Now, to tell people how far away a time is.
     fn now_ms(&self) -> u64 {
         now_ms()
@@ -272,7 +269,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
     };
     let client = Client::new(&global.endpoints, options)?;
     let request_id = global.request_id.unwrap_or_else(new_request_id);
-    let mut context = Context { client, request_id, output };
+    let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), output };
     match command {
         Command::Scope(command) => command.run(&mut context).await,
         Command::Resource(command) => command.run(&mut context).await,

@@ -13,6 +13,7 @@ use super::failure::DIFFERS;
 use super::output::replayed;
 use super::preview::changes;
 use super::read::ReadArgs;
+use crate::client::Client;
 use crate::client::v1;
 
 const PLAN_HELP: &str = "\
@@ -80,7 +81,7 @@ pub struct ExportArgs {
 impl ApplyArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let message = v1::ApplyPlanRequest { plan: Some(self.document.read()?), ..Default::default() };
-        let response = context.client.apply_plan(context.request_id, message).await?;
+        let response = context.send(message, Client::apply_plan).await?;
         context.output.show(&response, |response| {
             let v1::ApplyPlanResponse { changed, revision, replayed: again, .. } = response;
             let what = match changed {
@@ -101,7 +102,7 @@ impl DiffArgs {
             validate_only: true,
             ..Default::default()
         };
-        let response = context.client.apply_plan(context.request_id, message).await?;
+        let response = context.send(message, Client::apply_plan).await?;
         context.output.show(&response, difference)?;
         if response.changed > 0 { Err(Failure::Answered(DIFFERS)) } else { Ok(()) }
     }

@@ -18,6 +18,7 @@ use super::quota_view::GetQuotaArgs;
 use super::quota_view::ListQuotasArgs;
 use super::times::Moment;
 use super::times::utc;
+use crate::client::Client;
 use crate::client::v1;
 
 #[derive(Debug, Subcommand)]
@@ -214,7 +215,7 @@ impl SetArgs {
         if patch && fields.is_empty() {
             return Err(Failure::Usage("--patch changes what is said, and nothing is: add an option".into()));
         }
-        let effective_at_ms = at.map_or(0, |at| at.ms(context.command_ms()));
+        let effective_at_ms = context.log_time_of(at).await?;
         let when = if at.is_some() { format!(" from {}", utc(effective_at_ms)) } else { String::new() };
         let what = if patch { fields.join(", ") } else { limit_text(policy.limit.as_ref()) };
         let done = match patch {
@@ -231,7 +232,7 @@ impl SetArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.set_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::set_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -248,7 +249,7 @@ impl AdjustArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.adjust_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::adjust_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -264,7 +265,7 @@ impl ChangeArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.delete_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::delete_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 
@@ -278,7 +279,7 @@ impl ChangeArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.unlock_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::unlock_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -295,7 +296,7 @@ impl LockArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.lock_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::lock_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -303,8 +304,7 @@ impl LockArgs {
 impl OverrideArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { quota: QuotaName { scope, resource }, limit, from, until, reason, guard } = self;
-        let now_ms = context.command_ms();
-        let (start_ms, end_ms) = (from.map_or(0, |from| from.ms(now_ms)), until.ms(now_ms));
+        let (start_ms, end_ms) = (context.log_time_of(from).await?, context.log_time_of(Some(until)).await?);
         let from = if from.is_some() { format!(" from {}", utc(start_ms)) } else { String::new() };
         let limit_text = limit_text(Some(&limit));
         let done = format!("overridden: {scope} {resource} is {limit_text}{from} until {}", utc(end_ms));
@@ -319,7 +319,7 @@ impl OverrideArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.override_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::override_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -336,7 +336,7 @@ impl CancelArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.cancel_schedule(context.request_id, message).await?;
+        let response = context.send(message, Client::cancel_schedule).await?;
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -344,7 +344,7 @@ impl CancelArgs {
 impl TransferArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { resource, from, to, amount, until, if_from_version, if_to_version, preview } = self;
-        let until_ms = until.map_or(0, |until| until.ms(context.command_ms()));
+        let until_ms = context.log_time_of(until).await?;
         let until = if until_ms > 0 { format!(" until {}", utc(until_ms)) } else { String::new() };
         let done = format!("transferred: {amount} {resource} from {from} to {to}{until}");
         let message = v1::TransferQuotaRequest {
@@ -358,7 +358,7 @@ impl TransferArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.transfer_quota(context.request_id, message).await?;
+        let response = context.send(message, Client::transfer_quota).await?;
         show(context, preview, &done, &response).await
     }
 }

@@ -11,6 +11,7 @@ use super::output::one_line;
 use super::output::replayed;
 use super::times::span;
 use super::times::utc_and_distance;
+use crate::client::Client;
 use crate::client::v1;
 use crate::describe::over_text;
 
@@ -75,7 +76,7 @@ impl ReserveArgs {
         let response = if check {
             context.client.check(message).await?
         } else {
-            context.client.reserve(context.request_id, message).await?
+            context.send(message, Client::reserve).await?
         };
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {

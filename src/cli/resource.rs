@@ -14,6 +14,7 @@ use super::pages::Page;
 use super::preview::Preview;
 use super::preview::Told;
 use super::read::ReadArgs;
+use crate::client::Client;
 use crate::client::v1;
 
 #[derive(Debug, Subcommand)]
@@ -120,7 +121,7 @@ impl RegisterArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.register_resource(context.request_id, message).await?;
+        let response = context.send(message, Client::register_resource).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
             preview.sentence(&format!("registered: resource {name}"), &told)
@@ -138,7 +139,7 @@ impl DeleteResourceArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.delete_resource(context.request_id, message).await?;
+        let response = context.send(message, Client::delete_resource).await?;
         context.output.show(&response, |response| preview.sentence(&done, &Told::from(response)))?;
         Ok(())
     }

@@ -19,6 +19,7 @@ use super::preview::Told;
 use super::preview::was_unchanged;
 use super::read::ReadArgs;
 use super::reserve::warnings;
+use crate::client::Client;
 use crate::client::v1;
 
 #[derive(Debug, Subcommand)]
@@ -194,7 +195,7 @@ impl CreateScopeArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.create_scope(context.request_id, message).await?;
+        let response = context.send(message, Client::create_scope).await?;
         show(context, preview, &done, &response).await
     }
 }
@@ -219,7 +220,7 @@ impl UpdateScopeArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.update_scope(context.request_id, message).await?;
+        let response = context.send(message, Client::update_scope).await?;
         show(context, preview, &done, &response).await
     }
 }
@@ -235,7 +236,7 @@ impl MoveScopeArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.move_scope(context.request_id, message).await?;
+        let response = context.send(message, Client::move_scope).await?;
         show(context, preview, &done, &response).await
     }
 }
@@ -250,7 +251,7 @@ impl DeleteScopeArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.delete_scope(context.request_id, message).await?;
+        let response = context.send(message, Client::delete_scope).await?;
         show(context, preview, &done, &response).await
     }
 }

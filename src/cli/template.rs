@@ -19,6 +19,7 @@ use super::preview::Preview;
 use super::preview::Told;
 use super::preview::was_unchanged;
 use super::read::ReadArgs;
+use crate::client::Client;
 use crate::client::v1;
 
 const PUT_HELP: &str = "\
@@ -143,7 +144,7 @@ impl PutArgs {
             validate_only: self.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.put_template(context.request_id, message).await?;
+        let response = context.send(message, Client::put_template).await?;
         let unchanged = was_unchanged(context, self.preview, response.revision).await;
         context.output.show(&response, |response| {
             let done = format!("put: template {name}, now version {},", response.version);
@@ -189,7 +190,7 @@ impl ApplyTemplateArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.client.apply_template(context.request_id, message).await?;
+        let response = context.send(message, Client::apply_template).await?;
         let unchanged = was_unchanged(context, preview, response.revision).await;
         context.output.show(&response, |response| {
             let (version, changed) = (response.template_version, response.changed);

@@ -7,10 +7,17 @@ use uuid::Uuid;
 use crate::proto::v1::BatchCommand;
 
 /// Makes the retry identity of a new command: a UUIDv7, whose time the ledger reads to refuse
-/// repeats that are older than it remembers.
+/// repeats that are older than it remembers. That time is this machine's: where its clock may be wrong, use
+/// [`Client::with_new_id`](super::Client::with_new_id) or [`Client::new_request_id`](super::Client::new_request_id).
 #[allow(clippy::disallowed_methods)] // A client is outside of the simulation, which makes its own ids.
 pub fn new_request_id() -> Uuid {
     Uuid::now_v7()
+}
+
+/// A new id that says it was made at a time.
+#[allow(clippy::disallowed_methods)] // As above.
+pub(super) fn request_id_at(time_ms: u64) -> Uuid {
+    uuid::Builder::from_unix_timestamp_millis(time_ms, &rand::random()).into_uuid()
 }
 
 /// The id of one of several commands that are repeated together: the same for the same base and

@@ -7,6 +7,7 @@
 //! A command carries a `request_id` made before the first try and kept through all of them, so a
 //! repeat returns the first outcome instead of taking effect again.
 
+mod cluster_time;
 mod error;
 mod identity;
 mod methods;
@@ -22,6 +23,7 @@ use tonic::metadata::Ascii;
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 
+use self::cluster_time::ClusterTime;
 pub use self::error::ClientError;
 pub use self::error::code_name;
 pub use self::error::rejection_of;
@@ -97,6 +99,7 @@ struct Inner {
     try_timeout: Duration,
     jitter: Jitter,
     window: Window,
+    time: ClusterTime,
 }
 
 impl Client {
@@ -138,6 +141,7 @@ impl Client {
             try_timeout,
             jitter,
             window: Window::new(try_timeout),
+            time: ClusterTime::default(),
         });
         Ok(Self { inner, read: Read::default() })
     }

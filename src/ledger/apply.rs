@@ -261,7 +261,7 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
         };
         return Some(Outcome { revision: decided.revision, replayed, verdict });
     }
-    let floor = state.requests.floor_at(now);
+    let floor = state.request_floor_at(now);
     let rejection = if request.id <= floor {
         Rejection::RequestIdExpired { oldest_accepted_ms: floor.time_ms() + 1 }
     } else if request.id.time_ms() > now.saturating_add(AHEAD_MS) {

@@ -402,6 +402,8 @@ pub enum Body {
         version: Version,
         /// From this one.
         previous: Version,
+        /// Request ids from this time on were refused without ever having been used, and are accepted again.
+        reopened_from_ms: Option<u64>,
     },
     /// A command was not carried out.
     Rejected {

@@ -31,14 +31,10 @@ use super::name::Path;
 use super::outcome::Details;
 use super::outcome::Grant;
 use super::outcome::Granted;
-use super::outcome::Verdict;
 use super::quota::Limit;
 use super::quota::Planned;
 use super::quota::Quota;
 use super::quota::Scheduled;
-use super::request::Decided;
-use super::request::Fingerprint;
-use super::request::RequestId;
 use super::resource::ResourceId;
 use super::rows::Count;
 use super::rows::RowKey;
@@ -101,19 +97,11 @@ impl State {
         for touched in &event.touched {
             self.touch(touched);
         }
-    }
-
-    /// Remembers what was decided about a request whose last event was just folded.
-    pub(super) fn remember(&mut self, id: RequestId, fingerprint: Fingerprint, verdict: Verdict) {
-        assert!(self.undo.is_none(), "a request is remembered when nothing is taken back any more");
-        let decided = Decided { fingerprint, revision: self.revision, verdict };
-        let changed = &mut self.changed;
-        changed.note(RowKey::Request(id));
-        self.requests.insert(id, decided, self.time, |forgotten| changed.note_forgotten(forgotten));
+        self.note_minute();
     }
 
     /// Says that a row is about to change.
-    fn mark(&mut self, key: RowKey) {
+    pub(super) fn mark(&mut self, key: RowKey) {
         self.keep(key);
         // Every event changes the ledger row: it stands there already, but for the first one.
         if key != RowKey::Ledger || self.changed.is_empty() {
@@ -252,8 +240,9 @@ impl State {
                 self.count_overruns(overruns);
             }
             Body::EventsCompacted { through, .. } => self.compacted_at = *through,
-            Body::ClusterUpgraded { version, .. } => {
+            Body::ClusterUpgraded { version, reopened_from_ms, .. } => {
                 self.mark(RowKey::Globals);
+                self.upgrade_request_floor(*reopened_from_ms);
                 self.globals.version = *version;
             }
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}

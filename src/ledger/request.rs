@@ -3,9 +3,17 @@
 //!
 //! A request id is a UUIDv7, so it begins with the time at which the client made it. The table of
 //! decided requests is ordered by id and therefore by that time. It forgets from the front: what
-//! lies before a window of log time, and what exceeds its capacity. The greatest forgotten id is
-//! the *floor*, and an id at or below the floor (or older than the window) is refused as expired
-//! without looking at it any further. So an id is either remembered, or refused, or new.
+//! is older than a window of log time, and what exceeds its capacity. The greatest forgotten id is
+//! the *floor*, and an id at or below the floor is refused as expired without looking at it any
+//! further. So an id is either remembered, or refused, or new.
+//!
+//! | cluster version | forgotten | refused |
+//! |---|---|---|
+//! | 12 | made before the window | also every id made before the window, so all new ones once log time has run ahead |
+//! | 13 | made and decided before the window, with every lesser id | up to the floor only |
+//!
+//! At 13 each new id therefore shields the greater ones for a window: ids from the future, made while a clock
+//! was wrong, do not become the floor as long as the requests come from right clocks.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,6 +23,9 @@ use super::Revision;
 use super::command::Command;
 use super::outcome::Verdict;
 use super::rising::Rising;
+use super::rows::RowKey;
+use super::state::State;
+use super::version::Version;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -29,6 +40,15 @@ pub const AHEAD_MS: u64 = 60 * 1000;
 /// How much is remembered at most: a grant counts 1, a rejection 2, and each 1 for every
 /// thing that it names. Some 128 bytes each.
 pub const CAPACITY: usize = 2_000_000;
+
+/// From this cluster version on, log time alone makes no id expire.
+pub(crate) const FLOOR_IS_FORGOTTEN_SINCE: Version = 13;
+
+/// An id made so long before a ledger reached that version stays refused: no retry comes a year late.
+const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
+
+/// How exactly the time of a decision is known.
+const MINUTE_MS: u64 = 60 * 1000;
 
 /// First 16 bytes of the SHA-256 of the command.
 pub type Fingerprint = [u8; 16];
@@ -176,36 +196,97 @@ impl RequestTable {
         assert!(before.is_none(), "a request is decided once");
     }
 
-    /// The greatest id that is refused at a log time.
-    #[inline]
-    pub(super) fn floor_at(&self, now: LogTime) -> RequestId {
-        self.floor.max(RequestId::just_before(now.saturating_sub(WINDOW_MS)))
-    }
-
     /// Remembers a decision and forgets what is too old or too much; the forgotten ids are handed
     /// to `forgotten`.
-    pub(super) fn insert(
+    fn insert(
         &mut self,
         id: RequestId,
         decided: Decided,
         now: LogTime,
+        first_recent: Revision,
         mut forgotten: impl FnMut(RequestId),
     ) {
         self.load(id, decided);
-        self.floor = self.floor_at(now);
+        let old = before_window(now);
         let is_early = |id| {
             planted(Bug::RequestsForgottenEarly) && id <= RequestId::just_before(now.saturating_sub(500))
         };
         while let Some((oldest, decided)) = self.decided.first() {
-            if oldest > self.floor && !is_early(oldest) {
-                if self.weight <= CAPACITY {
-                    break;
-                }
-                self.floor = oldest;
+            let is_old = oldest <= old && decided.revision < first_recent;
+            if is_old || self.weight > CAPACITY {
+                self.floor = self.floor.max(oldest);
+            } else if !is_early(oldest) {
+                break;
             }
             self.weight -= decided.weight();
             self.decided.remove(oldest);
             forgotten(oldest);
+        }
+    }
+}
+
+/// The greatest id that was made before the window.
+#[inline]
+fn before_window(now: LogTime) -> RequestId {
+    RequestId::just_before(now.saturating_sub(WINDOW_MS))
+}
+
+impl State {
+    /// The greatest id that is refused as expired at a log time.
+    #[inline]
+    pub(crate) fn request_floor_at(&self, now: LogTime) -> RequestId {
+        if self.version() >= FLOOR_IS_FORGOTTEN_SINCE {
+            self.requests.floor
+        } else {
+            self.requests.floor.max(before_window(now))
+        }
+    }
+
+    /// The first millisecond of which no id is at or below the floor.
+    pub(crate) fn above_request_floor_ms(&self) -> u64 {
+        self.requests.floor.time_ms() + 1
+    }
+
+    /// Remembers what was decided about a request whose last event was just folded.
+    pub(super) fn remember(&mut self, id: RequestId, fingerprint: Fingerprint, verdict: Verdict) {
+        assert!(self.undo.is_none(), "a request is remembered when nothing is taken back any more");
+        let decided = Decided { fingerprint, revision: self.revision, verdict };
+        self.requests.floor = self.request_floor_at(self.time);
+        // Version 12 has no such minutes, and forgets however recent the decision.
+        let first_recent = self.globals.recent_minutes.values().next().copied().unwrap_or(Revision::MAX);
+        let changed = &mut self.changed;
+        changed.note(RowKey::Request(id));
+        self.requests.insert(id, decided, self.time, first_recent, |id| changed.note_forgotten(id));
+    }
+
+    /// Notes the event just folded if it is the first of its minute: revisions then tell the age of decisions.
+    #[inline]
+    pub(super) fn note_minute(&mut self) {
+        let minute = self.time / MINUTE_MS;
+        let last = self.globals.recent_minutes.last_key_value().map(|(minute, _)| *minute);
+        if last == Some(minute) || self.version() < FLOOR_IS_FORGOTTEN_SINCE {
+            return;
+        }
+        self.mark(RowKey::Globals);
+        let minutes = &mut self.globals.recent_minutes;
+        // Only an upgrade finds none. All that is remembered then counts as recent: ids from the future get a window's
+        // time to be shielded.
+        let first = if minutes.is_empty() { 0 } else { self.revision };
+        minutes.retain(|earlier, _| minute.saturating_sub(*earlier) <= WINDOW_MS / MINUTE_MS);
+        minutes.insert(minute, first);
+    }
+
+    /// What an upgrade does to the floor. Version 12 raised it by log time, so it stays unless the event says
+    /// which ids were never used.
+    pub(super) fn upgrade_request_floor(&mut self, reopened_from_ms: Option<u64>) {
+        self.globals.recent_minutes.clear();
+        let ancient = RequestId::just_before(self.time.saturating_sub(ANCIENT_MS));
+        match reopened_from_ms {
+            Some(from_ms) => self.requests.floor = RequestId::just_before(from_ms),
+            None if self.version() < FLOOR_IS_FORGOTTEN_SINCE => {
+                self.requests.floor = self.requests.floor.max(ancient);
+            }
+            None => {}
         }
     }
 }
@@ -226,7 +307,7 @@ mod tests {
         let kept = CAPACITY / 64;
         for revision in 1..=kept as u64 + 10 {
             let decided = Decided { fingerprint: [0; 16], revision, verdict: verdict.clone() };
-            table.insert(RequestId(u128::from(revision) << 80), decided, 0, |_| forgotten += 1);
+            table.insert(RequestId(u128::from(revision) << 80), decided, 0, 0, |_| forgotten += 1);
         }
         assert_eq!((table.decided.len(), forgotten), (kept, 10));
         assert_eq!(table.weight, kept * 64);

@@ -231,9 +231,9 @@ impl State {
         match (key, row) {
             (
                 RowKey::Ledger,
-                Some(Row::Ledger { revision, time, next_scope, compacted_at, request_floor: _ }),
+                Some(Row::Ledger { revision, time, next_scope, compacted_at, request_floor }),
             ) => {
-                // Requests are remembered when nothing is taken back any more.
+                self.requests.restore(request_floor);
                 self.revision = revision;
                 self.time = time;
                 self.compacted_at = compacted_at;

@@ -88,11 +88,13 @@ pub struct Globals {
     pub version: Version,
     /// They keep their rows, so that numbers stay indexes and old events can be decoded.
     pub deleted_resources: BTreeSet<ResourceId>,
+    /// The first revision of each minute of log time within the window of requests; minutes count from the Unix epoch.
+    pub recent_minutes: BTreeMap<u64, Revision>,
 }
 
 impl Default for Globals {
     fn default() -> Self {
-        Self { version: version::OLDEST, deleted_resources: BTreeSet::new() }
+        Self { version: version::OLDEST, deleted_resources: BTreeSet::new(), recent_minutes: BTreeMap::new() }
     }
 }
 

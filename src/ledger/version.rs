@@ -19,14 +19,27 @@ pub const NEWEST: Version = 13;
 
 /// Raises the cluster version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct UpgradeCluster(Version);
+pub struct UpgradeCluster {
+    version: Version,
+    unused: Option<UnusedIds>,
+}
+
+/// The request ids of some milliseconds just below the floor, under none of which anything was ever decided. The state
+/// cannot tell, so the node that proposes the upgrade finds them in the events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UnusedIds {
+    /// The first of those milliseconds.
+    pub from_ms: u64,
+    /// The first above the floor. If the floor has moved since, more may have been forgotten, and nothing is reopened.
+    pub to_ms: u64,
+}
 
 impl UpgradeCluster {
     /// Refuses a version that this release has no rules for, and the oldest: a ledger that stays there must not get
     /// an event that the older release cannot read.
     pub fn to(version: Version) -> Result<Self, Malformed> {
         if version > OLDEST && version <= NEWEST {
-            return Ok(Self(version));
+            return Ok(Self { version, unused: None });
         }
         let problem =
             format!("is {version}; this release upgrades to versions above {OLDEST} and up to {NEWEST}");
@@ -35,7 +48,20 @@ impl UpgradeCluster {
 
     /// The version to raise it to.
     pub fn version(self) -> Version {
-        self.0
+        self.version
+    }
+
+    /// Also lowers the floor of request ids to below those that were never used.
+    pub fn reopening(self, unused: UnusedIds) -> Result<Self, Malformed> {
+        if unused.from_ms == 0 || unused.from_ms >= unused.to_ms {
+            return Err(Malformed::new("unused_request_ids", "needs 0 < from_ms < to_ms"));
+        }
+        Ok(Self { unused: Some(unused), ..self })
+    }
+
+    /// The ids to accept again.
+    pub fn unused(self) -> Option<UnusedIds> {
+        self.unused
     }
 }
 

@@ -7,7 +7,7 @@
 //! | module | subject |
 //! |---|---|
 //! | `error`, `deadline`, `context`, `retry` | shared by all: failures, handles, leader lookup, retries |
-//! | `time` | the skew-checked time with which the leader stamps entries |
+//! | `time/` | the skew-checked time with which the leader stamps entries |
 //! | `disk_space` | the low-disk watermark |
 //! | `write/` | the write path: admission, batching, proposing, forwarding |
 //! | `read/` | the read path: consistency levels, earlier states, projections, stored events |
@@ -76,6 +76,7 @@ use self::read::projections::Projections;
 pub use self::read::projections::journal;
 use self::read::read_index::ReadIndex;
 use self::time::LeaderClock;
+pub(crate) use self::time::Times;
 use self::watch::NoEvents;
 use self::watch::Wanted;
 use self::watch::Watcher;
@@ -207,7 +208,7 @@ impl Node {
                 events.clone(),
                 projections.clone(),
             )),
-            ticker: Arc::new(Ticker::new(context.clone(), clock, writes.clone())),
+            ticker: Arc::new(Ticker::new(context.clone(), clock.clone(), writes.clone())),
             election_delay: Arc::new(ElectionDelay::new(context.clone())),
             disk_monitor: Arc::new(DiskMonitor::new(
                 context.clone(),
@@ -230,6 +231,7 @@ impl Node {
         tasks.spawn(background::tick::run(Arc::downgrade(&background.ticker)));
         tasks.spawn(background::election_delay::run(Arc::downgrade(&background.election_delay)));
         tasks.spawn(watch::pump::run(Arc::downgrade(&watches)));
+        tasks.spawn(background::clock_check::run(Arc::downgrade(&clock)));
         tasks.spawn(background::disk_monitor::run(Arc::downgrade(&background.disk_monitor)));
         tasks.spawn(background::joint_consensus::run(Arc::downgrade(&background.joint_consensus)));
         Ok(Arc::new(Self {
@@ -308,6 +310,11 @@ impl Node {
     /// call. Returns what the leader believed the time to be.
     pub async fn linearize(&self, deadline: Instant) -> Result<LogTime, Error> {
         self.reads.linearize(deadline).await
+    }
+
+    /// As [`Node::linearize`], with the time of day. Both are 0 from a leader that does not know them yet.
+    pub(crate) async fn leader_times(&self, deadline: Instant) -> Result<Times, Error> {
+        self.reads.linearize_at(deadline).await
     }
 
     /// A state that is as new as `read` says.

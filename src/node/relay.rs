@@ -47,7 +47,7 @@ impl relay_server::Relay for RelayService {
     ) -> Result<Response<peer::ReadIndexReply>, Status> {
         let ReadPoint { index, time, .. } =
             self.0.reads.read_index_relayed(deadline(&request, DEFAULT_TIMEOUT)).await?;
-        Ok(Response::new(peer::ReadIndexReply { index, time_ms: time }))
+        Ok(Response::new(peer::ReadIndexReply { index, time_ms: time.log, ahead_ms: time.log - time.day }))
     }
 
     async fn pass(&self, request: Request<peer::PassRequest>) -> Result<Response<peer::PassReply>, Status> {

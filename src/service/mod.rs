@@ -16,6 +16,7 @@
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
 //! | `cluster`, `upgrade` | status and membership; forming and upgrading |
 //! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
+//! | `time`, `unused_ids` | the time of the cluster; the request ids that an upgrade reopens |
 //! | `read`, `page`, `walk` | read consistency; pagination; scopes in path order |
 //!
 //! Bad input is refused here with the field named, before anything is proposed.
@@ -39,6 +40,8 @@ mod read;
 mod response;
 mod results;
 mod size;
+mod time;
+mod unused_ids;
 mod upgrade;
 mod usage;
 mod walk;

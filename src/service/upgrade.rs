@@ -1,17 +1,11 @@
 //! The cluster version: where a new cluster starts, and raising it.
 
-use std::time::Duration;
-
-use tokio::time::Instant;
-use tokio::time::sleep;
-
 use super::Caller;
 use super::Failure;
 use super::Service;
 use super::command::identified;
 use super::command::result;
 use crate::ledger::Command;
-use crate::ledger::LogTime;
 use crate::ledger::Malformed;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
@@ -21,9 +15,11 @@ use crate::ledger::version::UpgradeCluster;
 use crate::ledger::version::Version;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::node::Times;
 use crate::proto::v1;
 
-const TIME_POLL: Duration = Duration::from_millis(20);
+/// How often an upgrade is proposed while the floor of request ids moves under it. After the first, it seldom moves.
+const ROUNDS: u8 = 3;
 
 impl Service {
     pub(super) async fn initialize(
@@ -45,9 +41,9 @@ impl Service {
             wanted.unwrap_or_else(|| nodes.iter().filter_map(max_version).fold(NEWEST, Version::min));
         if version > OLDEST {
             let raised = async {
-                let now = self.leader_time(caller).await?;
+                let times = self.leader_times(caller).await?;
                 check_members(&nodes, version)?;
-                self.raise(caller, version, now).await
+                self.raise(caller, UpgradeCluster::to(version)?, times, 0).await
             };
             raised.await.map_err(|failure| {
                 let problem = format!(
@@ -66,9 +62,12 @@ impl Service {
         request: v1::UpgradeClusterRequest,
     ) -> Result<v1::UpgradeClusterResponse, Failure> {
         let version = supported("version", request.version)?.unwrap_or(NEWEST);
+        if request.unused_request_ids.is_some() {
+            return Err(Malformed::new("unused_request_ids", "is for events; leave it out").into());
+        }
         // This also makes the list of members current.
-        let now = self.leader_time(caller).await?;
-        let (previous_version, mut revision) = {
+        let mut times = self.leader_times(caller).await?;
+        let (previous_version, revision) = {
             let state = self.node.state();
             (state.version(), state.revision())
         };
@@ -79,27 +78,38 @@ impl Service {
         }
         if version > previous_version {
             check_members(&self.node.status(false).await.nodes, version)?;
-            revision = self.raise(caller, version, now).await?;
         }
-        Ok(v1::UpgradeClusterResponse { previous_version, version, revision })
-    }
-
-    /// A linearizable read of the time. A leader that has only just won or lost its term does not know it, and says 0.
-    async fn leader_time(&self, caller: &Caller) -> Result<LogTime, Error> {
-        while Instant::now() < caller.deadline {
-            match self.node.linearize(caller.deadline).await? {
-                0 => sleep(TIME_POLL).await,
-                time => return Ok(time),
+        let mut response =
+            v1::UpgradeClusterResponse { previous_version, version, revision, reopened_from_ms: 0 };
+        for round in (0..ROUNDS).take_while(|_| version > OLDEST) {
+            let command = UpgradeCluster::to(version)?;
+            let command = match self.unused_ids(times.day, caller.deadline).await? {
+                Some(unused) => command.reopening(unused)?,
+                None if self.node.state().version() < version => command,
+                None => break,
+            };
+            response.revision = self.raise(caller, command, times, round).await?;
+            times = self.leader_times(caller).await?;
+            if let Some(unused) = command.unused()
+                && self.node.state().above_request_floor_ms() < unused.to_ms
+            {
+                response.reopened_from_ms = unused.from_ms;
             }
         }
-        Err(Error::new(ErrorKind::Untried, "it was not tried: no leader knew the time before the deadline"))
+        Ok(response)
     }
 
-    async fn raise(&self, caller: &Caller, version: Version, now: LogTime) -> Result<Revision, Failure> {
-        // The node makes the id: an entry that is refused for the age of its id would leave the cluster at its
-        // version, with a command in the log that the older release cannot read.
-        let id = RequestId::made_at(now, version.into());
-        let request = identified(caller, id, Command::UpgradeCluster(UpgradeCluster::to(version)?));
+    async fn raise(
+        &self,
+        caller: &Caller,
+        command: UpgradeCluster,
+        times: Times,
+        round: u8,
+    ) -> Result<Revision, Failure> {
+        // The node makes the id, and by log time: an entry that is refused for the age of its id would leave the
+        // cluster at its version, with a command in the log that the older release cannot read.
+        let id = RequestId::made_at(times.log, u128::from(round) << 32 | u128::from(command.version()));
+        let request = identified(caller, id, Command::UpgradeCluster(command));
         Ok(result(self.node.decide(request, caller.deadline).await?)?.revision)
     }
 }

@@ -244,9 +244,14 @@ pub struct Finished {
 
 /// Runs the program to its end.
 pub async fn run(directory: &Directory, words: &[&str]) -> Finished {
+    run_under(directory, &[], words).await
+}
+
+/// The same behind another program, which becomes it.
+pub async fn run_under(directory: &Directory, under: &[&str], words: &[&str]) -> Finished {
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let [stdout, stderr] = ["out", "err"].map(|name| directory.path().join(format!("run{number}.{name}")));
-    let line = [&[env!("CARGO_BIN_EXE_quorate")], words].concat();
+    let line = [under, &[env!("CARGO_BIN_EXE_quorate")], words].concat();
     let code = Process::start(&line, &stdout, &stderr).end().await.code();
     let read = |path: &Path| fs::read_to_string(path).expect("what the program said");
     Finished { code, stdout: read(&stdout), stderr: read(&stderr) }

@@ -16,6 +16,7 @@ mod allocator;
 mod bad_input;
 mod behind;
 mod bulk;
+mod clocks;
 mod command_line;
 mod deadlines;
 mod dev;

@@ -18,6 +18,7 @@
 //! move_scope PATH NEW_PATH [force]
 //! compact REVISION                  lets go of the events up to it
 //! upgrade VERSION                   every script begins at cluster version 12
+//!   [unused_from=DURATION unused_to=DURATION]   reopens the request ids made between so long ago
 //! delete_scope PATH [recursive]
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! delete_resource NAME
@@ -118,6 +119,8 @@ scripts! {
     a_budget_is_consumed_by_commit: "budget",
     amounts_are_exact_at_the_decimals_of_their_resource: "decimals",
     a_request_takes_effect_at_most_once: "request_ids",
+    log_time_that_ran_ahead_locks_nobody_out: "wrong_clock",
+    an_upgrade_reopens_the_request_ids_that_were_never_used: "wrong_clock_rescue",
     of_two_reasons_the_first_in_the_order_of_precedence_is_told: "precedence",
     levels_say_which_kind_of_scope_there_is_at_which_depth: "levels",
     labels_say_something_about_a_scope: "labels",

@@ -10,6 +10,7 @@ use quorate::ledger::quota::OnReduce;
 use quorate::ledger::quota::PolicyField;
 use quorate::ledger::tree::ChildPolicy;
 use quorate::ledger::tree::Schema;
+use quorate::ledger::version::UnusedIds;
 use quorate::ledger::version::UpgradeCluster;
 use quorate::ledger::*;
 
@@ -44,7 +45,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "reserve" | "commit" | "release" | "renew" | "resize" => hold(name, arguments),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
         "delete_resource" => Ok(Ok(Command::DeleteResource(arguments.name(0)?))),
-        "upgrade" => Ok(UpgradeCluster::to(arguments.word(0)?.parse()?).map(Command::UpgradeCluster)),
+        "upgrade" => Ok(upgrade(arguments, now)?.map(Command::UpgradeCluster)),
         "template" => Ok(template(arguments)?.map(Command::PutTemplate)),
         "apply_template" => {
             arguments.check_keys(&["if_template_version"])?;
@@ -143,6 +144,15 @@ pub fn template(arguments: &Arguments) -> Result<Made<command::PutTemplate>> {
     }
     let description = arguments.key("description").unwrap_or("").to_owned();
     Ok(command::PutTemplate::new(arguments.name(0)?, description, quotas, arguments.number("if_version")?))
+}
+
+fn upgrade(arguments: &Arguments, now: LogTime) -> Result<Made<UpgradeCluster>> {
+    let command = UpgradeCluster::to(arguments.word(0)?.parse()?);
+    let (Some(from), Some(to)) = (arguments.key("unused_from"), arguments.key("unused_to")) else {
+        return Ok(command);
+    };
+    let unused = UnusedIds { from_ms: now - duration(from)?, to_ms: now - duration(to)? };
+    Ok(command.and_then(|command| command.reopening(unused)))
 }
 
 /// A whole policy, its limit at a word.

@@ -115,6 +115,7 @@ const KINDS: &[&str] = &[
     "Unchanged",
     "EventsCompacted",
     "ClusterUpgraded",
+    "request ids reopened",
     // What requests were.
     "of Batch",
     "of ApplyPlan",

@@ -81,7 +81,18 @@ pub struct Entry {
 }
 
 pub fn entry() -> impl Strategy<Value = Entry> {
-    let edges = [-WINDOW_MS - 1, -WINDOW_MS, -WINDOW_MS / 2, -1, 1, AHEAD_MS, AHEAD_MS + 1];
+    // The first two are right clocks after log time has jumped.
+    let edges = [
+        -29 * WINDOW_MS,
+        -3 * WINDOW_MS / 2,
+        -WINDOW_MS - 1,
+        -WINDOW_MS,
+        -WINDOW_MS / 2,
+        -1,
+        1,
+        AHEAD_MS,
+        AHEAD_MS + 1,
+    ];
     let identity = prop_oneof![
         40 => Just(Identity::New(0)),
         2 => select(edges.to_vec()).prop_map(Identity::New),
@@ -254,6 +265,9 @@ impl Pair {
             self.count_answer(request, outcome);
         }
         for event in &applied.events {
+            if matches!(event.body, Body::ClusterUpgraded { reopened_from_ms: Some(_), .. }) {
+                self.count("request ids reopened");
+            }
             rules::tell(event, |kind| *self.counts.entry(kind.into()).or_default() += 1);
         }
         let rows: Vec<Row> = self.ledger.rows().collect();
@@ -280,7 +294,15 @@ impl Pair {
     fn request(&self, ask: &Ask) -> Option<Request> {
         let earlier =
             |back: usize| self.sent.len().checked_sub(back + 1).map(|position| &self.sent[position]);
-        let command = |wish| self.model.world.command(wish);
+        let command = |wish| match self.model.world.command(wish)? {
+            Command::UpgradeCluster(upgrade) if !ask.actor.is_empty() => {
+                // Bob has searched the events before the floor moved.
+                let mut unused = self.model.ids.unused();
+                unused.to_ms -= u64::from(ask.actor == "bob");
+                Some(Command::UpgradeCluster(upgrade.reopening(unused).unwrap_or(upgrade)))
+            }
+            command => Some(command),
+        };
         match ask.identity {
             Identity::Repeat(back) => earlier(back).cloned(),
             Identity::Reuse(back) => {
@@ -401,7 +423,7 @@ impl Pair {
             let row = self.ledger.row(changed);
             let may_change = !refused || matches!(changed, RowKey::Ledger | RowKey::Request(_));
             prop_assert!(
-                may_change || row.as_ref() == self.rows.get(&changed),
+                may_change || timeless(row.as_ref()) == timeless(self.rows.get(&changed)),
                 "a rejection changed {:?}",
                 row
             );
@@ -418,6 +440,15 @@ impl Pair {
         prop_assert_eq!(self.ledger.changed_count(), 0);
         Ok(())
     }
+}
+
+/// A row without what any event changes by its time alone.
+fn timeless(row: Option<&Row>) -> Option<Row> {
+    let mut row = row.cloned();
+    if let Some(Row::Globals(globals)) = &mut row {
+        globals.recent_minutes.clear();
+    }
+    row
 }
 
 fn check_same(other: &State, state: &State, rows: &[Row], problem: &str) -> Result<(), TestCaseError> {

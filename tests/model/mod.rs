@@ -9,6 +9,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `world` | what is kept, and how something happens |
+//! | `ids` | which request ids are remembered, and which refused |
 //! | `number` | numbers of clients and numbers of the model |
 //! | `tree` | scopes |
 //! | `policy` | quotas |
@@ -22,6 +23,7 @@
 
 mod bulk;
 mod hold;
+mod ids;
 mod number;
 mod place;
 mod policy;
@@ -32,8 +34,6 @@ mod time;
 mod tree;
 mod world;
 
-use std::collections::BTreeMap;
-
 use quorate::ledger::Grant;
 use quorate::ledger::Granted;
 use quorate::ledger::Malformed;
@@ -41,12 +41,14 @@ use quorate::ledger::Rejection;
 use quorate::ledger::Request;
 use quorate::ledger::command::Command;
 use quorate::ledger::outcome::Verdict;
+use quorate::ledger::version::UpgradeCluster;
 
+use ids::Decided;
+use ids::Ids;
 pub use number::digits;
 pub use seen::*;
 pub use world::*;
 
-const WINDOW_MS: u64 = 3_600_000;
 const AHEAD_MS: u64 = 60_000;
 
 /// An answer, and the revision that comes with it.
@@ -60,16 +62,7 @@ pub struct Reply {
 #[derive(Debug, Default)]
 pub struct Model {
     pub world: World,
-    /// The time of the last decision: what was too old then is forgotten.
-    decided_at: u64,
-    decided: BTreeMap<[u8; 16], Decided>,
-}
-
-#[derive(Debug)]
-struct Decided {
-    fingerprint: [u8; 16],
-    revision: u64,
-    verdict: Verdict,
+    pub ids: Ids,
 }
 
 impl Model {
@@ -86,11 +79,8 @@ impl Model {
 
     /// One request of the entry.
     pub fn step(&mut self, request: &Request) -> Reply {
-        let id = request.id.to_bytes();
         let made_ms = request.id.time_ms();
-        if let Some(decided) = self.decided.get(&id)
-            && made_ms >= self.decided_at.saturating_sub(WINDOW_MS)
-        {
+        if let Some(decided) = self.ids.remembered(request.id) {
             let revision = decided.revision;
             let replayed = decided.fingerprint == request.fingerprint;
             let verdict = if replayed {
@@ -105,9 +95,8 @@ impl Model {
             replayed: false,
             verdict: Err(Box::new(rejection)),
         };
-        let oldest = self.world.now.saturating_sub(WINDOW_MS);
-        if made_ms < oldest {
-            return unseen(Rejection::RequestIdExpired { oldest_accepted_ms: oldest });
+        if let Some(oldest_accepted_ms) = self.ids.expired(request.id, &self.world) {
+            return unseen(Rejection::RequestIdExpired { oldest_accepted_ms });
         }
         if made_ms > self.world.now + AHEAD_MS {
             return unseen(malformed("request_id"));
@@ -115,12 +104,30 @@ impl Model {
         if self.world.version < 13 && needs_version_13(&request.command) {
             return unseen(precondition("UPGRADE_REQUIRED"));
         }
-        let verdict = self.world.answer(&request.command, &request.actor).map_err(Box::new);
+        let verdict = match &request.command {
+            Command::UpgradeCluster(command) => Ok(self.upgrade(*command)),
+            command => self.world.answer(command, &request.actor).map_err(Box::new),
+        };
         let revision = self.world.revision;
-        self.decided_at = self.world.now;
-        let fingerprint = request.fingerprint;
-        self.decided.insert(id, Decided { fingerprint, revision, verdict: verdict.clone() });
+        let decided = Decided {
+            fingerprint: request.fingerprint,
+            revision,
+            verdict: verdict.clone(),
+            at: self.world.now,
+        };
+        self.ids.remember(request.id, decided, &self.world);
         Reply { revision, replayed: false, verdict }
+    }
+
+    fn upgrade(&mut self, command: UpgradeCluster) -> Grant {
+        let world = &mut self.world;
+        if !self.ids.upgrade(command, world) {
+            return world.unchanged(0);
+        }
+        world.version = command.version();
+        let before = world.counters();
+        world.happen(Happened::new("ClusterUpgraded"), &[], &before);
+        Grant::plain(Granted::Done)
     }
 }
 
@@ -162,7 +169,7 @@ impl World {
             Command::ApplyTemplate(command) => self.apply_template(command),
             Command::ApplyPlan(plan) => self.apply_plan(plan),
             Command::CompactEvents(through) => self.compact_events(*through),
-            Command::UpgradeCluster(command) => Ok(self.upgrade(command.version())),
+            Command::UpgradeCluster(_) => unreachable!("an upgrade is no part of another command"),
             Command::Reserve(command) => self.reserve(command, actor),
             Command::Commit(command) => self.commit(command),
             Command::Release(command) => self.release(command),
@@ -183,16 +190,6 @@ impl World {
         let before = self.counters();
         self.happen(Happened::new("EventsCompacted"), &[], &before);
         Ok(Grant::plain(Granted::Done))
-    }
-
-    fn upgrade(&mut self, version: u32) -> Grant {
-        if version <= self.version {
-            return self.unchanged(0);
-        }
-        self.version = version;
-        let before = self.counters();
-        self.happen(Happened::new("ClusterUpgraded"), &[], &before);
-        Grant::plain(Granted::Done)
     }
 
     /// Nothing had to be done.

@@ -16,6 +16,7 @@
 //! | `zoo` | every other command |
 //! | `check/` | what must hold of what was decided |
 //! | `deadlines/` | what must hold of time |
+//! | `wrong_majority` | a run of its own: most clocks are wrong, and then right |
 //! | `watchers` | who watches events as they come, and must miss none |
 //! | `reads/` | what readers ask, and what must hold of what they are told |
 //! | `parts` | what is done in parts: all of it or what was asked for, and no more |
@@ -51,6 +52,7 @@ mod watchers;
 #[path = "../watching/mod.rs"]
 mod watching;
 mod workload;
+mod wrong_majority;
 mod zoo;
 
 use std::collections::BTreeSet;

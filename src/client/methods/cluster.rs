@@ -20,7 +20,12 @@ impl Client {
 
     /// Raises the cluster version, for good; 0 is the newest that the node asked supports.
     pub async fn upgrade_cluster(&self, version: u32) -> Result<UpgradeClusterResponse, ClientError> {
-        call!(self, Repeat::Change, cluster.upgrade_cluster, UpgradeClusterRequest { version })
+        call!(
+            self,
+            Repeat::Change,
+            cluster.upgrade_cluster,
+            UpgradeClusterRequest { version, ..Default::default() }
+        )
     }
 
     /// What a node knows of itself, the others (unless `local`) and the log.

@@ -29,6 +29,7 @@ use crate::ledger::Path;
 use crate::ledger::RequestId;
 use crate::ledger::command::Batch;
 use crate::ledger::command::MAX_BATCH;
+use crate::ledger::version::UnusedIds;
 use crate::ledger::version::UpgradeCluster;
 pub(super) use crate::proto::storage::v1::request::Command as Logged;
 use crate::proto::v1;
@@ -165,7 +166,15 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         Message::ApplyTemplate(message) => template::apply_template(&message),
         Message::ApplyPlan(message) => template::apply_plan(message),
         Message::CompactEvents(message) => Ok(Command::CompactEvents(message.through_revision)),
-        Message::UpgradeCluster(message) => UpgradeCluster::to(message.version).map(Command::UpgradeCluster),
+        Message::UpgradeCluster(message) => upgrade(message).map(Command::UpgradeCluster),
+    }
+}
+
+fn upgrade(message: v1::UpgradeClusterRequest) -> Result<UpgradeCluster, Malformed> {
+    let command = UpgradeCluster::to(message.version)?;
+    match message.unused_request_ids {
+        Some(v1::UnusedRequestIds { from_ms, to_ms }) => command.reopening(UnusedIds { from_ms, to_ms }),
+        None => Ok(command),
     }
 }
 
@@ -206,7 +215,12 @@ pub fn encode(command: &Command) -> Message {
             ..Default::default()
         }),
         Command::UpgradeCluster(command) => {
-            Message::UpgradeCluster(v1::UpgradeClusterRequest { version: command.version() })
+            let unused_request_ids =
+                command.unused().map(|UnusedIds { from_ms, to_ms }| v1::UnusedRequestIds { from_ms, to_ms });
+            Message::UpgradeCluster(v1::UpgradeClusterRequest {
+                version: command.version(),
+                unused_request_ids,
+            })
         }
         Command::Batch(_) => unreachable!("a batch is no part of a batch"),
     }

@@ -175,8 +175,12 @@ fn encode_body(event: &Event) -> Message {
         Body::EventsCompacted { through, previous } => {
             Message::EventsCompacted(v1::EventsCompacted { through_revision: *through, previous: *previous })
         }
-        Body::ClusterUpgraded { version, previous } => {
-            Message::ClusterUpgraded(v1::ClusterUpgraded { version: *version, previous: *previous })
+        Body::ClusterUpgraded { version, previous, reopened_from_ms } => {
+            Message::ClusterUpgraded(v1::ClusterUpgraded {
+                version: *version,
+                previous: *previous,
+                reopened_from_ms: reopened_from_ms.unwrap_or(0),
+            })
         }
         Body::Rejected { command, rejection } => Message::Rejected(v1::Rejected {
             command: command.to_string(),
@@ -224,7 +228,8 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         }
         Message::ClusterUpgraded(body) => {
             let version = UpgradeCluster::to(body.version).map_err(Corrupt::from_malformed(WHAT))?.version();
-            Ok(Body::ClusterUpgraded { version, previous: body.previous })
+            let reopened_from_ms = Some(body.reopened_from_ms).filter(|ms| *ms > 0);
+            Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms })
         }
         Message::Rejected(body) => Ok(Body::Rejected {
             command: body.command.into(),

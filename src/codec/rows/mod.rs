@@ -150,6 +150,7 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         Row::Globals(globals) => Message::Globals(storage::GlobalsRow {
             cluster_version: globals.version,
             deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
+            recent_minutes: globals.recent_minutes.clone(),
         }),
         Row::Resource(id, resource) => Message::Resource(storage::ResourceRow {
             resource_id: id.0,
@@ -225,6 +226,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Globals(row) => Row::Globals(Globals {
             version: row.cluster_version,
             deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
+            recent_minutes: row.recent_minutes,
         }),
         Message::Resource(row) => Row::Resource(
             ResourceId(row.resource_id),

@@ -94,11 +94,14 @@ pub(super) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
 }
 
 pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
-    let (version, previous) = (command.version(), cx.state.version());
-    if version <= previous {
+    let previous = cx.state.version();
+    let version = command.version().max(previous);
+    let unused = command.unused().filter(|unused| unused.to_ms == cx.state.above_request_floor_ms());
+    let reopened_from_ms = unused.map(|unused| unused.from_ms);
+    if version == previous && reopened_from_ms.is_none() {
         return Ok(unchanged("UpgradeCluster", 0));
     }
-    Ok(Decision::plain(Body::ClusterUpgraded { version, previous }))
+    Ok(Decision::plain(Body::ClusterUpgraded { version, previous, reopened_from_ms }))
 }
 
 /// What happens on a quota or a transfer, since its time has come.

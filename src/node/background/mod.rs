@@ -3,6 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `tick` | an entry when something is due and nobody sends a command |
+//! | `clock_check` | asks the voters for their clocks again while the time is in doubt |
 //! | `retention` | compacts old events |
 //! | `scrub` | checks the stored events for damage |
 //! | `tree_check` | detects diverged replicas |
@@ -10,6 +11,7 @@
 //! | `election_delay` | delays the first election of a restarted node |
 //! | `joint_consensus` | completes an abandoned change of voters |
 
+pub(super) mod clock_check;
 pub(super) mod disk_monitor;
 pub(super) mod election_delay;
 pub(super) mod joint_consensus;

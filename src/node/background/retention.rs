@@ -102,7 +102,7 @@ impl Compactor {
         if !self.context.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
             return Ok(false);
         }
-        let Some(now) = self.clock.believed_time().await else {
+        let Some(times) = self.clock.times().await else {
             return Ok(false);
         };
         let (newest, horizon) = {
@@ -111,7 +111,7 @@ impl Compactor {
         };
         let by_count = max_count.map_or(0, |count| newest.saturating_sub(count));
         let by_age = match max_age_ms {
-            Some(age) => self.events.last_before(now.saturating_sub(age), horizon, newest).await?,
+            Some(age) => self.events.last_before(times.log.saturating_sub(age), horizon, newest).await?,
             None => 0,
         };
         let through = by_count.max(by_age).min(newest);
@@ -122,7 +122,8 @@ impl Compactor {
         let command = Command::CompactEvents(through);
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let reason = Arc::from("the settings say how long events are kept");
-        let request = Prepared::new(RequestId::made_at(now, random), Arc::from(ACTOR), reason, command);
+        let id = RequestId::made_at(times.for_request_id(&self.context.state()), random);
+        let request = Prepared::new(id, Arc::from(ACTOR), reason, command);
         self.writes.decide(request, Instant::now() + PATIENCE).await?;
         Ok(true)
     }

@@ -121,11 +121,11 @@ impl ClusterStatus {
             }
         }
         let id = self.context.id;
-        let clock_refused = self.clock.refuses_clock().await;
+        let report = self.clock.report().await;
+        let of_time = report.and_then(|report| report.problem(&self.context.state()));
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
         let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
-        let refused = clock_refused.then(|| "its clock is refused: set it right".to_owned());
         let room = self.disk.seen();
         let member = metrics.membership_config.get_node(&id).or_else(|| {
             self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
@@ -145,13 +145,14 @@ impl ClusterStatus {
             digest: told,
             voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            problem: [fault, unreadable, room.problem, refused]
+            problem: [fault, unreadable, room.problem, of_time]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()
                 .join("; "),
             clock_ms: self.context.clock_ms(),
-            clock_refused,
+            clock_refused: report.is_some_and(|report| report.is_clock_refused),
+            log_time_ahead_ms: report.map_or(0, |report| report.ahead_ms),
             verifier_key: self.verifier_key.clone(),
             disk_free_bytes: room.free_bytes,
             disk_nearly_full: room.is_nearly_full,

@@ -37,6 +37,7 @@ use super::deadline::timed;
 use super::error::answer;
 use super::retry;
 use super::time::LeaderClock;
+use super::time::Times;
 use super::write;
 use super::write::WritePath;
 use crate::codec::batch;
@@ -90,8 +91,14 @@ impl ReadPath {
     /// Waits until this node's state shows everything that was acknowledged anywhere before the
     /// call. Returns what the leader believed the time to be.
     pub(super) async fn linearize(&self, deadline: Instant) -> Result<LogTime, Error> {
+        Ok(self.linearize_at(deadline).await?.log)
+    }
+
+    /// The same, with the time of day.
+    pub(super) async fn linearize_at(&self, deadline: Instant) -> Result<Times, Error> {
         if planted(Bug::ReadWithoutReadIndex) {
-            return Ok(self.context.replica.log_time());
+            let log = self.context.replica.log_time();
+            return Ok(Times { log, day: log });
         }
         let ReadPoint { index, time, asked } =
             retry::until(&self.context, deadline, || self.index.get(deadline, false)).await?;

@@ -13,13 +13,13 @@ use tokio::time::Instant;
 use tokio::time::timeout;
 use tokio::time::timeout_at;
 
-use crate::ledger::LogTime;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::node::context::Context;
 use crate::node::deadline::timed;
 use crate::node::error::answer;
 use crate::node::time::LeaderClock;
+use crate::node::time::Times;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::peer::v1 as peer;
@@ -36,7 +36,7 @@ pub(in crate::node) struct ReadPoint {
     /// The log index that must have been applied.
     pub(in crate::node) index: u64,
     /// What the leader believed the time to be.
-    pub(in crate::node) time: LogTime,
+    pub(in crate::node) time: Times,
     /// When the leader was asked: of what was acknowledged before, nothing is missing.
     pub(in crate::node) asked: Instant,
 }
@@ -84,18 +84,14 @@ impl ReadIndex {
         let asked = Instant::now();
         if planted(Bug::ReadIndexWithoutMajority) {
             let index = self.context.progress.borrow().index.unwrap_or_default();
-            return Ok(ReadPoint {
-                index,
-                time: self.clock.believed_time().await.unwrap_or_default(),
-                asked,
-            });
+            return Ok(ReadPoint { index, time: self.clock.times().await.unwrap_or_default(), asked });
         }
         let confirmed = self.context.raft.get_read_linearizer(ReadPolicy::ReadIndex);
         match timeout(ATTEMPT, confirmed).await {
             Ok(Ok(linearizer)) => {
                 let index = linearizer.read_log_id().index();
                 // Whoever leads no longer is not asked again for that: log time will do.
-                let time = self.clock.believed_time().await.unwrap_or_default();
+                let time = self.clock.times().await.unwrap_or_default();
                 Ok(ReadPoint { index, time, asked })
             }
             Ok(Err(error)) => {
@@ -111,8 +107,8 @@ impl ReadIndex {
         let asked = Instant::now();
         let request = timed(peer::ReadIndexRequest {}, deadline);
         let reply = client.read_index(request).await.map_err(|status| answer(&status))?;
-        let peer::ReadIndexReply { index, time_ms } = reply.into_inner();
-        Ok(ReadPoint { index, time: time_ms, asked })
+        let peer::ReadIndexReply { index, time_ms, ahead_ms } = reply.into_inner();
+        Ok(ReadPoint { index, time: Times { log: time_ms, day: time_ms.saturating_sub(ahead_ms) }, asked })
     }
 }
 

@@ -273,7 +273,9 @@ impl WritePath {
     }
 
     async fn propose_entry(&self, requests: &[Arc<Asked>]) -> Result<Vec<Outcome>, Error> {
-        let stamp = self.clock.stamp().await.ok_or_else(|| self.context.no_leader())?;
+        let newest_id_ms = requests.iter().map(|asked| asked.prepared.request.id.time_ms()).max();
+        let stamp =
+            self.clock.stamp(newest_id_ms.unwrap_or(0)).await.ok_or_else(|| self.context.no_leader())?;
         let payload = batch::join(&stamp, requests.iter().map(|asked| asked.prepared.bytes.as_slice()));
         let payload = Payload(aside_if(payload.len() > LONG_TO_PACK, || batch::pack(payload)));
         // Whether an entry without an answer will be committed is not known: asking again will tell.

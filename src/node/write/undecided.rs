@@ -7,18 +7,20 @@ use crate::ledger::outcome::Verdict;
 use crate::node::Error;
 use crate::node::ErrorKind;
 
-/// What a request is answered of which an earlier attempt had no answer. That its id is too old by now does not say
-/// that nothing was done.
+/// What a request is answered of which an earlier attempt had no answer. That its id is too old or too new at this
+/// attempt does not say that nothing was done, or will be.
 pub(super) fn after_an_attempt(result: Result<Outcome, Error>) -> Result<Outcome, Error> {
-    let expired = |verdict: &Verdict| {
-        matches!(verdict.as_ref().map_err(|rejection| &**rejection), Err(Rejection::RequestIdExpired { .. }))
-    };
-    match result {
-        Err(refused) => Err(refused.after_an_attempt()),
-        Ok(outcome) if expired(&outcome.verdict) => {
-            Err(Error::unavailable("its request id has expired").after_an_attempt())
+    let problem_of_id = |verdict: &Verdict| match verdict.as_ref().err().map(|rejection| &**rejection)? {
+        Rejection::RequestIdExpired { .. } => Some("its request id has expired"),
+        Rejection::Malformed(malformed) if malformed.field == "request_id" => {
+            Some("its request id is ahead of the ledger")
         }
-        decided => decided,
+        _ => None,
+    };
+    let outcome = result.map_err(Error::after_an_attempt)?;
+    match problem_of_id(&outcome.verdict) {
+        Some(problem) => Err(Error::unavailable(problem).after_an_attempt()),
+        None => Ok(outcome),
     }
 }
 
@@ -73,7 +75,8 @@ mod tests {
         let decided = |verdict| Ok(Outcome { revision: 7, replayed: false, verdict });
         let expired = Rejection::RequestIdExpired { oldest_accepted_ms: 1 };
         let no_room = Error::new(ErrorKind::NoRoom { node: 1, free_bytes: 0 }, "no room");
-        for refused in [decided(Err(Box::new(expired))), Err(no_room)] {
+        let ahead = Rejection::Malformed(crate::ledger::Malformed::new("request_id", "is ahead"));
+        for refused in [decided(Err(Box::new(expired))), decided(Err(Box::new(ahead))), Err(no_room)] {
             let told = after_an_attempt(refused).expect_err("nobody knows");
             assert_eq!(told.kind, ErrorKind::Unavailable);
             assert!(told.problem.contains("is unknown"), "{told}");

@@ -111,7 +111,10 @@ fn body(state: &State, event: &Event) -> String {
         Body::EventsCompacted { through, previous } => {
             format!("events up to {through} removed; up to {previous} they were before")
         }
-        Body::ClusterUpgraded { version, previous } => format!("cluster version {previous} → {version}"),
+        Body::ClusterUpgraded { version, previous, reopened_from_ms } => {
+            let reopened = reopened_from_ms.map(|ms| format!("; request ids reopened from {}", time(ms)));
+            format!("cluster version {previous} → {version}{}", reopened.unwrap_or_default())
+        }
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
         Body::Reserved(_)

@@ -126,7 +126,14 @@ impl Follower {
         let changes_nothing = matches!(event.body, Body::Rejected { .. } | Body::Unchanged { .. });
         for key in self.by_events.take_changed() {
             let is_account_of_the_request = matches!(key, RowKey::Ledger | RowKey::Request(_));
-            assert!(!changes_nothing || is_account_of_the_request, "{:?} changes {key:?}", event.body);
+            let opens_a_minute = key == RowKey::Globals
+                && matches!(self.by_events.row(key), Some(Row::Globals(globals))
+                    if globals.recent_minutes.values().last() == Some(&event.revision));
+            assert!(
+                !changes_nothing || is_account_of_the_request || opens_a_minute,
+                "{:?} changes {key:?}",
+                event.body
+            );
         }
     }
 

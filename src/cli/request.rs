@@ -1,0 +1,73 @@
+//! The request id of a verb, and the times that count from it. The clock of this machine may be wrong.
+
+use uuid::Uuid;
+
+use super::Context;
+use super::Failure;
+use super::times::Moment;
+use super::times::span_text;
+use super::times::utc;
+use crate::client::Client;
+use crate::client::ClientError;
+use crate::client::request_time_ms;
+use crate::client::v1;
+
+/// Log time may be this far ahead of the time of day through ordinary clock skew.
+const SKEW_MS: u64 = 60_000;
+
+impl Context<'_> {
+    /// Sends the command of the verb: under its id if that is settled, and else under one that the cluster accepts.
+    pub(super) async fn send<M: Clone, T>(
+        &self,
+        message: M,
+        send: impl AsyncFn(&Client, Uuid, M) -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
+        if self.is_id_settled {
+            return send(&self.client, self.request_id, message).await;
+        }
+        self.client.with_new_id(|id| send(&self.client, id, message.clone())).await
+    }
+
+    /// The id, for a command that is derived from it and so cannot have another later.
+    pub(super) async fn settle_request_id(&mut self) -> Result<Uuid, ClientError> {
+        if !self.is_id_settled {
+            self.request_id = self.client.new_request_id().await?;
+            self.is_id_settled = true;
+        }
+        Ok(self.request_id)
+    }
+
+    /// A time in a command; 0 for none. One like "+2h" counts from the time in the request id, so that a repeat is the
+    /// same command.
+    pub(super) async fn log_time_of(&mut self, moment: Option<Moment>) -> Result<u64, Failure> {
+        match moment {
+            None => Ok(0),
+            Some(Moment::At(ms)) => Ok(ms),
+            Some(moment @ Moment::In(_)) => {
+                if !self.is_id_settled {
+                    self.check_now_is_unambiguous().await?;
+                }
+                Ok(moment.ms(request_time_ms(self.settle_request_id().await?)))
+            }
+        }
+    }
+
+    /// While log time is ahead, "+2h" may be past already, and a change meant for later would be made at once.
+    async fn check_now_is_unambiguous(&self) -> Result<(), Failure> {
+        let time = match self.client.get_time(v1::GetTimeRequest {}).await {
+            Ok(time) => time,
+            // An older release.
+            Err(ClientError::Rejected { .. }) => return Ok(()),
+            Err(error) => return Err(error.into()),
+        };
+        match time.log_time_ms.saturating_sub(time.time_of_day_ms) {
+            0..=SKEW_MS => Ok(()),
+            ahead => Err(Failure::Usage(format!(
+                "log time is {} ahead of the clocks, so a time from now is ambiguous: give it in UTC, as a log time; \
+                 that is now {}",
+                span_text(ahead),
+                utc(time.log_time_ms)
+            ))),
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! The time of the cluster, for clients and for the commands that a node makes.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio::time::sleep;
+
+use super::Caller;
+use super::Failure;
+use super::Service;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Times;
+use crate::proto::v1;
+
+const TIME_POLL: Duration = Duration::from_millis(20);
+
+impl Service {
+    pub(super) async fn get_time(
+        &self,
+        caller: &Caller,
+        _: v1::GetTimeRequest,
+    ) -> Result<v1::GetTimeResponse, Failure> {
+        let times = self.leader_times(caller).await?;
+        let request_time_ms = times.for_request_id(&self.node.state());
+        Ok(v1::GetTimeResponse { request_time_ms, time_of_day_ms: times.day, log_time_ms: times.log })
+    }
+
+    /// A linearizable read of the time. A leader that has only just won or lost its term does not know it, and says 0.
+    pub(super) async fn leader_times(&self, caller: &Caller) -> Result<Times, Error> {
+        while Instant::now() < caller.deadline {
+            match self.node.leader_times(caller.deadline).await? {
+                Times { log: 0, .. } => sleep(TIME_POLL).await,
+                times => return Ok(times),
+            }
+        }
+        Err(Error::new(ErrorKind::Untried, "it was not tried: no leader knew the time before the deadline"))
+    }
+}
