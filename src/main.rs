@@ -6,6 +6,8 @@ mod dev;
 use std::io::Write;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering;
 
 use quorate::cli;
 use quorate::cli::Command;
@@ -22,6 +24,9 @@ use quorate::server;
 use quorate::server::ServerError;
 use quorate::store::rocks::RocksStore;
 use quorate::telemetry;
+use signal_hook::consts::SIGINT;
+use signal_hook::consts::SIGTERM;
+use signal_hook::flag::register_conditional_shutdown;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::SignalKind;
 use tokio::signal::unix::signal;
@@ -76,12 +81,19 @@ fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Completes at the first SIGINT or SIGTERM after this call.
+/// Completes at the first SIGINT or SIGTERM after this call. Until it is first polled the node is still opening its
+/// data, which blocks and can take long: a signal then ends the process at once, and the data is as safe as in a crash.
 fn stop_signal() -> Result<impl Future<Output = ()>, String> {
     let handler = |kind| signal(kind).map_err(|error| format!("listen for signals: {error}"));
     let mut interrupt = handler(SignalKind::interrupt())?;
     let mut terminate = handler(SignalKind::terminate())?;
+    let is_starting = Arc::new(AtomicBool::new(true));
+    for number in [SIGINT, SIGTERM] {
+        register_conditional_shutdown(number, 0, Arc::clone(&is_starting))
+            .map_err(|error| format!("listen for signals: {error}"))?;
+    }
     Ok(async move {
+        is_starting.store(false, Ordering::SeqCst);
         tokio::select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}

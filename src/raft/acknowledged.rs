@@ -1,9 +1,9 @@
 //! What the others have acknowledged to this node while it leads, and what this node is told that it has
 //! acknowledged itself.
 //!
-//! A node whose disk lost what it had synced has no way to know: its log is whole, only shorter. But its
-//! leader counts on what it was told, and is right to: with it entries are committed. So a leader says on
-//! every call how far the other has come, and one that has not come so far stops.
+//! A node whose whole data directory went back has no way to know: its high-water mark went back with its
+//! log. But its leader counts on what it was told, and is right to: with it entries are committed. So a leader
+//! says on every call how far the other has come, and one that has not come so far stops.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -38,6 +38,7 @@ use crate::store::Durability;
 use crate::store::LogStore;
 use crate::store::Space;
 use crate::store::StoreError;
+use crate::store::WITHOUT_QUORUM;
 
 /// How many bytes of entries stay in memory, not counting those that are not yet on disk.
 const CACHE_BYTES: usize = 16 << 20;
@@ -108,6 +109,19 @@ impl Log {
     /// Where it ends, with what is not yet on disk.
     pub fn last_index(&self) -> Option<u64> {
         self.shared().last.map(|last| last.index)
+    }
+
+    /// Fails unless the log takes over where a state that has `applied` so much ends. Entries are purged only after
+    /// the state has them durably, so a gap is a state that went back, as after the loss of its manifest's tail.
+    pub(super) fn check_follows(&self, applied: Option<u64>) -> Result<(), String> {
+        match self.shared().purged.map(|purged| purged.index) {
+            Some(purged) if applied < Some(purged) => Err(format!(
+                "this node's data is damaged: entries {} to {purged} are missing from its state and purged from its \
+                 log, so this node must be replaced; {WITHOUT_QUORUM}",
+                applied.map_or(0, |applied| applied + 1)
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// For whom this node has voted last.

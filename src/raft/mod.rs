@@ -100,6 +100,8 @@ pub async fn start(
         ..Default::default()
     };
     let config = config.validate().map_err(|error| StartError::Settings(error.to_string()))?;
+    let applied = state_machine.0.position().last_applied.map(|applied| applied.index);
+    log.check_follows(applied).map_err(StartError::Fatal)?;
     let snapshots = purge::Snapshots::default();
     let (tell, kept_from) = watch::channel(0);
     let network = network::Factory::new(peers, faults.clone(), log.end(), snapshots.clone(), kept_from);

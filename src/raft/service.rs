@@ -30,6 +30,7 @@ use crate::store::Received;
 use crate::store::SnapshotFile;
 use crate::store::SnapshotReceiver;
 use crate::store::StoreError;
+use crate::store::WITHOUT_QUORUM;
 
 /// Answers the consensus engines of the other nodes.
 pub struct RaftService {
@@ -58,7 +59,7 @@ impl RaftService {
         let last = last.map_or("is empty".to_owned(), |last| format!("ends with entry {last}"));
         let problem = format!(
             "this node's data is damaged: its log {last}, but it has acknowledged entry {told}; the disk has \
-             lost what was synced, and this node must be replaced; see docs/operations.md"
+             lost what was synced, and this node must be replaced; {WITHOUT_QUORUM}"
         );
         self.faults.report(&problem);
         Err(stopped(problem))

@@ -27,6 +27,10 @@ pub(crate) const NEWEST_FORMAT: u32 = 13;
 /// What has one of these numbers is read, too: it lacks only what is written since.
 const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
 
+/// What a message about damaged data says after "this node must be replaced", which takes a quorum.
+pub(crate) const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
+    or `quorate backup restore`; see docs/operations.md";
+
 /// A future that a store completes when the disk is done.
 pub type StoreFuture<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;
 
@@ -288,6 +292,7 @@ pub struct Opened {
 /// Opens the stores of a node; what stands behind it (a folder, a simulated disk) is its own
 /// matter.
 pub trait Store: Send + Sync + 'static {
-    /// Opens both, creating them when they are not there.
+    /// Opens both, creating them when they are not there. Fails when the log lacks a batch that was reported as
+    /// synced: others count on it.
     fn open(&self) -> Result<Opened, StoreError>;
 }

@@ -15,12 +15,17 @@ use crate::kind::Kind;
 /// How much of the end of a file is torn off at most.
 const TORN_BYTES: u64 = 4096;
 
+/// Of a write-ahead log: a fragment has a header, and does not cross a block.
+const BLOCK_BYTES: usize = 32 << 10;
+const HEADER_BYTES: usize = 7;
+
 /// Does it, and says what was done.
 pub fn inflict(kind: Kind, data_dir: &Path, random: &mut StdRng) -> String {
     let folders = instances(data_dir);
     let (log, state) = (&folders[0], &folders[1]);
     match kind {
         Kind::TornWal => tear(&newest(log, is_wal), random),
+        Kind::LostTail => lose_tail(&newest(log, is_wal), random),
         Kind::FlippedWal => flip(&newest(log, is_wal), random),
         Kind::FlippedTable => {
             let mut tables = files(state, |name| name.ends_with(".sst"));
@@ -73,6 +78,41 @@ fn tear(path: &Path, random: &mut StdRng) -> String {
     let torn = random.random_range(1..=length.min(TORN_BYTES));
     file.set_len(length - torn).expect("cut a file");
     format!("the last {torn} of {length} bytes of {} are gone", name(path))
+}
+
+/// Damages one of the last fragments in a way that no checksum shows: RocksDB alone would go on without it, or spin.
+fn lose_tail(path: &Path, random: &mut StdRng) -> String {
+    let mut content = fs::read(path).expect("read a file");
+    let mut headers = Vec::new();
+    let mut at = 0;
+    while let Some(header) = content.get(at..at + HEADER_BYTES) {
+        headers.push(at);
+        at += HEADER_BYTES + usize::from(u16::from_le_bytes([header[4], header[5]]));
+        if BLOCK_BYTES - at % BLOCK_BYTES < HEADER_BYTES {
+            at = at.next_multiple_of(BLOCK_BYTES);
+        }
+    }
+    let at = headers[headers.len().saturating_sub(random.random_range(1..=4))];
+    let what = match random.random_range(0..4) {
+        0 => {
+            fs::remove_file(path).expect("remove a file");
+            return format!("{} is gone", name(path));
+        }
+        1 => {
+            content.truncate(at);
+            "is cut off"
+        }
+        2 => {
+            content[at + 5] ^= 0x80;
+            "has a flipped length"
+        }
+        _ => {
+            content[at + 6] ^= 4;
+            "has a flipped type"
+        }
+    };
+    fs::write(path, content).expect("write a file");
+    format!("the record at byte {at} of {} {what}", name(path))
 }
 
 fn flip(path: &Path, random: &mut StdRng) -> String {

@@ -1,6 +1,7 @@
 //! How each kind of fault is made, and unmade.
 
 use std::fs;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use quorate::client::Client;
@@ -44,6 +45,7 @@ impl Arena {
             Kind::TornWal | Kind::FlippedWal | Kind::FlippedTable | Kind::FlippedManifest => {
                 self.damage(kind).await
             }
+            Kind::LostTail => self.lose_tail(kind).await,
             Kind::Snapshot => self.leave_behind().await,
             Kind::Transfer => self.transfer(kind).await,
             Kind::Replace => self.lose_disk().await,
@@ -193,6 +195,39 @@ impl Arena {
         (format!("{what}: {done}"), gap)
     }
 
+    /// The damaged node and the one that lags are a quorum, and the leader stays away until they have had their chance.
+    async fn lose_tail(&mut self, kind: Kind) -> (String, Duration) {
+        let lagging = self.victim(kind).await;
+        self.pulse.watch();
+        self.kill(lagging);
+        self.progress().await;
+        let (leader, at) = (self.cluster.leader().await, self.cluster.follower().await);
+        self.kill(leader);
+        self.kill(at);
+        let done = damage::inflict(kind, &self.cluster.nodes[at].data_dir, &mut self.random);
+        let before = self.cluster.nodes[at].log().len();
+        self.cluster.start_node(lagging);
+        self.cluster.start_node(at);
+        let node = &mut self.cluster.nodes[at];
+        let ended = eventually("a damaged node follows a leader or ends", async || match node.ended() {
+            Some(status) => Some(Some(status)),
+            None => node.status(false).await.filter(|status| status.leader_id != 0).map(|_| None),
+        })
+        .await;
+        match ended {
+            Some(status) => assert_refused(status, &node.log()[before..]),
+            None => self.progress().await,
+        }
+        self.cluster.start_node(leader);
+        self.progress().await;
+        let gap = self.pulse.longest();
+        if ended.is_none() {
+            return (format!("started, so it was never acknowledged: {done}"), gap);
+        }
+        self.replace(at).await;
+        (format!("refused and replaced: {done}"), gap)
+    }
+
     /// Starts a damaged node. It must come to what the others have, or end with a message that says
     /// what is wrong and what to do.
     async fn starts_or_refuses(&mut self, at: usize) -> bool {
@@ -208,11 +243,7 @@ impl Arena {
         })
         .await;
         let Some(status) = ended else { return false };
-        let said = node.log()[before..].to_owned();
-        assert_eq!(status.code(), Some(1), "a damaged node ended with {status}: {said}");
-        for word in REFUSALS {
-            assert!(said.contains(word), "a damaged node does not say {word:?}: {said}");
-        }
+        assert_refused(status, &node.log()[before..]);
         true
     }
 
@@ -297,6 +328,13 @@ impl Arena {
         .await;
         eventually("the new node is promoted", async || client.promote_node(new).await.ok()).await;
         (old, new)
+    }
+}
+
+fn assert_refused(status: ExitStatus, said: &str) {
+    assert_eq!(status.code(), Some(1), "a damaged node ended with {status}: {said}");
+    for word in REFUSALS {
+        assert!(said.contains(word), "a damaged node does not say {word:?}: {said}");
     }
 }
 

@@ -29,6 +29,8 @@ pub enum Kind {
     FullFollower,
     /// The end of the write-ahead log is missing.
     TornWal,
+    /// The last records of it are lost or unreadable while a third node lags and the leader is down.
+    LostTail,
     FlippedWal,
     FlippedTable,
     FlippedManifest,
@@ -63,7 +65,7 @@ pub enum Left {
 }
 
 impl Kind {
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::KillLeader,
         Self::KillFollower,
         Self::KillAll,
@@ -81,6 +83,7 @@ impl Kind {
         Self::FullLeader,
         Self::FullFollower,
         Self::TornWal,
+        Self::LostTail,
         Self::FlippedWal,
         Self::FlippedTable,
         Self::FlippedManifest,
@@ -109,6 +112,7 @@ impl Kind {
             Self::FullLeader => "full-leader",
             Self::FullFollower => "full-follower",
             Self::TornWal => "torn-wal",
+            Self::LostTail => "lost-tail",
             Self::FlippedWal => "flipped-wal",
             Self::FlippedTable => "flipped-table",
             Self::FlippedManifest => "flipped-manifest",
@@ -141,7 +145,7 @@ impl Kind {
     }
 
     pub fn left(self) -> Left {
-        if matches!(self, Self::KillAll | Self::Loss) { Left::Fewer } else { Left::Majority }
+        if matches!(self, Self::KillAll | Self::Loss | Self::LostTail) { Left::Fewer } else { Left::Majority }
     }
 
     /// Whether it happens to whoever leads; otherwise, of those that happen to one node, to one that

@@ -30,6 +30,7 @@ mod hostile;
 mod installs;
 mod kills;
 mod load;
+mod lost_tail;
 mod man;
 mod membership;
 mod misuse;
@@ -42,6 +43,8 @@ mod reads;
 mod snapshots;
 mod standard_clients;
 mod upgrade;
+#[path = "../store/wal.rs"]
+mod wal;
 mod watches;
 #[path = "../watching/mod.rs"]
 mod watching;

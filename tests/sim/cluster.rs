@@ -379,6 +379,16 @@ impl Cluster {
         self.hosts[node].stops.allow();
     }
 
+    /// A node that is down loses the last batch that its log has synced.
+    pub fn cut_log_tail(&mut self, node: usize) {
+        trace::line(format_args!("the log of {} loses its tail", HOSTS[node]));
+        let (now, host) = (self.sim.elapsed(), &mut self.hosts[node]);
+        assert!(host.disk.cut_log_tail(), "a member has synced something");
+        host.is_damaged = true;
+        host.stops.allow();
+        host.stops.demand(now);
+    }
+
     /// A node that is down gets an empty disk.
     pub fn lose_disk(&mut self, node: usize) {
         trace::line(format_args!("the disk of {} is lost", HOSTS[node]));

@@ -2,6 +2,8 @@
 //! in particular.
 
 mod contract;
+mod damage;
 mod rocks;
 mod simulated;
 mod support;
+mod wal;

@@ -213,3 +213,17 @@ async fn a_full_disk_takes_nothing_and_has_what_it_had() {
     assert_eq!(entries(&opened), 2);
     append(&opened.log, entry(2)).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_log_that_lost_a_synced_batch_does_not_open() {
+    let disk = Disk::new(5);
+    assert!(!disk.cut_log_tail(), "nothing was synced");
+    append(&open(&disk).log, entry(0)).await.unwrap();
+    disk.crash();
+    assert!(disk.cut_log_tail());
+    assert_eq!(disk.content(Space::Entries), []);
+    let refusal = SimulatedStore::new(Arc::clone(&disk)).open().err().expect("it is refused");
+    assert!(refusal.problem.contains("0 batches, but its high-water mark is 1"), "{refusal}");
+    disk.replace();
+    open(&disk);
+}

@@ -25,6 +25,7 @@ use super::explain::explain_open;
 use super::folder::DirectoryLock;
 use super::options;
 use super::options::Shared;
+use super::records;
 use crate::store::Batch;
 use crate::store::LOG_SPACES;
 use crate::store::Op;
@@ -107,6 +108,27 @@ pub(super) fn room_for(batch: &Batch) -> WriteBatch {
     WriteBatch::with_capacity_bytes(bytes.map(|bytes| bytes + BYTES_PER_CHANGE).sum::<usize>() + 12)
 }
 
+/// Keeps RocksDB from records that it would never return from. Those of the log have been through `recovery`.
+fn check_files(path: &Path, instance: Instance) -> Result<(), StoreError> {
+    let action = instance.open();
+    if instance == Instance::State && records::check_manifest(action, path)?.is_some() {
+        for wal in records::wals(action, path)? {
+            records::check(action, path, &wal)?;
+        }
+    }
+    Ok(())
+}
+
+/// The sequence number up to which the tables of the log at `path` have everything. Changes nothing, and looks for WALs
+/// in the folder `without_wals`.
+pub(super) fn flushed_sequence(path: &Path, without_wals: &Path, shared: &Shared) -> Result<u64, StoreError> {
+    let mut options = options::instance(Instance::Log, false, shared)?;
+    options.set_wal_dir(without_wals);
+    let db = DB::open_for_read_only(&options, path, false)
+        .map_err(|error| StoreError::new(Instance::Log.open(), explain_open(path, &error)))?;
+    Ok(db.latest_sequence_number())
+}
+
 /// An open instance.
 pub(super) struct Engine {
     // Closed before the lock is let go: fields are dropped in this order.
@@ -124,6 +146,7 @@ impl Engine {
         shared: &Shared,
         lock: Arc<DirectoryLock>,
     ) -> Result<Self, StoreError> {
+        check_files(path, instance)?;
         let options = options::instance(instance, create, shared)?;
         let db = DB::open_cf_descriptors(&options, path, options::columns(instance, shared)?)
             .map_err(|error| StoreError::new(instance.open(), explain_open(path, &error)))?;
@@ -137,6 +160,7 @@ impl Engine {
         shared: &Shared,
         lock: Arc<DirectoryLock>,
     ) -> Result<Self, StoreError> {
+        check_files(path, instance)?;
         let options = options::instance(instance, false, shared)?;
         let columns = options::columns(instance, shared)?;
         let db = DB::open_cf_descriptors_read_only(&options, path, columns, false)
@@ -147,6 +171,11 @@ impl Engine {
     /// Reads everything there is, as long as it may go on.
     pub(super) fn read_all(&self, may_go_on: &dyn Fn() -> bool) -> Result<(), StoreError> {
         self.scan_all(self.instance.spaces(), &mut |_, _| may_go_on())
+    }
+
+    /// The sequence number of the last change.
+    pub(super) fn sequence(&self) -> u64 {
+        self.db.latest_sequence_number()
     }
 
     pub(super) fn lock(&self) -> Arc<DirectoryLock> {

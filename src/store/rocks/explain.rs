@@ -10,6 +10,7 @@ use rocksdb::ErrorKind;
 
 use super::background::LOG;
 use crate::store::StoreError;
+use crate::store::WITHOUT_QUORUM;
 
 /// How the operating system says that nothing more fits: on the disk, into what this user may take of it,
 /// into a file. RocksDB tells an error of the system by its words alone.
@@ -62,8 +63,9 @@ pub(super) fn background(path: &Path, count: u64, reason: Option<&str>) -> Strin
     )
 }
 
-fn damaged(path: &Path, error: impl fmt::Display) -> String {
-    format!("{} is damaged: this node must be replaced ({error})", path.display())
+/// What is at `path` is not what was written.
+pub(super) fn damaged(path: &Path, error: impl fmt::Display) -> String {
+    format!("{} is damaged: this node must be replaced ({error}); {WITHOUT_QUORUM}", path.display())
 }
 
 fn system(path: &Path, error: &str) -> String {

@@ -82,10 +82,14 @@ pub(super) fn sync_folder(action: &'static str, path: &Path) -> Result<(), Store
 }
 
 /// Replaces the file at `path`: after a crash it has its old content or the new one, never a mix.
-pub(super) fn replace_file(action: &'static str, path: &Path, content: &str) -> Result<(), StoreError> {
+pub(super) fn replace_file(
+    action: &'static str,
+    path: &Path,
+    content: impl AsRef<[u8]>,
+) -> Result<(), StoreError> {
     let fresh = path.with_extension("new");
     let mut file = File::create(&fresh).map_err(failed(action, &fresh))?;
-    file.write_all(content.as_bytes()).map_err(failed(action, &fresh))?;
+    file.write_all(content.as_ref()).map_err(failed(action, &fresh))?;
     file.sync_all().map_err(failed(action, &fresh))?;
     fs::rename(&fresh, path).map_err(failed(action, path))?;
     sync_folder(action, path.parent().unwrap_or(Path::new(".")))
@@ -93,8 +97,9 @@ pub(super) fn replace_file(action: &'static str, path: &Path, content: &str) -> 
 
 /// The content of a small text file, or None when it is not there.
 pub(super) fn read_file(action: &'static str, path: &Path) -> Result<Option<String>, StoreError> {
-    match fs::read_to_string(path) {
-        Ok(content) => Ok(Some(content)),
+    match fs::read(path) {
+        // Damage is reported by who knows what it should say.
+        Ok(content) => Ok(Some(String::from_utf8_lossy(&content).into_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(failed(action, path)(error)),
     }

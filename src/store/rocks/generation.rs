@@ -7,6 +7,7 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
+use super::explain::damaged;
 use super::folder::read_file;
 use super::folder::remove_entries;
 use super::folder::replace_file;
@@ -60,11 +61,7 @@ pub(super) fn live(state_dir: &Path) -> Result<Option<GenerationId>, StoreError>
     match content.trim_end().parse() {
         Ok(id) => Ok(Some(id)),
         Err(()) => {
-            let problem = format!(
-                "{} is damaged: this node must be replaced (it names {:?})",
-                path.display(),
-                content.trim_end()
-            );
+            let problem = damaged(&path, format_args!("it names {:?}", content.trim_end()));
             Err(StoreError::new(ACTION, problem))
         }
     }
@@ -72,7 +69,7 @@ pub(super) fn live(state_dir: &Path) -> Result<Option<GenerationId>, StoreError>
 
 /// Makes `id` the live one, durably.
 pub(super) fn point_to(state_dir: &Path, id: GenerationId) -> Result<(), StoreError> {
-    replace_file("switch to the installed state", &state_dir.join(POINTER), &format!("{id}\n"))
+    replace_file("switch to the installed state", &state_dir.join(POINTER), format!("{id}\n"))
 }
 
 /// Removes what a crash left: snapshots half received, generations not yet or no longer live.

@@ -1,7 +1,7 @@
 //! The log store: one thread that writes, many that wait for it.
 //!
 //! All batches that arrive while the disk is busy are written together and synced once (group
-//! commit). Knows nothing of what an entry is.
+//! commit), and the high-water mark is raised before any of them is told. Knows nothing of what an entry is.
 
 use std::sync::Arc;
 use std::sync::mpsc;
@@ -13,6 +13,7 @@ use rocksdb::WriteOptions;
 
 use super::engine::Engine;
 use super::engine::room_for;
+use super::high_water::HighWater;
 use crate::store::Batch;
 use crate::store::Done;
 use crate::store::Durability;
@@ -41,7 +42,7 @@ pub(super) struct RocksLog {
 }
 
 impl RocksLog {
-    pub(super) fn start(engine: Engine) -> Result<Self, StoreError> {
+    pub(super) fn start(engine: Engine, high_water: HighWater) -> Result<Self, StoreError> {
         let engine = Arc::new(engine);
         let (queue, jobs) = mpsc::channel();
         #[allow(clippy::disallowed_methods)] // The one writer of this log; blocking is its work.
@@ -49,7 +50,7 @@ impl RocksLog {
             .name("log-writer".to_owned())
             .spawn({
                 let engine = Arc::clone(&engine);
-                move || run(&engine, &jobs)
+                move || run(&engine, high_water, &jobs)
             })
             .map_err(|error| StoreError::new("start the log writer", error))?;
         Ok(Self { engine, queue: Some(queue), writer: Some(writer) })
@@ -107,11 +108,11 @@ impl Drop for RocksLog {
     }
 }
 
-fn run(engine: &Engine, jobs: &mpsc::Receiver<Job>) {
+fn run(engine: &Engine, mut high_water: HighWater, jobs: &mpsc::Receiver<Job>) {
     let mut failure = None;
     while let Ok(first) = jobs.recv() {
         let (result, callbacks) = match &failure {
-            None => write_group(engine, first, jobs),
+            None => write_group(engine, &mut high_water, first, jobs),
             // What a failed sync left on disk is unknown: nothing may follow it.
             Some(error) => (Err(StoreError::clone(error)), vec![first.done]),
         };
@@ -127,6 +128,7 @@ fn run(engine: &Engine, jobs: &mpsc::Receiver<Job>) {
 /// Writes `first` and what else is waiting as one, and returns whom to tell how it went.
 fn write_group(
     engine: &Engine,
+    high_water: &mut HighWater,
     first: Job,
     jobs: &mpsc::Receiver<Job>,
 ) -> (Result<(), StoreError>, Vec<Done>) {
@@ -144,6 +146,9 @@ fn write_group(
     }
     let mut options = WriteOptions::default();
     options.set_sync(synced);
-    let result = engine.write(group, &options).and_then(|()| engine.check_background(APPEND));
+    let mut result = engine.write(group, &options).and_then(|()| engine.check_background(APPEND));
+    if synced {
+        result = result.and_then(|()| high_water.raise(engine.sequence()));
+    }
     (result, callbacks)
 }

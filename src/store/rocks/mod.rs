@@ -4,7 +4,10 @@
 //! LOCK                  held by the process that uses the directory
 //! FORMAT                the layout, and the rules by which what is there was decided; written last when the
 //!                       directory is made
+//! HIGH_WATER            how far the log may have been acknowledged
 //! log/                  the log: meta, entries; WAL on
+//! log/HAS_HIGH_WATER    says that the mark has to be there
+//! log.damaged/          the log as it was before it was salvaged
 //! state/POINTER         names the live generation
 //! state/generation-N/   the state: its meta and all other spaces; no WAL
 //! state/incoming-N/     a snapshot that is being received
@@ -19,9 +22,13 @@ mod explain;
 mod folder;
 mod fullfsync;
 mod generation;
+mod high_water;
 mod log;
 mod medium;
 mod options;
+mod records;
+mod recovery;
+mod salvage;
 mod snapshot;
 mod state;
 mod threads;
@@ -37,9 +44,13 @@ use self::engine::Engine;
 use self::engine::Instance;
 use self::explain::failed;
 use self::folder::DirectoryLock;
+use self::high_water::Found;
+use self::high_water::HighWater;
 use self::log::RocksLog;
 use self::medium::Disk;
 use self::options::Shared;
+use self::recovery::Survey;
+use self::salvage::OnLoss;
 use self::state::RocksState;
 use super::FORMAT;
 use super::FORMATS_BEFORE;
@@ -74,27 +85,46 @@ impl RocksStore {
     pub fn on_files(self, files: Env) -> Self {
         Self { files: Some(files), ..self }
     }
-}
 
-impl Store for RocksStore {
-    fn open(&self) -> Result<Opened, StoreError> {
+    /// Opens both stores, and says what the log has lost.
+    fn open_with(&self, on_loss: OnLoss) -> Result<(Opened, Option<String>), StoreError> {
         fullfsync::warn_if_missing();
         let data_dir = &self.data_dir;
         fs::create_dir_all(data_dir).map_err(failed(OPEN, data_dir))?;
         let lock = DirectoryLock::take(data_dir)?;
-        let format = format_of(data_dir)?;
-        let create = format.is_none();
+        let (format, found) = (format_of(data_dir)?, Found::read(data_dir)?);
+        let create = format.is_none() && !found.has_data();
         let shared = Shared::new(self.files.clone());
+
+        let survey = Survey::of(data_dir, create, &shared)?;
+        let loss = survey.loss(found);
+        match (&loss, on_loss) {
+            (None, _) => {}
+            (Some(loss), OnLoss::Refuse) => return Err(survey.refusal(loss)),
+            (Some(_), OnLoss::Salvage) => salvage::prepare(data_dir, found)?,
+        }
+        survey.cut_tails()?;
         let log = Engine::open(&data_dir.join("log"), Instance::Log, create, &shared, Arc::clone(&lock))?;
+        let mut high_water = HighWater::new(data_dir, survey.mark_of(&log)?);
+        if loss.is_none() {
+            high_water.raise(log.sequence())?;
+        }
+
         let state = RocksState::open(data_dir, create, shared, lock)?;
         // Nothing is written of what an older program would not know before this is.
         if format < Some(FORMAT) {
             complete(data_dir)?;
         }
-        let (log, state) = (Arc::new(RocksLog::start(log)?), Arc::new(state));
+        let (log, state) = (Arc::new(RocksLog::start(log, high_water)?), Arc::new(state));
         let (data_dir, watched) = (data_dir.clone(), (Arc::downgrade(&log), Arc::downgrade(&state)));
         let medium = Arc::new(Disk { data_dir, log: watched.0, state: watched.1 });
-        Ok(Opened { log, state, medium })
+        Ok((Opened { log, state, medium }, loss))
+    }
+}
+
+impl Store for RocksStore {
+    fn open(&self) -> Result<Opened, StoreError> {
+        self.open_with(OnLoss::Refuse).map(|(opened, _)| opened)
     }
 }
 
@@ -118,11 +148,11 @@ fn raise_format(data_dir: &Path, format: u32) -> Result<(), StoreError> {
     if format_of(data_dir)? >= Some(format) {
         return Ok(());
     }
-    folder::replace_file("raise the storage format", &data_dir.join("FORMAT"), &name_of(format))
+    folder::replace_file("raise the storage format", &data_dir.join("FORMAT"), name_of(format))
 }
 
 fn complete(data_dir: &Path) -> Result<(), StoreError> {
-    folder::replace_file(OPEN, &data_dir.join("FORMAT"), &name_of(FORMAT))?;
+    folder::replace_file(OPEN, &data_dir.join("FORMAT"), name_of(FORMAT))?;
     // The directory itself may be new.
     let absolute = fs::canonicalize(data_dir).map_err(failed(OPEN, data_dir))?;
     match absolute.parent() {

@@ -59,8 +59,8 @@ pub(super) fn instance(which: Instance, create: bool, shared: &Shared) -> Result
     options.create_missing_column_families(create);
     options.set_paranoid_checks(true);
     // The default mode stops at the first bad record and forgets, silently, all that come after.
-    // This one forgives only what looks like a write cut short. A damaged length in the last 32 KiB
-    // block looks like that too; no mode that survives a real torn write can tell the two apart.
+    // This one forgives only what looks like a write cut short. So does some damage, which `recovery`
+    // tells apart before RocksDB reads a WAL.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_max_background_jobs(2);
     options.set_max_open_files(256);
@@ -70,11 +70,12 @@ pub(super) fn instance(which: Instance, create: bool, shared: &Shared) -> Result
     options.set_log_level(LogLevel::Warn);
     options.set_stats_dump_period_sec(0);
     options.set_stats_persist_period_sec(0);
-    match which {
-        // Meta is written rarely, so its memtable would pin every WAL since; this flushes it.
-        Instance::Log => options.set_max_total_wal_size(128 * MIB as u64),
-        // Without a WAL this is what makes the state on disk one moment of all spaces.
-        Instance::State => options.set_atomic_flush(true),
+    // The tables are one moment of all spaces. The state has no WAL to make them so; of the log, one sequence number
+    // then says where the WALs have to take over.
+    options.set_atomic_flush(true);
+    if which == Instance::Log {
+        // Bounds what a start replays.
+        options.set_max_total_wal_size(128 * MIB as u64);
     }
     Ok(options)
 }

@@ -20,6 +20,7 @@ use rocksdb::WriteOptions;
 use super::engine::Engine;
 use super::engine::Instance;
 use super::engine::room_for;
+use super::explain::damaged;
 use super::explain::failed;
 use super::folder::DirectoryLock;
 use super::folder::TemporaryFolder;
@@ -90,10 +91,7 @@ impl RocksState {
         }
         let pointed = generation::live(&state_dir)?;
         if pointed.is_none() && !create {
-            let problem = format!(
-                "{} is damaged: this node must be replaced (nothing says which folder is live)",
-                state_dir.display()
-            );
+            let problem = damaged(&state_dir, "nothing says which folder is live");
             return Err(StoreError::new(OPEN, problem));
         }
         let id = pointed.unwrap_or(GenerationId::FIRST);

@@ -29,6 +29,7 @@ use crate::store::LOG_SPACES;
 use crate::store::STATE_SPACES;
 use crate::store::Space;
 use crate::store::StoreError;
+use crate::store::WITHOUT_QUORUM;
 
 /// How much is free when nobody said otherwise: what is written takes nothing of it.
 const SIZE_BYTES: u64 = 1 << 40;
@@ -92,6 +93,8 @@ struct Inner {
     free_bytes: u64,
     process: ProcessId,
     log: Medium,
+    /// How many batches of the log may have been acknowledged. Kept apart from it.
+    high_water: u64,
     state: Medium,
     queue: VecDeque<Queued>,
     /// Whether a task is at work on the queue.
@@ -112,6 +115,7 @@ impl Disk {
                 free_bytes: SIZE_BYTES,
                 process: ProcessId(0),
                 log: Medium::new("append to the log", &LOG_SPACES),
+                high_water: 0,
                 state: Medium::new("write the state", &STATE_SPACES),
                 queue: VecDeque::new(),
                 writing: false,
@@ -155,11 +159,21 @@ impl Disk {
         media.into_iter().find_map(|medium| medium.flip_bit(random))
     }
 
+    /// The log of a node that is down loses its last synced batch and all after it, as when the tail of a WAL is cut
+    /// off: no checksum is wrong, only the high-water mark tells. False when nothing was synced yet.
+    pub fn cut_log_tail(&self) -> bool {
+        let mut inner = self.lock();
+        let Some(kept) = inner.high_water.checked_sub(1) else { return false };
+        inner.log.cut_tail(kept);
+        true
+    }
+
     /// The disk is replaced by an empty one. The process that had it open is dead.
     pub fn replace(&self) {
         let mut inner = self.lock();
         let queue = inner.end_process();
         inner.log = Medium::new(inner.log.writing, &LOG_SPACES);
+        inner.high_water = 0;
         inner.state = Medium::new(inner.state.writing, &STATE_SPACES);
         drop(inner);
         drop(queue);
@@ -201,6 +215,20 @@ impl Disk {
         drop(inner);
         drop(queue);
         lost
+    }
+
+    /// Fails when the log lacks what may have been acknowledged.
+    pub(super) fn check_high_water(&self) -> Result<(), StoreError> {
+        let Inner { log, high_water, .. } = &*self.lock();
+        if log.written >= *high_water {
+            return Ok(());
+        }
+        let problem = format!(
+            "it is damaged: this node must be replaced (it has {} batches, but its high-water mark is {high_water}); \
+             {WITHOUT_QUORUM}",
+            log.written
+        );
+        Err(StoreError::new("open the log", problem))
     }
 
     pub(super) fn start_process(&self) -> ProcessId {
@@ -248,7 +276,7 @@ impl Disk {
         };
         let full = inner.meet(Defect::Full, "append to the log").err();
         let failed = group.latency.and_then(|_| inner.meet(Defect::SyncFails, "sync the log").err());
-        let Inner { random, log, queue, log_failure, .. } = &mut *inner;
+        let Inner { random, log, queue, log_failure, high_water, .. } = &mut *inner;
         if log_failure.is_none() {
             *log_failure = full;
         }
@@ -271,6 +299,7 @@ impl Disk {
             }
             let late = if planted(Bug::AcknowledgeBeforeSync) { results.len() as u64 } else { 0 };
             log.sync(log.written - late);
+            *high_water = log.written;
         }
         results
     }

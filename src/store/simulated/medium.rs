@@ -112,6 +112,17 @@ impl Medium {
         lost
     }
 
+    /// Only the first `kept` batches count as written. Batches are not kept once they are durable, so the newest entry
+    /// stands for what the others held.
+    pub(super) fn cut_tail(&mut self, kept: u64) {
+        if let Some(entries) = self.durable.get_mut(&Space::Entries) {
+            Arc::make_mut(entries).pop_last();
+        }
+        self.unsynced.clear();
+        self.visible = self.durable.clone();
+        self.written = kept;
+    }
+
     /// Flips a bit of one value that is durable and not about to be written again; says which.
     pub(super) fn flip_bit(&mut self, random: &mut SplitMix) -> Option<String> {
         let durable: Vec<(Space, &Vec<u8>, &Bytes)> = self

@@ -60,6 +60,7 @@ impl Store for SimulatedStore {
     /// kill: its handles fail, and what it did not hand to the disk is lost.
     fn open(&self) -> Result<Opened, StoreError> {
         let process = self.disk.start_process();
+        self.disk.check_high_water()?;
         let log = SimulatedLog { disk: Arc::clone(&self.disk), process };
         let state = SimulatedState { disk: Arc::clone(&self.disk), process };
         let medium = SimulatedMedium { disk: Arc::clone(&self.disk), process };

@@ -80,6 +80,8 @@ pub enum Fault {
     AllDisksAreNearlyFull,
     /// One bit of what a node has stored is another one.
     BitFlips,
+    /// While one follower lags, the other loses the tail of its log, and the leader its power.
+    LogTailIsLost,
     /// A node comes back with an empty disk.
     DiskIsLost,
     /// Two nodes join while a follower is down, and leave while the leader changes.
@@ -94,7 +96,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub const ALL: [Self; 36] = [
+    pub const ALL: [Self; 37] = [
         Self::LeaderLosesPower,
         Self::FollowerLosesPower,
         Self::AllLosePower,
@@ -125,6 +127,7 @@ impl Fault {
         Self::LeaderDiskIsNearlyFull,
         Self::AllDisksAreNearlyFull,
         Self::BitFlips,
+        Self::LogTailIsLost,
         Self::DiskIsLost,
         Self::MembersChange,
         Self::LeadershipMoves,
@@ -166,6 +169,7 @@ impl Fault {
             | Self::PowerLossDuringPartition
             | Self::PowerLossDuringCatchUp
             | Self::AllAreKilled
+            | Self::LogTailIsLost
             | Self::AllDisksAreNearlyFull
             | Self::LinksLoseMessages
             | Self::LinksAreSlow
@@ -180,7 +184,7 @@ impl Fault {
     /// How many nodes with new ids it takes.
     pub fn new_hosts(self) -> usize {
         match self {
-            Self::BitFlips | Self::DiskIsLost => 1,
+            Self::BitFlips | Self::LogTailIsLost | Self::DiskIsLost => 1,
             Self::MembersChange => 2,
             _ => 0,
         }

@@ -68,6 +68,7 @@ pub enum Action {
     Break(usize, Defect),
     NearlyFill(usize),
     FlipBit(usize),
+    CutLogTail(usize),
     LoseDisk(usize),
     /// Ends everything that lasts, and starts whoever is down.
     Heal,
@@ -100,6 +101,7 @@ impl Action {
             Self::Break(node, defect) => cluster.break_disk(node, defect),
             Self::NearlyFill(node) => cluster.nearly_fill(node),
             Self::FlipBit(node) => cluster.flip_bit(node),
+            Self::CutLogTail(node) => cluster.cut_log_tail(node),
             Self::LoseDisk(node) => cluster.lose_disk(node),
             Self::Heal => cluster.heal(),
             Self::Replace(node) => {
@@ -210,6 +212,7 @@ impl Script<'_> {
                 let node = if self.random.random() { leader } else { follower };
                 self.replaced([Action::FlipBit(node), Action::CutPower(node)], node)
             }
+            Fault::LogTailIsLost => self.lost_tail(leader, follower),
             Fault::DiskIsLost => {
                 self.replaced([Action::CutPower(follower), Action::LoseDisk(follower)], follower)
             }
@@ -290,6 +293,17 @@ impl Script<'_> {
         script.push_back((BOOT, Action::Heal));
         script.push_back((self.ms(REPLACED_MS), Action::Replace(node)));
         script.push_back((Duration::ZERO, Action::AwaitOperator));
+        script
+    }
+
+    /// The damaged node and those that lag would be a quorum without the last entries.
+    fn lost_tail(&mut self, leader: usize, follower: usize) -> VecDeque<(Duration, Action)> {
+        let members = self.cluster.members().borrow().clone();
+        let others = members.iter().filter(|node| ![leader, follower].contains(node));
+        let mut script: VecDeque<_> =
+            others.take(members.len() / 2).map(|node| (Duration::ZERO, Action::CutPower(*node))).collect();
+        script.push_back((self.ms(LASTING_MS), Action::CutPower(leader)));
+        script.extend(self.replaced([Action::CutPower(follower), Action::CutLogTail(follower)], follower));
         script
     }
 

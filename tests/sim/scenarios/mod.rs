@@ -145,6 +145,14 @@ pub const ALL: &[Scenario] = &[
         change: as_it_is,
     },
     Scenario {
+        name: "who_lost_the_tail_of_its_log_does_not_vote",
+        about: "a follower that had lost its last entry elected one that lagged, and an acknowledged command was gone",
+        seed: 27,
+        nodes: 3,
+        faults: &[Fault::LogTailIsLost],
+        change: as_it_is,
+    },
+    Scenario {
         name: "everybody_loses_power_on_slow_disks",
         about: "all nodes lose what was not synced, again and again, while syncs take as long as heartbeats",
         seed: 25,
