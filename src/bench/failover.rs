@@ -82,7 +82,8 @@ fn clients(plan: &Plan, cluster: &Cluster) -> Result<Vec<Client>, BenchError> {
     let options = ClientOptions { timeout: PATIENCE, ..plan.client.clone() };
     let endpoints = cluster.endpoints();
     let rotated = (0..endpoints.len()).map(|first| [&endpoints[first..], &endpoints[..first]].concat());
-    let made = rotated.map(|endpoints| Client::new(&endpoints, options.clone()));
+    let made = rotated
+        .map(|endpoints| Client::new(&endpoints, options.clone()).map(|client| client.without_discovery()));
     made.collect::<Result<_, _>>().map_err(BenchError::client("make a client"))
 }
 

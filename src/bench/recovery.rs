@@ -180,7 +180,8 @@ async fn serves(cluster: &mut Cluster, node: usize, tree: &Tree) -> Result<Insta
         cluster.must_run(node)?;
         // A client waits between its tries, which would count: one is made when somebody listens.
         if tokio::net::TcpStream::connect(&address).await.is_ok() {
-            let client = Client::new(std::slice::from_ref(&address), options.clone());
+            let client = Client::new(std::slice::from_ref(&address), options.clone())
+                .map(|client| client.without_discovery());
             let client = client.map_err(BenchError::client("ask a node that was started"))?;
             if client.get_quota(tree.root(), RESOURCE).await.is_ok() {
                 return Ok(Instant::now());

@@ -97,7 +97,9 @@ impl Site {
     fn client_from(&self, first: usize, options: &ClientOptions) -> Result<Client, BenchError> {
         let (before, after) = self.nodes.split_at(first);
         let endpoints: Vec<String> = after.iter().chain(before).map(|node| node.address.clone()).collect();
-        Client::new(&endpoints, options.clone()).map_err(BenchError::client("make a client"))
+        Client::new(&endpoints, options.clone())
+            .map(|client| client.without_discovery())
+            .map_err(BenchError::client("make a client"))
     }
 
     /// Who is asked, for people.

@@ -164,7 +164,9 @@ impl Cluster {
     pub(super) fn client_from(&self, at: usize, options: &ClientOptions) -> Result<Client, BenchError> {
         let mut endpoints = self.endpoints();
         endpoints.rotate_left(at);
-        Client::new(&endpoints, options.clone()).map_err(BenchError::client("make a client"))
+        Client::new(&endpoints, options.clone())
+            .map(|client| client.without_discovery())
+            .map_err(BenchError::client("make a client"))
     }
 
     /// Stops the nodes, and says what is left of them.
@@ -192,7 +194,9 @@ impl Cluster {
         // A node that is not there yet is asked again here, not in the client.
         let timeout = Duration::from_secs(5);
         let options = ClientOptions { timeout, try_timeout: timeout, ..ClientOptions::default() };
-        Client::new(&endpoints, options).map_err(BenchError::client("ask a node that was started"))
+        Client::new(&endpoints, options)
+            .map(|client| client.without_discovery())
+            .map_err(BenchError::client("ask a node that was started"))
     }
 
     /// Waits until a node says something of itself.

@@ -36,6 +36,10 @@ pub enum ClusterCommand {
     Promote(NodeArgs),
     /// Take a node out for good; its id must never be used again
     Remove(NodeArgs),
+    /// Give a member new addresses, once it runs there with its data
+    Move(MoveArgs),
+    /// List the members and their addresses, as the node asked knows them
+    Members,
     /// Make a node the leader
     Transfer(NodeArgs),
     /// Make the node asked take a snapshot now
@@ -62,6 +66,40 @@ pub struct AddArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("addresses").required(true).multiple(true))]
+pub struct MoveArgs {
+    /// The id of the node
+    #[arg(value_name = "NODE")]
+    node_id: u64,
+    /// The new host:port for clients
+    #[arg(long, value_name = "HOST:PORT", group = "addresses")]
+    client_address: Option<String>,
+    /// The new host:port for the other nodes
+    #[arg(long, value_name = "HOST:PORT", group = "addresses")]
+    peer_address: Option<String>,
+    /// Do not wait for voters that are down; only if the process at the old address is certainly gone
+    #[arg(long)]
+    force: bool,
+}
+
+impl MoveArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let request = v1::MoveNodeRequest {
+            node_id: self.node_id,
+            client_address: self.client_address.unwrap_or_default(),
+            peer_address: self.peer_address.unwrap_or_default(),
+            force: self.force,
+        };
+        let response = context.client.move_node(request).await?;
+        Ok(context.output.show(&response, |response| {
+            let v1::Member { node_id, client_address, peer_address, .. } =
+                response.member.clone().unwrap_or_default();
+            format!("moved: node {node_id} to {client_address} for clients and {peer_address} for peers")
+        })?)
+    }
+}
+
+#[derive(Debug, Args)]
 pub struct NodeArgs {
     /// The id of the node
     #[arg(value_name = "NODE")]
@@ -73,7 +111,11 @@ impl ClusterCommand {
     pub(super) fn is_long(&self) -> bool {
         matches!(
             self,
-            Self::Status { no_digest: false } | Self::Snapshot | Self::Init { .. } | Self::Upgrade { .. }
+            Self::Status { no_digest: false }
+                | Self::Snapshot
+                | Self::Init { .. }
+                | Self::Move(_)
+                | Self::Upgrade { .. }
         )
     }
 
@@ -110,6 +152,11 @@ impl ClusterCommand {
             Self::Remove(NodeArgs { node_id }) => {
                 (client.remove_node(node_id).await?, format!("removed: node {node_id}"))
             }
+            Self::Move(arguments) => return arguments.run(context).await,
+            Self::Members => {
+                let response = client.list_members(v1::ListMembersRequest {}).await?;
+                return Ok(context.output.show(&response, members)?);
+            }
             Self::Transfer(NodeArgs { node_id }) => {
                 (client.transfer_leadership(node_id).await?, format!("transferred: to node {node_id}"))
             }
@@ -137,6 +184,13 @@ impl ClusterCommand {
 fn formed(response: &v1::InitializeResponse) -> String {
     let members: Vec<String> = response.members.iter().map(|member| member.node_id.to_string()).collect();
     format!("formed: a cluster of nodes {}", members.join(", "))
+}
+
+fn members(response: &v1::ListMembersResponse) -> String {
+    let row = |member: &v1::Member| {
+        vec![member.node_id.to_string(), member.client_address.clone(), member.peer_address.clone()]
+    };
+    table(&["#node", "client address", "peer address"], response.members.iter().map(row))
 }
 
 fn upgraded(response: &v1::UpgradeClusterResponse) -> String {
@@ -182,10 +236,21 @@ fn nodes(nodes: &[v1::NodeStatus]) -> String {
     // One that was cut off may think that it still leads, at an older term.
     let leaders = nodes.iter().filter(|node| node.role() == v1::Role::Leader);
     let leader = leaders.max_by_key(|node| node.term);
-    table(&headers, nodes.iter().map(|node| node_row(node, leader)))
+    table(&headers, nodes.iter().map(|node| node_row(node, leader, &problems(node, nodes))))
 }
 
-fn node_row(node: &v1::NodeStatus, leader: Option<&v1::NodeStatus>) -> Vec<String> {
+/// With the problems of its links, but for those to nodes whose own rows say that they are unreachable.
+fn problems(node: &v1::NodeStatus, all: &[v1::NodeStatus]) -> String {
+    let unreachable = all.iter().filter(|node| node.role() == v1::Role::Unreachable);
+    let is_told =
+        |id| unreachable.clone().any(|node| node.member.as_ref().is_some_and(|it| it.node_id == id));
+    let links =
+        node.link_problems.iter().filter(|link| !is_told(link.node_id)).map(|link| link.problem.as_str());
+    let all = [node.problem.as_str()].into_iter().chain(links).filter(|problem| !problem.is_empty());
+    all.collect::<Vec<_>>().join("; ")
+}
+
+fn node_row(node: &v1::NodeStatus, leader: Option<&v1::NodeStatus>, problems: &str) -> Vec<String> {
     let member = node.member.as_ref();
     // Of a node that does not answer nothing is known, and zeros would say otherwise.
     let known = (node.role() != v1::Role::Unreachable).then_some(node);
@@ -206,7 +271,7 @@ fn node_row(node: &v1::NodeStatus, leader: Option<&v1::NodeStatus>) -> Vec<Strin
         or_dash(Some(node.cluster_version).filter(|version| *version > 0)),
         or_dash(Some(node.max_cluster_version).filter(|version| *version > 0)),
         text_or_dash(&node.version),
-        text_or_dash(&node.problem),
+        text_or_dash(problems),
     ]
 }
 
@@ -285,6 +350,15 @@ mod tests {
         let text = nodes(&[node(1, v1::Role::Leader, 3, 90), gone]);
         assert_eq!(row(&text, 2)[2..11], ["unreachable", "-", "-", "-", "-", "-", "-", "-", "-"]);
         assert!(text.ends_with("no answer within 1s"), "{text}");
+    }
+
+    #[test]
+    fn a_broken_link_is_shown_unless_the_other_node_is_unreachable_anyway() {
+        let link = |node_id| v1::LinkProblem { node_id, problem: format!("cannot reach node {node_id}") };
+        let one =
+            v1::NodeStatus { link_problems: vec![link(2), link(3)], ..node(1, v1::Role::Leader, 3, 90) };
+        let text = nodes(&[one, node(2, v1::Role::Follower, 3, 90), node(3, v1::Role::Unreachable, 0, 0)]);
+        assert!(text.contains("cannot reach node 2") && !text.contains("cannot reach node 3"), "{text}");
     }
 
     #[test]

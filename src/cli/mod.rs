@@ -268,6 +268,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
         seed: None,
     };
     let client = Client::new(&global.endpoints, options)?;
+    let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
     let request_id = global.request_id.unwrap_or_else(new_request_id);
     let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), output };
     match command {
@@ -302,7 +303,20 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
     }
 }
 
+fn discovery_is_on() -> Result<bool, Failure> {
+    match std::env::var_os("QUORATE_DISCOVERY").unwrap_or_default().to_string_lossy().as_ref() {
+        "" | "on" => Ok(true),
+        "off" => Ok(false),
+        other => Err(Failure::Usage(format!("QUORATE_DISCOVERY is {other:?}: write on or off"))),
+    }
+}
+
 impl Command {
+    /// Whether members may come and go meanwhile. The other verbs end before they would have discovered any.
+    fn runs_long(&self) -> bool {
+        matches!(self, Self::Events(_) | Self::Batch(_))
+    }
+
     fn has_request_id(&self) -> bool {
         match self {
             Self::Apply(_) => true,

@@ -8,6 +8,8 @@
 //! repeat returns the first outcome instead of taking effect again.
 
 mod cluster_time;
+mod connection;
+mod discovery;
 mod error;
 mod identity;
 mod methods;
@@ -17,6 +19,7 @@ mod retry;
 mod window;
 
 use std::sync::Arc;
+use std::sync::Once;
 use std::time::Duration;
 
 use tonic::metadata::Ascii;
@@ -24,6 +27,7 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 
 use self::cluster_time::ClusterTime;
+pub use self::connection::channel_settings;
 pub use self::error::ClientError;
 pub use self::error::code_name;
 pub use self::error::rejection_of;
@@ -35,7 +39,6 @@ pub use self::identity::request_time_ms;
 pub use self::methods::Submission;
 pub use self::methods::Watcher;
 use self::nodes::Nodes;
-pub use self::nodes::channel_settings;
 pub use self::read::Read;
 use self::retry::Jitter;
 use self::window::Window;
@@ -88,11 +91,15 @@ impl Default for ClientOptions {
 pub struct Client {
     inner: Arc<Inner>,
     read: Read,
+    /// Whether it may fall back on members that it was not given.
+    discovers: bool,
 }
 
 #[derive(Debug)]
 struct Inner {
     nodes: Nodes,
+    /// Starts the task that learns the members.
+    discovery: Once,
     actor: Option<MetadataValue<Ascii>>,
     reason: Option<MetadataValue<Ascii>>,
     timeout: Duration,
@@ -104,7 +111,8 @@ struct Inner {
 
 impl Client {
     /// A client of the nodes at `endpoints` (`host:port`), any of which it may talk to. Connects
-    /// when it is first used, not here.
+    /// when it is first used, not here. When they fail it falls back on the other members: see
+    /// [`Client::without_discovery`].
     ///
     /// # Errors
     ///
@@ -114,7 +122,7 @@ impl Client {
     }
 
     /// A client over channels that the caller made, each with the name to show for its node: for
-    /// sockets that are not the operating system's. See [`channel_settings`].
+    /// sockets that are not the operating system's. See [`channel_settings`]. It discovers no other members.
     ///
     /// # Errors
     ///
@@ -123,7 +131,7 @@ impl Client {
         channels: Vec<(String, Channel)>,
         options: ClientOptions,
     ) -> Result<Self, ClientError> {
-        Self::over(Nodes::from_channels(channels)?, options)
+        Ok(Self::over(Nodes::from_channels(channels)?, options)?.without_discovery())
     }
 
     fn over(nodes: Nodes, options: ClientOptions) -> Result<Self, ClientError> {
@@ -135,6 +143,7 @@ impl Client {
         let ClientOptions { timeout, try_timeout, .. } = options;
         let inner = Arc::new(Inner {
             nodes,
+            discovery: Once::new(),
             actor,
             reason,
             timeout,
@@ -143,13 +152,13 @@ impl Client {
             window: Window::new(try_timeout),
             time: ClusterTime::default(),
         });
-        Ok(Self { inner, read: Read::default() })
+        Ok(Self { inner, read: Read::default(), discovers: true })
     }
 
     /// The node that answered last, and that the next call asks first.
     pub fn endpoint(&self) -> &str {
         let nodes = &self.inner.nodes;
-        nodes.address(nodes.current())
+        nodes.address(if self.discovers { nodes.current() } else { nodes.current_given() })
     }
 }
 

@@ -1,197 +1,203 @@
-//! The nodes a client may talk to: their addresses, their cached channels, and which one is asked
-//! next.
+//! The nodes a client may talk to, and which one is asked next: those that it was given, and as a fallback the
+//! members that it has discovered.
 //!
 //! Knows nothing of what is sent over a channel or why a node failed.
 
+use std::iter::successors;
 use std::sync::Arc;
+use std::sync::Mutex;
+use std::sync::MutexGuard;
 use std::sync::OnceLock;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use hyper_util::client::legacy::connect::HttpConnector;
+use tokio::sync::Notify;
 use tonic::transport::Channel;
-use tonic::transport::Endpoint;
-use tower::ServiceExt as _;
 
 use super::ClientError;
+use super::connection::Connection;
+use super::connection::invalid;
 
-/// How much a rejection may take of the headers it travels in. Nodes keep it far smaller.
-const HEADER_BYTES: u32 = 64 << 10;
+/// No discovered node has this number.
+const NO_FALLBACK: usize = 0;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// A connection that lost its peer without a word is found out within these two together, even
-/// while nothing is asked over it.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// How much of a watch may lie here unread.
-const WATCH_BYTES: u32 = 1 << 20;
-
-/// The largest window of HTTP/2.
-const MOST_WINDOW_BYTES: u32 = (1 << 31) - 1;
-
+/// Numbers count the given nodes first, then the discovered ones.
 #[derive(Debug)]
 pub(super) struct Nodes {
-    all: Vec<Node>,
+    given: Vec<Node>,
+    /// Append-only, since `Client::endpoint` lends addresses out.
+    discovered: OnceLock<Box<Discovered>>,
     current: AtomicUsize,
+    /// The discovered node that is asked instead of `current`.
+    fallback: AtomicUsize,
+    failures: Arc<Notify>,
 }
 
 #[derive(Debug)]
 struct Node {
     address: String,
-    way: Way,
+    connection: Connection,
 }
 
 #[derive(Debug)]
-enum Way {
-    /// Connects at first use: a channel needs a running runtime, a `Client` does not.
-    Lazy {
-        settings: Box<Endpoint>,
-        calls: OnceLock<Channel>,
-        watches: OnceLock<Channel>,
-        /// Whether there ever was a connection.
-        is_reached: Arc<AtomicBool>,
-    },
-    Made(Channel),
+struct Discovered {
+    node: Node,
+    /// The key that it has shown; none once it is no member at this address.
+    key: Mutex<Option<String>>,
+    next: OnceLock<Box<Discovered>>,
+}
+
+impl Discovered {
+    fn key(&self) -> MutexGuard<'_, Option<String>> {
+        self.key.lock().expect("nothing panics while it holds the key")
+    }
+}
+
+impl Node {
+    fn at(address: &str) -> Result<Self, ClientError> {
+        Ok(Self { address: address.to_owned(), connection: Connection::to(address)? })
+    }
 }
 
 impl Nodes {
     pub(super) fn new(endpoints: &[String]) -> Result<Self, ClientError> {
-        let node = |text: &String| {
-            let address = text.trim().to_owned();
-            let settings = Box::new(channel_settings(&address)?);
-            let way = Way::Lazy {
-                settings,
-                calls: OnceLock::new(),
-                watches: OnceLock::new(),
-                is_reached: Arc::default(),
-            };
-            Ok(Node { address, way })
-        };
-        Self::of(endpoints.iter().map(node).collect::<Result<_, _>>()?)
+        Self::of(endpoints.iter().map(|text| Node::at(text.trim())).collect::<Result<_, _>>()?)
     }
 
     pub(super) fn from_channels(channels: Vec<(String, Channel)>) -> Result<Self, ClientError> {
-        let node = |(address, channel)| Node { address, way: Way::Made(channel) };
+        let node = |(address, channel)| Node { address, connection: Connection::Made(channel) };
         Self::of(channels.into_iter().map(node).collect())
     }
 
-    fn of(all: Vec<Node>) -> Result<Self, ClientError> {
-        if all.is_empty() {
+    fn of(given: Vec<Node>) -> Result<Self, ClientError> {
+        if given.is_empty() {
             return Err(invalid("", "there is no node to talk to: give at least one host:port"));
         }
-        Ok(Self { all, current: AtomicUsize::new(0) })
+        Ok(Self {
+            given,
+            discovered: OnceLock::new(),
+            current: AtomicUsize::new(0),
+            fallback: AtomicUsize::new(NO_FALLBACK),
+            failures: Arc::default(),
+        })
+    }
+
+    /// With their numbers, the forgotten ones included.
+    fn discovered(&self) -> impl Iterator<Item = (usize, &Discovered)> {
+        let all = successors(self.discovered.get(), |last| last.next.get());
+        (self.given.len()..).zip(all.map(Box::as_ref))
+    }
+
+    fn node(&self, number: usize) -> &Node {
+        let discovered = || self.discovered().find(|(at, _)| *at == number).map(|(_, found)| &found.node);
+        self.given.get(number).or_else(discovered).expect("a number is never taken back")
     }
 
     /// The number of the node to ask.
     pub(super) fn current(&self) -> usize {
+        match self.fallback.load(Ordering::Acquire) {
+            NO_FALLBACK => self.current_given(),
+            fallback => fallback,
+        }
+    }
+
+    /// The same among the given nodes.
+    pub(super) fn current_given(&self) -> usize {
         self.current.load(Ordering::Relaxed)
     }
 
     pub(super) fn address(&self, number: usize) -> &str {
-        &self.all[number].address
+        &self.node(number).address
     }
 
-    /// The channel to a node. It connects by itself, again after each loss.
     pub(super) fn channel(&self, number: usize) -> Channel {
-        match &self.all[number].way {
-            Way::Lazy { settings, calls, is_reached, .. } => {
-                calls.get_or_init(|| connect(settings, is_reached)).clone()
-            }
-            Way::Made(channel) => channel.clone(),
-        }
+        self.node(number).connection.channel()
     }
 
-    /// The channel to a node for watches. A connection has room for so many bytes that nobody has taken
-    /// yet: on one of their own, with room for all of them, watches that are not read hold up neither
-    /// each other nor any call.
     pub(super) fn channel_for_watches(&self, number: usize) -> Channel {
-        match &self.all[number].way {
-            Way::Lazy { settings, watches, is_reached, .. } => {
-                let settings = settings.as_ref().clone();
-                let connect = || {
-                    let settings = settings
-                        .initial_stream_window_size(WATCH_BYTES)
-                        .initial_connection_window_size(MOST_WINDOW_BYTES);
-                    connect(&settings, is_reached)
-                };
-                watches.get_or_init(connect).clone()
-            }
-            Way::Made(channel) => channel.clone(),
-        }
+        self.node(number).connection.channel_for_watches()
     }
 
-    /// Whether a node can have received anything: until there is a connection, nothing is sent.
+    /// Whether a node can have received anything.
     pub(super) fn is_reached(&self, number: usize) -> bool {
-        match &self.all[number].way {
-            Way::Lazy { is_reached, .. } => is_reached.load(Ordering::SeqCst),
-            Way::Made(_) => true,
-        }
+        self.node(number).connection.is_reached()
     }
 
     /// Turns to the next node, unless another call already turned away from this one.
     pub(super) fn turn_from(&self, number: usize) {
-        let next = (number + 1) % self.all.len();
-        // Losing this race is fine: then somebody else has made the choice.
-        let _ = self.current.compare_exchange(number, next, Ordering::Relaxed, Ordering::Relaxed);
+        self.node(number).connection.resolve_again();
+        self.failures.notify_one();
+        // Losing these races is fine: then somebody else has made the choice.
+        if number >= self.given.len() {
+            return self.fall_back(number, number);
+        }
+        let next = (number + 1) % self.given.len();
+        if self.current.compare_exchange(number, next, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+            && next == 0
+        {
+            self.fall_back(NO_FALLBACK, number);
+        }
     }
-}
 
-/// A channel that connects at its first call, and notes when it has.
-fn connect(settings: &Endpoint, is_reached: &Arc<AtomicBool>) -> Channel {
-    let mut connector = HttpConnector::new();
-    connector.enforce_http(false);
-    connector.set_nodelay(true);
-    connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    let is_reached = Arc::clone(is_reached);
-    // The connector says in time that there is no connection. If anybody else did, it would not be clear from that.
-    let settings = settings.clone().connect_timeout(CONNECT_TIMEOUT * 10);
-    settings.connect_with_connector_lazy(connector.map_response(move |connection| {
-        is_reached.store(true, Ordering::SeqCst);
-        connection
-    }))
-}
+    /// From one fallback to the first member after a number, or else back to the given nodes.
+    fn fall_back(&self, from: usize, after: usize) {
+        let next = self.discovered().find(|(number, found)| *number > after && found.key().is_some());
+        let next = next.map_or(NO_FALLBACK, |(number, _)| number);
+        let _ = self.fallback.compare_exchange(from, next, Ordering::AcqRel, Ordering::Relaxed);
+    }
 
-/// How a client connects to the node at `address` (`host:port`).
-///
-/// # Errors
-///
-/// [`ClientError::Invalid`] when the address is not `host:port`.
-pub fn channel_settings(address: &str) -> Result<Endpoint, ClientError> {
-    let form = "write host:port, for example 127.0.0.1:7101 or [::1]:7101";
-    if address.contains("://") {
-        return Err(invalid(address, &format!("it has a scheme: {form}")));
+    /// This node works. If it is a given one, no fallback is needed any more.
+    pub(super) fn prefer_if_given(&self, number: usize) {
+        if number < self.given.len() && self.fallback.swap(NO_FALLBACK, Ordering::AcqRel) != NO_FALLBACK {
+            self.current.store(number, Ordering::Relaxed);
+        }
     }
-    let Some((host, port)) = address.rsplit_once(':') else {
-        return Err(invalid(address, &format!("the port is missing: {form}")));
-    };
-    if host.is_empty() {
-        return Err(invalid(address, &format!("the host is missing: {form}")));
-    }
-    if !port.parse::<u16>().is_ok_and(|port| port > 0) {
-        return Err(invalid(address, &format!("{port:?} is not a port from 1 to 65535: {form}")));
-    }
-    // With a user name, a path or a bare IPv6 address this would still be a URI, and another one
-    // than meant.
-    let bracketed = host.starts_with('[') && host.ends_with(']');
-    if host.contains(['/', '@', '?', '#', ' ']) || (host.contains(':') && !bracketed) {
-        return Err(invalid(address, &format!("{host:?} is not a host: {form}")));
-    }
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .map_err(|error| invalid(address, &format!("{error}: {form}")))?;
-    Ok(endpoint
-        .connect_timeout(CONNECT_TIMEOUT)
-        .http2_max_header_list_size(HEADER_BYTES)
-        .tcp_nodelay(true)
-        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
-        .keep_alive_while_idle(true))
-}
 
-fn invalid(text: &str, problem: &str) -> ClientError {
-    ClientError::Invalid { what: "endpoint".to_owned(), text: text.to_owned(), problem: problem.to_owned() }
+    /// Notified when a node has failed.
+    pub(super) fn failures(&self) -> Arc<Notify> {
+        Arc::clone(&self.failures)
+    }
+
+    /// The given nodes from the current one on, then the discovered ones with their keys.
+    pub(super) fn in_order(&self) -> Vec<(usize, Option<String>)> {
+        let (first, count) = (self.current_given(), self.given.len());
+        let given = (first..first + count).map(|number| (number % count, None));
+        let discovered = self.discovered().map(|(number, found)| (number, found.key().clone()));
+        given.chain(discovered.filter(|(_, key)| key.is_some())).collect()
+    }
+
+    pub(super) fn knows(&self, address: &str) -> bool {
+        self.given.iter().any(|node| node.address == address)
+            || self.discovered().any(|(_, found)| found.node.address == address && found.key().is_some())
+    }
+
+    /// A member has shown this key at this address. One task alone calls this.
+    pub(super) fn learn(&self, address: &str, key: String) {
+        if let Some((_, known)) = self.discovered().find(|(_, found)| found.node.address == address) {
+            *known.key() = Some(key);
+        } else if let Ok(node) = Node::at(address) {
+            let end = self.discovered().last().map_or(&self.discovered, |(_, last)| &last.next);
+            end.get_or_init(|| {
+                Box::new(Discovered { node, key: Mutex::new(Some(key)), next: OnceLock::new() })
+            });
+        }
+    }
+
+    /// Stops using a discovered node.
+    pub(super) fn forget(&self, number: usize) {
+        if let Some((_, found)) = self.discovered().find(|(at, _)| *at == number) {
+            *found.key() = None;
+            found.node.connection.close();
+            self.fall_back(number, number);
+        }
+    }
+
+    /// Forgets the discovered nodes at other addresses than these.
+    pub(super) fn retain(&self, is_member: impl Fn(&str) -> bool) {
+        let gone =
+            self.discovered().filter(|(_, found)| found.key().is_some() && !is_member(&found.node.address));
+        gone.for_each(|(number, _)| self.forget(number));
+    }
 }
 
 #[cfg(test)]
@@ -199,34 +205,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_endpoint_is_a_host_and_a_port() {
-        for good in ["127.0.0.1:7101", "localhost:1", "[::1]:7101", "node-1.example.org:65535"] {
-            assert!(channel_settings(good).is_ok(), "{good}");
-        }
-    }
-
-    #[test]
-    fn a_malformed_endpoint_is_refused_with_what_is_wrong() {
-        let cases = [
-            ("localhost", "the port is missing"),
-            (":7101", "the host is missing"),
-            ("localhost:0", "not a port"),
-            ("localhost:99999", "not a port"),
-            ("localhost:x", "not a port"),
-            ("http://localhost:7101", "a scheme"),
-            ("::1:7101", "not a host"),
-            ("me@localhost:7101", "not a host"),
-            ("a/b:7101", "not a host"),
-        ];
-        for (bad, problem) in cases {
-            let message = channel_settings(bad).expect_err(bad).to_string();
-            assert!(message.contains(problem) && message.contains("host:port"), "{message}");
-        }
-        assert!(Nodes::new(&[]).is_err());
-    }
-
-    #[test]
     fn turning_away_twice_from_the_same_node_skips_no_other() {
+        assert!(Nodes::new(&[]).is_err());
         let nodes = Nodes::new(&["a:1".into(), "b:1".into(), "c:1".into()]).expect("three nodes");
         nodes.turn_from(0);
         nodes.turn_from(0);
@@ -234,5 +214,25 @@ mod tests {
         nodes.turn_from(1);
         nodes.turn_from(2);
         assert_eq!(nodes.current(), 0);
+    }
+
+    #[test]
+    fn discovered_members_come_after_the_given_nodes_for_as_long_as_they_are_members() {
+        let nodes = Nodes::new(&["a:1".into(), "b:1".into()]).expect("two nodes");
+        let turns = |count| -> Vec<&str> {
+            let turn = |_| {
+                nodes.turn_from(nodes.current());
+                nodes.address(nodes.current())
+            };
+            (0..count).map(turn).collect()
+        };
+        ["c:1", "d:1"].iter().for_each(|address| nodes.learn(address, "key".into()));
+        assert_eq!(turns(6), ["b:1", "c:1", "d:1", "a:1", "b:1", "c:1"]);
+        assert_eq!(nodes.current_given(), 0);
+        nodes.retain(|address| address != "c:1");
+        assert_eq!(nodes.address(nodes.current()), "d:1");
+        assert_eq!(turns(3), ["a:1", "b:1", "d:1"]);
+        nodes.prefer_if_given(1);
+        assert_eq!(nodes.address(nodes.current()), "b:1");
     }
 }

@@ -52,7 +52,7 @@ pub(super) enum Repeat {
     Command(Uuid),
     /// A change of the cluster to a state that it names: the second time changes nothing.
     Change,
-    /// Meant for one node: asked of another only while none can have received it.
+    /// Meant for one of the given nodes: asked of another only while none can have received it.
     Once,
 }
 
@@ -96,7 +96,10 @@ impl Client {
             if rest.is_zero() {
                 return Err(gave_up(repeat, maybe_sent, words_of(last, NO_TIME)));
             }
-            let node = inner.nodes.current();
+            let node = match repeat {
+                Repeat::Once => inner.nodes.current_given(),
+                _ => self.node_to_ask(),
+            };
             let limit = if self.read.is_past() { rest } else { rest.min(inner.try_timeout) };
             let request = self.request(message.clone(), limit);
             // The channel keeps the deadline of the request too, but not while it waits for a
@@ -113,6 +116,10 @@ impl Client {
                 Ok(reply) => {
                     if let Some(place) = place {
                         place.answered(Instant::now() <= halfway);
+                    }
+                    if matches!(repeat, Repeat::Once) {
+                        // Its caller learns from `endpoint` which node has done it.
+                        inner.nodes.prefer_if_given(node);
                     }
                     return Ok(reply.into_inner());
                 }

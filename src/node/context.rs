@@ -34,7 +34,7 @@ type Client = RelayClient<PeerChannel>;
 pub(super) struct Context {
     pub id: NodeId,
     pub cluster: String,
-    /// The members that form the cluster. Afterwards the Raft membership counts.
+    /// The members that form the cluster. Afterwards the Raft membership counts, but see `membership::addresses`.
     pub configured_members: Vec<(NodeId, Member)>,
     pub raft: Raft,
     pub replica: Arc<Replica>,
@@ -133,7 +133,8 @@ impl Context {
             metrics.membership_config.nodes().next().is_some()
         };
         Error::unavailable(if formed {
-            "there is no leader at the moment; one is elected as soon as a majority of nodes is up"
+            "there is no leader at the moment; one is elected as soon as a majority of nodes is up and \
+             connected; see: quorate cluster status"
         } else {
             "this node belongs to no cluster yet; when all members run, form it with: quorate cluster init"
         })

@@ -234,6 +234,7 @@ impl Node {
         tasks.spawn(background::clock_check::run(Arc::downgrade(&clock)));
         tasks.spawn(background::disk_monitor::run(Arc::downgrade(&background.disk_monitor)));
         tasks.spawn(background::joint_consensus::run(Arc::downgrade(&background.joint_consensus)));
+        tasks.spawn(membership::addresses::greet::run(Arc::downgrade(&membership.addresses)));
         Ok(Arc::new(Self {
             context,
             writes,
@@ -460,6 +461,20 @@ impl Node {
     /// Takes a node out.
     pub async fn remove_node(&self, request: v1::RemoveNodeRequest, deadline: Instant) -> Result<(), Error> {
         self.membership.changes.remove_node(request, deadline).await
+    }
+
+    /// Gives a member new addresses.
+    pub async fn move_node(
+        &self,
+        request: v1::MoveNodeRequest,
+        deadline: Instant,
+    ) -> Result<v1::MoveNodeResponse, Error> {
+        self.membership.addresses.move_node(request, deadline).await
+    }
+
+    /// The members as this node knows them.
+    pub fn list_members(&self) -> v1::ListMembersResponse {
+        self.membership.addresses.list()
     }
 
     /// Makes another voter the leader, and waits until it is.

@@ -103,6 +103,27 @@ impl relay_server::Relay for RelayService {
         Ok(Response::new(v1::ClusterChangeResponse {}))
     }
 
+    async fn identify(
+        &self,
+        _: Request<peer::IdentifyRequest>,
+    ) -> Result<Response<peer::IdentifyReply>, Status> {
+        Ok(Response::new(self.0.membership.addresses.identify()))
+    }
+
+    async fn greet(
+        &self,
+        request: Request<peer::GreetRequest>,
+    ) -> Result<Response<peer::GreetReply>, Status> {
+        self.0.membership.addresses.answer(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn relocate(
+        &self,
+        request: Request<peer::RelocateRequest>,
+    ) -> Result<Response<peer::RelocateReply>, Status> {
+        Ok(Response::new(self.0.membership.addresses.relocate(request.into_inner())?))
+    }
+
     async fn transfer_leadership(
         &self,
         request: Request<v1::TransferLeadershipRequest>,

@@ -6,8 +6,10 @@
 //! a restart a node serves reads only through a read index that it has applied again.
 
 mod acknowledged;
+pub(crate) mod address_book;
 mod compat;
 pub mod fault;
+pub(crate) mod fence;
 pub mod identity;
 pub mod log_store;
 pub mod network;

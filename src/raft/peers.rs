@@ -4,6 +4,7 @@
 //! without it a connection that a partition has cut stays wedged long after the partition ends.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -19,7 +20,9 @@ use tonic::transport::Endpoint;
 use tonic::transport::Uri;
 use tower::service_fn;
 
+use super::address_book::AddressBook;
 use super::fault::Faults;
+use super::fence;
 use super::types::Member;
 use super::types::NodeId;
 use crate::ledger::version::NEWEST;
@@ -73,6 +76,7 @@ pub struct Peers {
     me: NodeId,
     version: SharedVersion,
     channels: Mutex<BTreeMap<(String, Purpose), Channel>>,
+    book: AddressBook,
 }
 
 impl Peers {
@@ -88,12 +92,38 @@ impl Peers {
         me: NodeId,
         version: SharedVersion,
     ) -> Arc<Self> {
-        Arc::new(Self { net, cluster: cluster.to_owned(), me, version, channels: Mutex::default() })
+        let book = AddressBook::new(me);
+        Arc::new(Self { net, cluster: cluster.to_owned(), me, version, channels: Mutex::default(), book })
+    }
+
+    pub(super) fn me(&self) -> NodeId {
+        self.me
+    }
+
+    pub(crate) fn address_book(&self) -> &AddressBook {
+        &self.book
+    }
+
+    /// The next calls to an address make new connections. Calls in flight go on.
+    pub(crate) fn disconnect(&self, address: &str) {
+        let mut channels = self.channels.lock().expect("nothing panics while it holds the connections");
+        channels.retain(|(to, _), _| to != address);
+    }
+
+    /// The same if the address has a name, which may have led elsewhere when the connections were made.
+    pub(crate) fn resolve_again(&self, address: &str) {
+        if address.parse::<SocketAddr>().is_err() {
+            self.disconnect(address);
+        }
     }
 
     /// The connection to a node for a purpose. It connects with the first call.
     pub fn channel(&self, to: NodeId, member: &Member, purpose: Purpose) -> Result<PeerChannel, Status> {
-        let address = member.peer_address.as_str();
+        if purpose != Purpose::Relay && self.book.is_waiting() {
+            return Err(fence::waiting(self.me));
+        }
+        let address = &self.book.address_of(to, member);
+        let caller = fence::caller(&self.book, self.me).filter(|_| purpose != Purpose::Relay);
         let mut channels = self.channels.lock().expect("nothing panics while it holds the connections");
         let channel = match channels.get(&(address.to_owned(), purpose)) {
             Some(channel) => channel.clone(),
@@ -108,6 +138,8 @@ impl Peers {
             from: self.me.into(),
             to: to.into(),
             key: metadata(&member.verifier_key)?,
+            dialed: metadata(address)?,
+            caller: caller.as_deref().map(metadata).transpose()?,
             version: self.version.clone(),
         };
         Ok(InterceptedService::new(channel, introduce))
@@ -147,6 +179,8 @@ pub struct Introduce {
     to: MetadataValue<tonic::metadata::Ascii>,
     /// Empty when the other is no member yet.
     key: MetadataValue<tonic::metadata::Ascii>,
+    dialed: MetadataValue<tonic::metadata::Ascii>,
+    caller: Option<MetadataValue<tonic::metadata::Ascii>>,
     version: SharedVersion,
 }
 
@@ -157,6 +191,10 @@ impl Interceptor for Introduce {
         metadata.insert(FROM, self.from.clone());
         metadata.insert(TO, self.to.clone());
         metadata.insert(KEY, self.key.clone());
+        metadata.insert(fence::DIALED, self.dialed.clone());
+        if let Some(caller) = &self.caller {
+            metadata.insert(fence::CALLER, caller.clone());
+        }
         metadata.insert(FORMAT, self.version.get().into());
         metadata.insert(MAX_VERSION, NEWEST.into());
         Ok(request)
@@ -190,14 +228,25 @@ impl Recognize {
     }
 
     fn check_versions(&self, request: &Request<()>, from: &str) -> Result<(), Status> {
-        let number = |key| request.metadata().get(key)?.to_str().ok()?.parse::<Version>().ok();
+        let number = |key| {
+            let parse = |value: &MetadataValue<_>| {
+                let number = value.to_str().ok().and_then(|text| text.parse::<Version>().ok());
+                number.ok_or_else(|| {
+                    Status::unavailable(format!(
+                        "the header {key} from node {from} is malformed: {value:?} is no cluster version"
+                    ))
+                })
+            };
+            request.metadata().get(key).map(parse).transpose()
+        };
+        let (format, max_version) = (number(FORMAT)?, number(MAX_VERSION)?);
         let (me, ours) = (self.me, self.version.get());
-        let problem = match number(FORMAT) {
+        let problem = match format {
             None => format!("node {from} has storage format 8 or less, and node {me} needs {OLDEST} or more"),
             Some(theirs) if !(OLDEST..=NEWEST).contains(&theirs) => format!(
                 "node {from} is at cluster version {theirs}, and the release of node {me} supports {OLDEST} to {NEWEST}"
             ),
-            Some(theirs) if number(MAX_VERSION).unwrap_or(theirs) < ours => {
+            Some(theirs) if max_version.unwrap_or(theirs) < ours => {
                 format!("the cluster is at version {ours}, which the release of node {from} does not support")
             }
             Some(_) => return Ok(()),
@@ -257,6 +306,8 @@ mod tests {
                 from: text("2"),
                 to: text("1"),
                 key: text(""),
+                dialed: text("one:7201"),
+                caller: None,
                 version: SharedVersion::default(),
             };
             let mut request = introduce.call(Request::new(())).expect("it is introduced");
@@ -270,6 +321,8 @@ mod tests {
             (TO, "3", "is meant for node 3"),
             (FORMAT, "1000", "is at cluster version 1000"),
             (FORMAT, "11", "is at cluster version 11"),
+            (FORMAT, "twelve", "quorate-format from node 2 is malformed: \"twelve\""),
+            (MAX_VERSION, "", "quorate-max-version from node 2 is malformed"),
             (MAX_VERSION, "12", "the release of node 2 does not support"),
         ] {
             let refused = recognize(&|request| {

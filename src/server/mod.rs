@@ -44,6 +44,7 @@ use crate::raft::NodeId;
 use crate::raft::Peers;
 use crate::raft::Raft;
 use crate::raft::StateMachine;
+use crate::raft::fence::Fence;
 use crate::raft::identity::Identity;
 use crate::raft::peers::MAX_MESSAGE_BYTES;
 use crate::raft::peers::Recognize;
@@ -155,7 +156,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
             members: members(&config),
             raft: raft.clone(),
             applied: Arc::clone(&applied),
-            peers: connections,
+            peers: Arc::clone(&connections),
             faults: faults.clone(),
             clock: parts.clock,
             max_clock_step_ms: config.max_clock_step_ms,
@@ -175,6 +176,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
         peers,
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),
         &node,
+        &connections,
         Recognize::new(&config.cluster, config.node_id, &node.verifier_key(), faults.clone())
             .at_version(applied.shared_version()),
     ));
@@ -282,6 +284,7 @@ fn serve_peers(
     listener: Box<dyn Listener>,
     raft: RaftService,
     node: &Arc<Node>,
+    peers: &Arc<Peers>,
     recognize: Recognize,
 ) -> impl Future<Output = ()> + use<> {
     let raft = RaftServer::new(raft)
@@ -290,6 +293,8 @@ fn serve_peers(
     let relay = RelayServer::new(RelayService(Arc::clone(node)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let raft = tonic::service::interceptor::InterceptedService::new(raft, Fence::for_raft(peers));
+    let relay = tonic::service::interceptor::InterceptedService::new(relay, Fence::for_relay(peers));
     let router = listen::server(listen::SILENT_PEER)
         .add_service(tonic::service::interceptor::InterceptedService::new(raft, recognize.clone()))
         .add_service(tonic::service::interceptor::InterceptedService::new(relay, recognize));

@@ -36,6 +36,22 @@ impl Service {
         changed(self.node.remove_node(request, caller.deadline).await)
     }
 
+    pub(super) async fn move_node(
+        &self,
+        caller: &Caller,
+        request: v1::MoveNodeRequest,
+    ) -> Result<v1::MoveNodeResponse, Failure> {
+        Ok(self.node.move_node(request, caller.deadline).await?)
+    }
+
+    pub(super) fn list_members(
+        &self,
+        _: &Caller,
+        _: v1::ListMembersRequest,
+    ) -> impl Future<Output = Result<v1::ListMembersResponse, Failure>> + use<> {
+        std::future::ready(Ok(self.node.list_members()))
+    }
+
     pub(super) async fn transfer_leadership(
         &self,
         caller: &Caller,

@@ -130,7 +130,7 @@ impl Work {
 fn probing(node: &Node) -> Client {
     let options =
         ClientOptions { timeout: PROBE_PATIENCE, try_timeout: PROBE_PATIENCE, ..ClientOptions::default() };
-    Client::new(&[node.client_address()], options).expect("a client")
+    Client::new(&[node.client_address()], options).expect("a client").without_discovery()
 }
 
 /// The node that it asks may be away for long, so it asks until it knows.

@@ -288,6 +288,11 @@ impl Node {
         Self::at(self.seat.clone(), ports, id)
     }
 
+    /// It has other free ports of this machine once its configuration is written again.
+    pub fn change_ports(&mut self) {
+        (self.client, self.peer) = (Port::find(), Port::find());
+    }
+
     /// What it is started as.
     pub fn program(&self) -> &Path {
         &self.seat.program
@@ -386,7 +391,7 @@ impl Node {
     }
 
     pub fn client(&self) -> Client {
-        Client::new(&[self.client_address()], options()).expect("a client")
+        Client::new(&[self.client_address()], options()).expect("a client").without_discovery()
     }
 
     /// For calls that the client would not make.

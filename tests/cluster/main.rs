@@ -7,11 +7,13 @@
 //! | `witness` | the replay that must explain all of it |
 //! | `load` | clients that go on while something happens to the cluster |
 //! | `behind` | how a node comes to need a snapshot |
+//! | `forwarder` | a port-forward that can be repointed, like a DNS name |
 //! | the others | one subject each |
 //!
 //! Nothing here sleeps to let something happen: a condition is polled until a deadline that only a
 //! broken system reaches. No test measures how long anything takes.
 
+mod addresses;
 mod allocator;
 mod bad_input;
 mod behind;
@@ -20,7 +22,9 @@ mod clocks;
 mod command_line;
 mod deadlines;
 mod dev;
+mod discovery;
 mod disks;
+mod forwarder;
 // Shared with tests/chaos, which uses more of them.
 #[allow(dead_code)]
 mod harness;

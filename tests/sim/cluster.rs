@@ -110,6 +110,8 @@ enum Role {
 struct Host {
     disk: Arc<Disk>,
     clock: Arc<SettableClock>,
+    /// The peer ports of all hosts, as its configuration has them from its next start on.
+    peer_ports: Rc<Cell<[u16; HOSTS.len()]>>,
     role: Role,
     stops: Stops,
     /// Its disk has been tampered with, or is another one.
@@ -163,6 +165,7 @@ impl Cluster {
         let host = |node| Host {
             disk: Disk::new(part(seed, node, 0)),
             clock: Arc::default(),
+            peer_ports: Rc::new(Cell::new([PEER_PORT; HOSTS.len()])),
             role: Role::Unused,
             stops: Stops::default(),
             is_damaged: false,
@@ -194,10 +197,12 @@ impl Cluster {
         let (seed, boots, stopped) = (self.seed, Rc::new(Cell::new(0)), Rc::clone(&self.stopped));
         let (disk, clock) = (Arc::clone(&self.hosts[node].disk), Arc::clone(&self.hosts[node].clock));
         let config = config(node, self.first, self.raft.clone());
+        let peer_ports = Rc::clone(&self.hosts[node].peer_ports);
         self.sim.host(HOSTS[node], move || {
             boots.set(boots.get() + 1);
             let random = part(seed, node, boots.get());
-            run(node, random, config.clone(), Arc::clone(&disk), Arc::clone(&clock), Rc::clone(&stopped))
+            let config = with_peer_ports(config.clone(), node, peer_ports.get());
+            run(node, random, config, Arc::clone(&disk), Arc::clone(&clock), Rc::clone(&stopped))
         });
         self.hosts[node].role = Role::Node;
         let skew = part(seed, node, 0) % SKEW_MS;
@@ -433,6 +438,18 @@ impl Cluster {
         self.sim.crash(HOSTS[node]);
     }
 
+    /// Nodes that are down come back on other peer ports, which only their configurations have. Returns the addresses.
+    pub fn relocate(&mut self, nodes: &[usize]) -> Vec<String> {
+        let ports =
+            std::array::from_fn(|at| self.hosts[at].peer_ports.get()[at] + u16::from(nodes.contains(&at)));
+        let relocate = |&node: &usize| {
+            self.hosts[node].peer_ports.set(ports);
+            trace::line(format_args!("move {} to port {}", HOSTS[node], ports[node]));
+            format!("{}:{}", HOSTS[node], ports[node])
+        };
+        nodes.iter().map(relocate).collect()
+    }
+
     /// From now on the process of a node ends as soon as others hear that it leads, and is started again.
     pub fn break_as_leader(&mut self, node: usize) {
         trace::line(format_args!("{} breaks when it leads", HOSTS[node]));
@@ -571,6 +588,14 @@ fn config(node: usize, first: usize, raft: RaftSettings) -> Config {
         raft,
         log: LogSettings::default(),
     }
+}
+
+fn with_peer_ports(mut config: Config, node: usize, ports: [u16; HOSTS.len()]) -> Config {
+    config.peer.listen = format!("0.0.0.0:{}", ports[node]);
+    for (at, member) in config.members.iter_mut().enumerate() {
+        member.peer_address = format!("{}:{}", HOSTS[at], ports[at]);
+    }
+    config
 }
 
 async fn run(

@@ -46,6 +46,8 @@ pub enum Task {
     Remove(usize),
     /// One goes, another comes.
     Replace { node: usize, by: usize },
+    /// The membership comes to have a node's new peer address.
+    SeeMoved { node: usize, to: String },
     /// A node becomes the leader.
     Lead(usize),
     /// A node comes to the log that its leader still has.
@@ -107,6 +109,13 @@ impl Operator {
             Task::Replace { node, by } => {
                 self.remove(task, node).await?;
                 self.add(task, by).await
+            }
+            Task::SeeMoved { node, ref to } => {
+                let is_recorded = async |client: &Client| {
+                    let listed = client.list_members(Default::default()).await?;
+                    Ok(listed.members.iter().any(|member| member.peer_address == *to))
+                };
+                self.until(task, || vec![node], is_recorded).await
             }
             Task::Lead(node) => {
                 self.lead(node).await;

@@ -64,7 +64,7 @@ impl Client {
         commands: impl Stream<Item = BatchCommand> + Send + 'static,
     ) -> Result<Submission, ClientError> {
         let nodes = &self.inner.nodes;
-        let node = nodes.current();
+        let node = self.node_to_ask();
         let request = self.request_without_deadline(commands);
         match super::ledger(nodes.channel(node)).submit(request).await {
             Ok(response) => Ok(Submission { results: response.into_inner(), client: self.clone(), node }),

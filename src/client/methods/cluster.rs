@@ -30,7 +30,8 @@ impl Client {
 
     /// What a node knows of itself, the others (unless `local`) and the log.
     pub async fn status(&self, digest: bool, local: bool) -> Result<StatusResponse, ClientError> {
-        call!(self, Repeat::Read, cluster.status, StatusRequest { digest, local })
+        let client = if local { &self.without_discovery() } else { self };
+        call!(client, Repeat::Read, cluster.status, StatusRequest { digest, local })
     }
 
     /// Adds a node that receives the log and does not vote.
@@ -47,6 +48,11 @@ impl Client {
     /// Takes a node out of the cluster for good.
     pub async fn remove_node(&self, node_id: u64) -> Result<ClusterChangeResponse, ClientError> {
         call!(self, Repeat::Change, cluster.remove_node, RemoveNodeRequest { node_id })
+    }
+
+    /// Gives a member new addresses. It must already run there with its data, and nowhere else.
+    pub async fn move_node(&self, message: MoveNodeRequest) -> Result<MoveNodeResponse, ClientError> {
+        call!(self, Repeat::Change, cluster.move_node, message)
     }
 
     /// Makes a node the leader.

@@ -94,7 +94,7 @@ impl Client {
 
     /// What the node that is asked makes of the events.
     pub async fn list_projections(&self) -> Result<ListProjectionsResponse, ClientError> {
-        call!(self, Repeat::Read, query.list_projections, ListProjectionsRequest {})
+        call!(self.without_discovery(), Repeat::Read, query.list_projections, ListProjectionsRequest {})
     }
 
     /// Has the node that is asked make a projection anew.

@@ -128,7 +128,7 @@ impl Watcher {
 
     async fn connect(&self) -> Result<Connection, Lost> {
         let inner = &self.client.inner;
-        let node = inner.nodes.current();
+        let node = self.client.node_to_ask();
         let request = self.client.request_without_deadline(self.request.clone());
         let mut events = super::events(inner.nodes.channel_for_watches(node));
         match timeout(inner.try_timeout, events.watch(request)).await {

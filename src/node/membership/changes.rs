@@ -107,7 +107,7 @@ impl MemberChanges {
         if self.context.member(id).is_some() {
             return Err(Error::refused(format!("node {id} is a member already")));
         }
-        self.check_addresses(&member)?;
+        check_addresses(&self.context, id, &member, "member.")?;
         let node = self.status.of(id, &member, false).await;
         if node.role() == v1::Role::Unreachable {
             let problem = node.problem;
@@ -204,34 +204,36 @@ impl MemberChanges {
             Err(Error::unavailable(problem))
         })
     }
+}
 
-    /// A new address is complete, and nobody else's.
-    fn check_addresses(&self, member: &Member) -> Result<(), Error> {
-        let taken: BTreeSet<String> = {
-            let metrics = self.context.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let members = metrics.membership_config.nodes();
-            members
-                .flat_map(|(_, other)| [other.client_address.clone(), other.peer_address.clone()])
-                .collect()
+/// The new addresses of a node are complete, and nobody else's. `prefix` stands before the fields' names.
+pub(super) fn check_addresses(
+    context: &Context,
+    id: NodeId,
+    member: &Member,
+    prefix: &str,
+) -> Result<(), Error> {
+    let taken: BTreeSet<String> = {
+        let metrics = context.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let others = metrics.membership_config.nodes().filter(|(other, _)| **other != id);
+        others.flat_map(|(_, other)| [other.client_address.clone(), other.peer_address.clone()]).collect()
+    };
+    for (field, address) in
+        [("client_address", &member.client_address), ("peer_address", &member.peer_address)]
+    {
+        let invalid = |problem: &str| {
+            Error::new(ErrorKind::Invalid, format!("{prefix}{field} is {address:?}; {problem}"))
         };
-        for (field, address) in
-            [("client_address", &member.client_address), ("peer_address", &member.peer_address)]
-        {
-            let invalid = |problem: &str| {
-                Error::new(ErrorKind::Invalid, format!("member.{field} is {address:?}; {problem}"))
-            };
-            match address.rsplit_once(':') {
-                Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0) => {
-                }
-                _ => return Err(invalid("host:port is needed, with a port from 1 to 65535")),
-            }
-            if taken.contains(address) {
-                return Err(invalid("another node has this address"));
-            }
+        match address.rsplit_once(':') {
+            Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0) => {}
+            _ => return Err(invalid("host:port is needed, with a port from 1 to 65535")),
         }
-        Ok(())
+        if taken.contains(address) {
+            return Err(invalid("another node has this address"));
+        }
     }
+    Ok(())
 }
 
 type Change = openraft::raft::ClientWriteResponse<crate::raft::TypeConfig>;

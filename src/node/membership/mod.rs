@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `status` | the status of each member |
 //! | `changes` | forming the cluster; adding, promoting and removing nodes |
+//! | `addresses/` | members that move, and why members cannot be reached |
 //! | `leadership` | leadership transfer |
 //! | `empty_disk_check` | stops a member that starts with an empty data directory |
 
+pub(super) mod addresses;
 pub(super) mod changes;
 pub(crate) mod empty_disk_check;
 pub(super) mod leadership;
@@ -14,6 +16,7 @@ pub(super) mod status;
 
 use std::sync::Arc;
 
+use self::addresses::Addresses;
 use self::changes::MemberChanges;
 use self::leadership::Leadership;
 use self::status::ClusterStatus;
@@ -25,6 +28,7 @@ use super::read::event_tree::EventTree;
 /// The operations on the cluster itself.
 pub(super) struct Membership {
     pub status: Arc<ClusterStatus>,
+    pub addresses: Arc<Addresses>,
     pub changes: MemberChanges,
     pub leadership: Arc<Leadership>,
 }
@@ -33,6 +37,7 @@ impl Membership {
     pub(super) fn new(context: &Arc<Context>, status: ClusterStatus, tree: &Arc<EventTree>) -> Self {
         let status = Arc::new(status);
         Self {
+            addresses: status.addresses.clone(),
             changes: MemberChanges::new(context.clone(), status.clone(), tree.clone()),
             leadership: Arc::new(Leadership::new(context.clone(), status.clone())),
             status,

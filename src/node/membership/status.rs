@@ -10,6 +10,8 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::timeout;
 use tonic::Request;
 
+use super::addresses::Addresses;
+use super::addresses::explain;
 use crate::ledger::version;
 use crate::node::Error;
 use crate::node::context::Context;
@@ -34,6 +36,7 @@ pub(in crate::node) struct ClusterStatus {
     context: Arc<Context>,
     clock: Arc<LeaderClock>,
     disk: Arc<DiskSpace>,
+    pub(super) addresses: Arc<Addresses>,
     verifier_key: String,
 }
 
@@ -44,7 +47,8 @@ impl ClusterStatus {
         disk: Arc<DiskSpace>,
         verifier_key: String,
     ) -> Self {
-        Self { context, clock, disk, verifier_key }
+        let addresses = Arc::new(Addresses::new(context.clone(), verifier_key.clone()));
+        Self { context, clock, disk, addresses, verifier_key }
     }
 
     pub(in crate::node) fn verifier_key(&self) -> &str {
@@ -74,7 +78,7 @@ impl ClusterStatus {
             let mut client = self.context.relay_client(id, member)?;
             let request = Request::new(v1::StatusRequest { digest, local: true });
             let reply =
-                client.status(request).await.map_err(|status| Error::unavailable(status.message()))?;
+                client.status(request).await.map_err(|status| Error::unavailable(explain(&status)))?;
             reply.into_inner().nodes.pop().ok_or_else(|| Error::unavailable("it says nothing of itself"))
         };
         let limit = if digest { DIGEST_TIMEOUT } else { STATUS_TIMEOUT };
@@ -83,6 +87,7 @@ impl ClusterStatus {
             Ok(Err(error)) => error.problem,
             Err(_) => format!("no answer within {limit:?}"),
         };
+        let problem = format!("{}: {problem}", self.context.peers.address_book().address_of(id, member));
         v1::NodeStatus {
             member: Some(encode_member(id, member)),
             role: v1::Role::Unreachable.into(),
@@ -123,6 +128,7 @@ impl ClusterStatus {
         let id = self.context.id;
         let report = self.clock.report().await;
         let of_time = report.and_then(|report| report.problem(&self.context.state()));
+        let (unsettled, link_problems) = (self.addresses.problem(), self.addresses.link_problems());
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
         let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
@@ -145,7 +151,7 @@ impl ClusterStatus {
             digest: told,
             voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            problem: [fault, unreadable, room.problem, of_time]
+            problem: [fault, unreadable, unsettled, room.problem, of_time]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()
@@ -154,6 +160,7 @@ impl ClusterStatus {
             clock_refused: report.is_some_and(|report| report.is_clock_refused),
             log_time_ahead_ms: report.map_or(0, |report| report.ahead_ms),
             verifier_key: self.verifier_key.clone(),
+            link_problems,
             disk_free_bytes: room.free_bytes,
             disk_nearly_full: room.is_nearly_full,
             cluster_version,

@@ -87,6 +87,10 @@ pub enum Fault {
     /// Two nodes join while a follower is down, and leave while the leader changes.
     MembersChange,
     LeadershipMoves,
+    /// One node restarts on another peer port, or all do. Of scenarios alone: messages that arrive again go to the
+    /// first port.
+    AddressChanges,
+    AllAddressesChange,
     /// What a leader has sent to a follower arrives once more, later.
     AppendsArriveAgain,
     /// … and what a candidate has sent.
@@ -176,6 +180,8 @@ impl Fault {
             | Self::CatchUpIsSlow
             | Self::MembersChange
             | Self::LeadershipMoves
+            | Self::AddressChanges
+            | Self::AllAddressesChange
             | Self::AppendsArriveAgain
             | Self::VotesArriveAgain => false,
         }

@@ -53,6 +53,8 @@ const LOSS: f64 = 0.002;
 pub enum Action {
     CutPower(usize),
     Kill(usize),
+    /// First members that are down get other addresses, and the operator waits until the membership has them.
+    Relocate(Vec<usize>),
     BreakAsLeader(usize),
     Isolate(usize),
     Deafen(usize),
@@ -86,6 +88,11 @@ impl Action {
         match self {
             Self::CutPower(node) => cluster.cut_power(node),
             Self::Kill(node) => cluster.kill(node),
+            Self::Relocate(nodes) => {
+                for (to, node) in cluster.relocate(&nodes).into_iter().zip(nodes) {
+                    operator.ask(Task::SeeMoved { node, to });
+                }
+            }
             Self::BreakAsLeader(node) => cluster.break_as_leader(node),
             Self::Isolate(node) => cluster.isolate(node),
             Self::Deafen(node) => cluster.deafen(node),
@@ -217,6 +224,9 @@ impl Script<'_> {
                 self.replaced([Action::CutPower(follower), Action::LoseDisk(follower)], follower)
             }
             Fault::MembersChange => self.members_change(leader, follower),
+            Fault::AddressChanges if self.random.random() => self.relocated(&[leader]),
+            Fault::AddressChanges => self.relocated(&[follower]),
+            Fault::AllAddressesChange => self.relocated(&members),
             Fault::LeadershipMoves => {
                 let mut script = self.lasting([Action::Ask(Task::Lead(follower))]);
                 script.push_back((Duration::ZERO, Action::AwaitOperator));
@@ -237,6 +247,16 @@ impl Script<'_> {
             Fault::RebuildIsInterrupted if self.random.random() => self.rebuild(leader, follower),
             Fault::RebuildIsInterrupted => self.rebuild(follower, leader),
         }
+    }
+
+    /// They come back elsewhere, and one loses its power again while the others learn of it, or soon after.
+    fn relocated(&mut self, nodes: &[usize]) -> VecDeque<(Duration, Action)> {
+        let mut script = self
+            .lasting(nodes.iter().copied().map(Action::CutPower).chain([Action::Relocate(nodes.to_vec())]));
+        script.push_back((self.ms(CATCHING_UP_MS), Action::CutPower(nodes[0])));
+        script.push_back((BOOT, Action::Heal));
+        script.push_back((Duration::ZERO, Action::AwaitOperator));
+        script
     }
 
     /// A projection is made anew on a node that ends over it, and once more on one that does not.

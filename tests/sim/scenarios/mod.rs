@@ -130,6 +130,21 @@ pub const ALL: &[Scenario] = &[
         change: as_it_is,
     },
     Scenario {
+        name: "nodes_move_and_the_others_have_stale_configurations",
+        about: "nodes that were restarted on other ports never found a leader; and each restart brings back a \
+                configuration with the old ports of the others",
+        seed: 27,
+        nodes: 3,
+        faults: &[
+            Fault::AddressChanges,
+            Fault::AllLosePower,
+            Fault::AllAddressesChange,
+            Fault::LeaderIsIsolated,
+            Fault::AddressChanges,
+        ],
+        change: as_it_is,
+    },
+    Scenario {
         name: "old_messages_arrive_under_new_leaders",
         about: "appends and votes of leaders that are gone arrive once more, and change nothing",
         seed: 24,

@@ -1,0 +1,298 @@
+//! Greets the other members, admits this process on their answers, and says why a member cannot be reached.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::error::Error as _;
+use std::sync::Arc;
+use std::sync::Weak;
+use std::time::Duration;
+
+use futures_util::future::join;
+use futures_util::future::join_all;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use tokio::time::timeout;
+use tonic::Code;
+
+use super::Addresses;
+use super::clearance::is_cleared;
+use super::probe::Found;
+use super::probe::duplicate;
+use super::probe::explain;
+use super::probe::other_data;
+use crate::proto::peer::v1 as peer;
+use crate::raft::Member;
+use crate::raft::NodeId;
+use crate::raft::types::StoredMembership;
+use crate::raft::wire;
+
+/// Between two rounds of greetings.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The same while there is no leader, or this node's move is not recorded.
+const URGENT_PERIOD: Duration = Duration::from_millis(200);
+
+/// Covers the probes that the other node makes before it answers.
+const GREET_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Greets until the node is gone.
+pub(in crate::node) async fn run(addresses: Weak<Addresses>) {
+    let Some((raft, wake)) = addresses.upgrade().map(|it| (it.context.raft.clone(), Arc::clone(&it.wake)))
+    else {
+        return;
+    };
+    // Until the engine has answered once, its metrics show no members.
+    if raft.with_raft_state(|_| ()).await.is_err() {
+        return;
+    }
+    drop(raft);
+    while let Some(addresses) = addresses.upgrade() {
+        addresses.round().await;
+        let period = if addresses.is_urgent() { URGENT_PERIOD } else { PERIOD };
+        drop(addresses);
+        // Either is the time for the next round.
+        let _ = timeout(period, wake.notified()).await;
+    }
+}
+
+/// `None` from a release that knows no greetings.
+type Answer = Result<Option<peer::GreetReply>, String>;
+
+impl Addresses {
+    fn is_urgent(&self) -> bool {
+        let Some(recorded) = self.book().recorded(self.context.id) else { return false };
+        self.context.leader().is_none() || self.book().own() != Some(recorded)
+    }
+
+    async fn round(&self) {
+        let (me, membership) = (self.context.id, self.membership());
+        let Some(recorded) = membership.get_node(&me) else {
+            self.book().admit_at_home();
+            self.state().links.clear();
+            return;
+        };
+        let claim = self.state().claim.clone();
+        let is_elsewhere = claim.as_ref().is_some_and(|claim| claim.peer_address != recorded.peer_address);
+        if !is_elsewhere && membership.voter_ids().eq([me]) {
+            self.book().admit_at_home();
+        }
+        let newer = self.state().newer.clone().filter(|newer| newer.log_id() > membership.log_id());
+        let newest = newer.unwrap_or_else(|| Arc::clone(&membership));
+        let request = self.greeting(recorded, claim.as_ref());
+        let others = newest.nodes().filter(|(id, _)| **id != me);
+        let greetings = others.map(async |(id, member)| (*id, self.greet(*id, member, &request).await));
+        let (is_alone, answers) = join(self.is_the_only_process(recorded), join_all(greetings)).await;
+        let Some(replies) = self.note(answers).filter(|_| is_alone) else { return };
+        let newest = self.learn(&replies, &membership, newest);
+        let problem = self.settle(claim, recorded, &newest, &replies).await;
+        let before = std::mem::replace(&mut self.state().problem, problem.clone());
+        if let Some(problem) = problem.filter(|problem| Some(problem) != before.as_ref()) {
+            tracing::warn!("{problem}");
+        }
+        if let Some(own) = self.book().own().filter(|own| own != recorded) {
+            self.record(me, own, &membership).await;
+        }
+    }
+
+    fn greeting(&self, recorded: &Member, claim: Option<&Member>) -> peer::GreetRequest {
+        let encode = |member: &Member| wire::encode_member(self.context.id, member);
+        peer::GreetRequest {
+            recorded: Some(encode(recorded)),
+            incarnation: self.book().incarnation(),
+            admitted: self.book().own().as_ref().map(encode),
+            claim: claim.map(encode),
+            last_log_id: self.context.raft.data_metrics().borrow_watched().last_log.map(wire::encode_log_id),
+        }
+    }
+
+    /// A process that waits calls its own recorded address. If the call arrives here, that admits it.
+    async fn is_the_only_process(&self, recorded: &Member) -> bool {
+        if !self.book().is_waiting() {
+            return true;
+        }
+        let (me, address) = (self.context.id, &recorded.peer_address);
+        let is_copy = self.probe(me, &self.key, address).await.is_other_than(self.book().incarnation());
+        if is_copy {
+            self.context.faults.report(duplicate(me, address));
+        }
+        !is_copy
+    }
+
+    /// Tries the address that this node calls, then those from the configuration and from other nodes.
+    async fn greet(&self, id: NodeId, member: &Member, request: &peer::GreetRequest) -> Answer {
+        let configured = self.context.configured_members.iter().find(|(other, _)| *other == id);
+        let hint = self.state().hints.get(&id).cloned();
+        let mut addresses = vec![self.book().address_of(id, member)];
+        for address in configured.map(|(_, member)| member.peer_address.clone()).into_iter().chain(hint) {
+            if !addresses.contains(&address) {
+                addresses.push(address);
+            }
+        }
+        let mut failures = Vec::new();
+        for address in &addresses {
+            match self.greet_at(id, member, address, request.clone()).await {
+                Ok(mut reply) => {
+                    if let Some(reply) = reply.as_mut().filter(|reply| reply.problem.is_empty())
+                        && let Some(failure) = failures.first()
+                        && self.book().address_of(id, member) != *address
+                    {
+                        reply.problem = format!(
+                            "cannot reach node {id} {failure}; it answers at {address}, but has not been \
+                             accepted there"
+                        );
+                    }
+                    return Ok(reply);
+                }
+                Err(why) => failures.push(format!("at {address}: {why}")),
+            }
+        }
+        Err(format!("cannot reach node {id} {}", failures.join("; nor ")))
+    }
+
+    async fn greet_at(
+        &self,
+        id: NodeId,
+        member: &Member,
+        address: &str,
+        request: peer::GreetRequest,
+    ) -> Answer {
+        let asked = async { self.dial(id, address)?.greet(request).await };
+        let refusal = match timeout(GREET_TIMEOUT, asked).await {
+            Ok(Ok(reply)) if reply.get_ref().verifier_key == member.verifier_key => {
+                return Ok(Some(reply.into_inner()));
+            }
+            Ok(Ok(_)) => other_data(id),
+            Ok(Err(status)) if status.code() == Code::Unimplemented => return Ok(None),
+            Ok(Err(status)) if status.source().is_some() => return Err(explain(&status)),
+            Ok(Err(status)) => explain(&status),
+            Err(_) => return Err(format!("no answer within {GREET_TIMEOUT:?}")),
+        };
+        // A connection to the wrong process never breaks by itself, so its name would not be resolved again.
+        self.context.peers.disconnect(address);
+        Err(refusal)
+    }
+
+    /// Keeps what went wrong for `cluster status`, and logs each change. `None` when this process has to stop.
+    fn note(&self, answers: Vec<(NodeId, Answer)>) -> Option<BTreeMap<NodeId, peer::GreetReply>> {
+        let (mut replies, mut links) = (BTreeMap::new(), BTreeMap::new());
+        let before = self.state().links.clone();
+        for (id, answer) in answers {
+            let problem = match answer {
+                Ok(Some(reply)) if reply.must_stop => {
+                    self.context.faults.report(reply.problem);
+                    return None;
+                }
+                Ok(Some(reply)) => replies.entry(id).or_insert(reply).problem.clone(),
+                Ok(None) => String::new(),
+                Err(problem) => problem,
+            };
+            if !problem.is_empty() {
+                if before.get(&id) != Some(&problem) {
+                    tracing::warn!(node = id, "{problem}");
+                }
+                links.insert(id, problem);
+            } else if before.contains_key(&id) {
+                tracing::info!(node = id, "a member is reachable again");
+                if let Some(member) = self.book().recorded(id) {
+                    self.context.peers.resolve_again(&self.book().address_of(id, &member));
+                }
+            }
+        }
+        self.state().links = links;
+        Some(replies)
+    }
+
+    /// Takes in what the others know, and returns the newest membership.
+    fn learn(
+        &self,
+        replies: &BTreeMap<NodeId, peer::GreetReply>,
+        own: &StoredMembership,
+        mut newest: Arc<StoredMembership>,
+    ) -> Arc<StoredMembership> {
+        for reply in replies.values() {
+            self.take_hints(reply.hints.clone());
+            let Ok(committed) = wire::decode_stored_membership(reply.committed.clone()) else { continue };
+            // The move was committed, and this node stopped before the entry reached it.
+            let is_here = |member: &&Member| member.peer_address == reply.accepted_at;
+            if let Some(member) = committed.get_node(&self.context.id).filter(is_here)
+                && committed.log_id() > own.log_id()
+                && self.book().is_waiting()
+            {
+                self.book().admit_at(member.clone());
+            }
+            if committed.log_id() > newest.log_id() {
+                newest = Arc::new(committed);
+                self.state().newer = Some(Arc::clone(&newest));
+            }
+        }
+        newest
+    }
+
+    /// Admits this process at the addresses that it claims, or says why not.
+    async fn settle(
+        &self,
+        claim: Option<Member>,
+        recorded: &Member,
+        newest: &StoredMembership,
+        replies: &BTreeMap<NodeId, peer::GreetReply>,
+    ) -> Option<String> {
+        let (me, own) = (self.context.id, self.book().own());
+        let Some(claim) =
+            claim.clone().filter(|claim| own.is_some() || claim.peer_address != recorded.peer_address)
+        else {
+            return own.is_none().then(|| {
+                format!(
+                    "no call to {} has reached node {me}, so it neither votes nor replicates; if it has moved, run: \
+                     quorate cluster move {me} --client-address HOST:PORT --peer-address HOST:PORT",
+                    recorded.peer_address
+                )
+            });
+        };
+        if own.as_ref().is_none_or(|own| own.peer_address != claim.peer_address)
+            && let Err(problem) = self.check_cleared(&claim, own.as_ref(), newest, replies).await
+        {
+            return Some(problem);
+        }
+        let mut state = self.state();
+        // `cluster move` may have brought another claim meanwhile.
+        if state.claim.take_if(|current| *current == claim).is_some() && own.as_ref() != Some(&claim) {
+            tracing::info!(clients = claim.client_address, peers = claim.peer_address, "this node has moved");
+            self.book().admit_at(claim);
+            self.wake.notify_one();
+        }
+        None
+    }
+
+    async fn check_cleared(
+        &self,
+        claim: &Member,
+        own: Option<&Member>,
+        newest: &StoredMembership,
+        replies: &BTreeMap<NodeId, peer::GreetReply>,
+    ) -> Result<(), String> {
+        let (me, address) = (self.context.id, &claim.peer_address);
+        let those = |is: &dyn Fn(&peer::GreetReply) -> bool| -> BTreeSet<NodeId> {
+            replies.iter().filter(|(_, reply)| is(reply)).map(|(id, _)| *id).collect()
+        };
+        let (accepted, moved) =
+            (those(&|reply| reply.accepted_at == *address), those(&|reply| reply.has_moved));
+        // An address that works is not given up for one that nobody has tried: the configuration may be stale.
+        if let Some(own) = own.filter(|_| accepted.is_empty())
+            && self.probe(me, &self.key, address).await != Found::Process(self.book().incarnation())
+        {
+            return Err(format!(
+                "node {me} stays at {}, because it does not answer at {address}; correct its own entry in members",
+                own.peer_address
+            ));
+        }
+        let mut configs = newest.membership().get_joint_config().iter();
+        if self.state().is_forced || configs.all(|voters| is_cleared(me, voters, &accepted, &moved)) {
+            return Ok(());
+        }
+        let missing = newest.voter_ids().filter(|id| *id != me && !accepted.contains(id));
+        Err(format!(
+            "node {me} waits for more voters to accept its new address {address} (missing: {}); see \"Changing \
+             addresses\" in docs/operations.md",
+            missing.map(|id| format!("node {id}")).collect::<Vec<_>>().join(", ")
+        ))
+    }
+}

@@ -1,0 +1,163 @@
+//! Which process this node deals with for each member, and whether this process may act as a member itself.
+//!
+//! A copy of a data directory has the member's key, so the key alone cannot tell two such processes apart. An address
+//! can: only one process answers there. `node::membership::addresses` decides; `peers` and `fence` enforce.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::MutexGuard;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::metrics::RaftServerMetrics;
+use openraft::type_config::alias::WatchReceiverOf;
+use tokio::time::Instant;
+
+use super::Raft;
+use super::types::Member;
+use super::types::NodeId;
+use super::types::TypeConfig;
+
+/// A random number that tells one process of a member from another.
+pub(crate) type Incarnation = u64;
+
+/// Whether this process may send and answer Raft calls.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// Not yet: it may be a copy that runs beside the member.
+    Waiting,
+    /// Calls to the address in the membership reach it, or it is no member yet.
+    #[default]
+    Home,
+    /// Enough voters have accepted it at these addresses.
+    Moved(Member),
+}
+
+/// An address at which a process was seen to answer with the member's key. It overrides the membership, which may
+/// lag or have no quorum to change it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Route {
+    pub address: String,
+    pub incarnation: Incarnation,
+}
+
+pub(crate) struct AddressBook {
+    me: NodeId,
+    engine: OnceLock<(Incarnation, WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>)>,
+    entries: Mutex<Entries>,
+}
+
+#[derive(Default)]
+struct Entries {
+    standing: Standing,
+    was_home: bool,
+    routes: BTreeMap<NodeId, Route>,
+    /// The last Raft call that was accepted from each member.
+    heard: BTreeMap<NodeId, (Incarnation, Instant)>,
+}
+
+impl AddressBook {
+    /// One that restricts nothing until [`Self::attach`].
+    pub(super) fn new(me: NodeId) -> Self {
+        Self { me, engine: OnceLock::new(), entries: Mutex::default() }
+    }
+
+    /// Follows the membership of this engine. The process waits from now on, until it is admitted.
+    pub(crate) fn attach(&self, raft: &Raft, incarnation: Incarnation) {
+        self.engine.get_or_init(|| (incarnation, raft.server_metrics()));
+        self.entries().standing = Standing::Waiting;
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Entries> {
+        self.entries.lock().expect("nothing panics while it holds the address book")
+    }
+
+    pub(crate) fn incarnation(&self) -> Incarnation {
+        self.engine.get().map_or(0, |(incarnation, _)| *incarnation)
+    }
+
+    /// A member as this node's newest membership has it.
+    pub(crate) fn recorded(&self, id: NodeId) -> Option<Member> {
+        self.engine.get()?.1.borrow_watched().membership_config.get_node(&id).cloned()
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        self.entries().standing.clone()
+    }
+
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.entries().standing == Standing::Waiting
+    }
+
+    /// Whether the address in the membership has ever reached this process.
+    pub(crate) fn was_home(&self) -> bool {
+        self.entries().was_home
+    }
+
+    /// The addresses at which this process acts as the member.
+    pub(crate) fn own(&self) -> Option<Member> {
+        match self.standing() {
+            Standing::Waiting => None,
+            Standing::Home => self.recorded(self.me),
+            Standing::Moved(member) => Some(member),
+        }
+    }
+
+    pub(crate) fn admit_at_home(&self) {
+        let mut entries = self.entries();
+        if entries.standing == Standing::Waiting {
+            (entries.standing, entries.was_home) = (Standing::Home, true);
+        }
+    }
+
+    pub(crate) fn admit_at(&self, member: Member) {
+        self.entries().standing = Standing::Moved(member);
+    }
+
+    /// A call to this address has arrived here. `None` is from a release that dials only what the membership says.
+    pub(super) fn reached_at(&self, dialed: Option<&str>) {
+        let is_own = |own: Member| dialed.is_none_or(|dialed| dialed == own.peer_address);
+        if self.is_waiting() && self.recorded(self.me).is_some_and(is_own) {
+            self.admit_at_home();
+        }
+    }
+
+    pub(crate) fn route(&self, id: NodeId) -> Option<Route> {
+        self.entries().routes.get(&id).cloned()
+    }
+
+    /// Where to call a node. One without a key is no member, or is being probed: its address is taken as given.
+    pub(crate) fn address_of(&self, id: NodeId, member: &Member) -> String {
+        let route = self.route(id).filter(|_| !member.verifier_key.is_empty());
+        route.map_or_else(|| member.peer_address.clone(), |route| route.address)
+    }
+
+    /// Compare-and-set, so that of two processes that claim a member at once only one is accepted.
+    pub(crate) fn reroute(&self, id: NodeId, expected: Option<&Route>, route: Route) -> bool {
+        let mut entries = self.entries();
+        let is_current = entries.routes.get(&id) == expected;
+        if is_current {
+            entries.routes.insert(id, route);
+        }
+        is_current
+    }
+
+    /// Accepts a Raft call from a process that says where it is, or returns the address at which the member is known.
+    pub(super) fn accept(&self, id: NodeId, incarnation: Incarnation, address: &str) -> Result<(), String> {
+        let known = match self.route(id) {
+            Some(route) => (route.incarnation != incarnation).then_some(route.address),
+            None => self.recorded(id).map(|member| member.peer_address),
+        };
+        if let Some(known) = known.filter(|known| known != address) {
+            return Err(known);
+        }
+        self.entries().heard.insert(id, (incarnation, Instant::now()));
+        Ok(())
+    }
+
+    /// Whether another process has made a Raft call as this member so lately.
+    pub(crate) fn heard_another(&self, id: NodeId, incarnation: Incarnation, within: Duration) -> bool {
+        self.entries().heard.get(&id).is_some_and(|(by, at)| *by != incarnation && at.elapsed() < within)
+    }
+}
