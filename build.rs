@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
 
-const PROTOS: [&str; 14] = [
+const PROTOS: [&str; 15] = [
     "quorate/v1/types.proto",
     "quorate/v1/policy.proto",
     "quorate/v1/rejection.proto",
@@ -26,6 +26,7 @@ const PROTOS: [&str; 14] = [
     "quorate/storage/v1/log.proto",
     "quorate/storage/v1/raft.proto",
     "quorate/storage/v1/view.proto",
+    "quorate/storage/v1/backup.proto",
     "quorate/peer/v1/peer.proto",
 ];
 
@@ -69,6 +70,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".quorate.storage.v1.Entry.batch")
         .bytes(".quorate.peer.v1.FileChunk.data")
         .bytes(".quorate.v1.ExportEventsResponse.block")
+        .bytes(".quorate.v1.BackupChunk.data")
         .compile_fds_with_config(descriptors, messages)?;
     Ok(())
 }

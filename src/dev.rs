@@ -62,7 +62,9 @@ async fn serve(config: Config, net: PreboundNet, endpoints: &[String]) -> Result
             failure @ Err(_) = startup => started = failure,
         }
     };
-    Box::pin(crate::serve(config, Arc::new(net), stop)).await.map_err(|error| explain(&error, &data_dir))?;
+    Box::pin(crate::serve(config.into(), Arc::new(net), stop))
+        .await
+        .map_err(|error| explain(&error, &data_dir))?;
     started
 }
 

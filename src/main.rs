@@ -14,6 +14,7 @@ use quorate::cli::Command;
 use quorate::clock::SystemClock;
 use quorate::config;
 use quorate::config::Config;
+use quorate::config::Settings;
 use quorate::config::StartArgs;
 use quorate::long_work::has_outlived_its_runtime;
 use quorate::net::Net;
@@ -55,9 +56,9 @@ fn run(global: cli::Global, command: Command) -> ExitCode {
 }
 
 fn start(arguments: &StartArgs) -> Result<(), String> {
-    let config = config::load(arguments).map_err(|error| error.to_string())?;
-    node_runtime(&config)?.block_on(async {
-        serve(config, Arc::new(TcpNet), stop_signal()?).await.map_err(|error| error.to_string())
+    let settings = config::load_settings(arguments).map_err(|error| error.to_string())?;
+    node_runtime(&settings.node)?.block_on(async {
+        serve(settings, Arc::new(TcpNet), stop_signal()?).await.map_err(|error| error.to_string())
     })
 }
 
@@ -101,14 +102,18 @@ fn stop_signal() -> Result<impl Future<Output = ()>, String> {
     })
 }
 
-async fn serve(config: Config, net: Arc<dyn Net>, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+async fn serve(
+    settings: Settings,
+    net: Arc<dyn Net>,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServerError> {
     let parts = server::Parts {
-        store: Box::new(RocksStore::new(config.data_dir.clone())),
+        store: Box::new(RocksStore::new(settings.node.data_dir.clone())),
         clock: Arc::new(SystemClock),
         net,
         rng: Arc::new(SystemRng),
     };
-    server::run(config, parts, stop).await
+    server::run_with(settings, parts, stop).await
 }
 
 /// A panic is a broken invariant, in whatever task it happens: the node must not go on with the

@@ -31,6 +31,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "backup",
             "raft",
             "replica",
             "projection",
@@ -49,9 +50,13 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("api", &["service", "node", "codec", "describe", "ledger", "proto", "long_work"]),
     ("client", &["proto", "describe"]),
     ("audit", &["ledger", "codec", "proof", "proto"]),
+    (
+        "backup",
+        &["raft", "replica", "audit", "ledger", "codec", "proof", "describe", "store", "proto", "config"],
+    ),
     // A client that asks for much; it also measures the rules by themselves.
     ("bench", &["client", "describe", "ledger"]),
-    ("cli", &["client", "audit", "bench", "codec", "proof", "describe", "proto", "config"]),
+    ("cli", &["client", "audit", "backup", "rng", "bench", "codec", "proof", "describe", "proto", "config"]),
     ("server", ALL),
 ];
 
@@ -75,6 +80,7 @@ const ALL: &[&str] = &[
     "api",
     "client",
     "audit",
+    "backup",
     "bench",
     "cli",
 ];

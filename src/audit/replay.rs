@@ -11,6 +11,7 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use super::AuditError;
+use crate::codec::Corrupt;
 use crate::codec::batch;
 use crate::codec::block;
 use crate::codec::digest::StateDigest;
@@ -22,6 +23,8 @@ use crate::ledger::Request;
 use crate::ledger::ResourceId;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::epoch::EpochCause;
+use crate::proto::v1;
 
 /// What is wrong with an event of which only the bytes differ from what was decided.
 pub(super) const UNKNOWN: &str = "it has something in it that this program does not know, so that it cannot be judged: \
@@ -149,6 +152,11 @@ impl fmt::Debug for Replay {
 }
 
 impl Replay {
+    /// Goes on from a state.
+    pub(crate) fn after(state: State) -> Self {
+        Self { state, ..Self::default() }
+    }
+
     /// The state after the last log entry that is complete.
     pub fn state(&self) -> &State {
         &self.state
@@ -208,7 +216,11 @@ impl Replay {
         let first = self.state.revision() + 1;
         let (stamp, requests) =
             event::decode_entry(&mut recorded).map_err(|corrupt| AuditError::event(first, corrupt))?;
-        let events = ledger::apply(&mut self.state, stamp, &requests).events;
+        let cause = if requests.is_empty() { epoch_cause(&recorded) } else { Ok(None) };
+        let events = match cause.map_err(|corrupt| AuditError::event(first, corrupt))? {
+            Some(cause) => vec![self.state.start_epoch(stamp.time, cause)],
+            None => ledger::apply(&mut self.state, stamp, &requests).events,
+        };
         Ok(Some(Decided { recorded, requests, events, position }))
     }
 
@@ -234,6 +246,15 @@ impl Replay {
         }
         self.state = before;
         Ok(())
+    }
+}
+
+/// Why an epoch begins with an entry, if one does. That event stands alone at its place in the log.
+fn epoch_cause(entry: &[Recorded]) -> Result<Option<EpochCause>, Corrupt> {
+    let [only] = entry else { return Ok(None) };
+    match block::event(&only.bytes)?.body {
+        Some(v1::event::Body::EpochStarted(started)) => event::decode_epoch_cause(started.cause).map(Some),
+        _ => Ok(None),
     }
 }
 

@@ -71,10 +71,26 @@ pub fn verify(
     is_part: bool,
 ) -> Result<Report, AuditError> {
     replay::beside(|replay| {
-        let mut verification = Verification::new(keys, older, is_part, replay)?;
+        let mut verification = Verification::new(keys, older, is_part, Some(replay))?;
         export::read(reader, |parsed| verification.take(parsed))?;
         verification.finish()
     })
+}
+
+/// Verifies the hashes and the signature of an export, and leaves deciding to the caller: `follow` is shown the
+/// header and each event, with the tree that includes it. Nothing it was shown is authentic until this returns.
+pub(crate) fn follow(
+    reader: impl BufRead,
+    keys: &[NoteVerifier],
+    mut follow: impl FnMut(&Edge, Option<Recorded>) -> Result<(), AuditError>,
+) -> Result<Report, AuditError> {
+    let mut verification = Verification::new(keys, &[], true, None)?;
+    export::read(reader, |parsed| {
+        let event = if let Parsed::Event(exported) = &parsed { Some(exported.event.clone()) } else { None };
+        verification.take(parsed)?;
+        verification.begun.as_ref().map_or(Ok(()), |begun| follow(&begun.edge, event))
+    })?;
+    verification.finish()
 }
 
 struct Begun {
@@ -108,7 +124,7 @@ impl<'a> Verification<'a> {
         keys: &'a [NoteVerifier],
         notes: &'a [SignedNote],
         is_part: bool,
-        replay: Replay,
+        replay: Option<Replay>,
     ) -> Result<Self, AuditError> {
         let mut checkpoints = Vec::new();
         let mut by_size: BTreeMap<u64, Vec<Checkpoint>> = BTreeMap::new();
@@ -125,7 +141,7 @@ impl<'a> Verification<'a> {
             older: checkpoints,
             roots: by_size,
             states,
-            replay: Some(replay),
+            replay,
             begun: None,
             trailer: None,
         })

@@ -70,6 +70,9 @@ pub struct ExportEventsArgs {
     /// Where to; it appears when it is complete [default: standard output]
     #[arg(long, short = 'o', value_name = "FILE")]
     out: Option<PathBuf>,
+    /// Export what the node asked has applied: needs no quorum, and may lack acknowledged events
+    #[arg(long)]
+    local: bool,
 }
 
 /// What an export looks like.
@@ -147,7 +150,10 @@ pub struct ReplayArgs {
 
 impl ExportEventsArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let checkpoint = context.client.checkpoint().await?;
+        let checkpoint = match self.local {
+            true => context.client.local_checkpoint().await?,
+            false => context.client.checkpoint().await?,
+        };
         let to = self.to.unwrap_or(checkpoint.size);
         let problem = if self.from > to {
             format!("--from {} is after the last event to be exported, {to}", self.from)
@@ -249,7 +255,7 @@ fn signed_checkpoint(
     Ok(note.text().parse().map_err(refused)?)
 }
 
-fn named(path: &std::ffi::OsStr, error: &io::Error) -> Failure {
+pub(super) fn named(path: &std::ffi::OsStr, error: &io::Error) -> Failure {
     Failure::Output(io::Error::new(error.kind(), format!("{}: {error}", path.to_string_lossy())))
 }
 
@@ -351,7 +357,7 @@ impl CompactArgs {
     }
 }
 
-fn open(file: &str) -> Result<Box<dyn io::BufRead>, Failure> {
+pub(super) fn open(file: &str) -> Result<Box<dyn io::BufRead>, Failure> {
     if file == "-" {
         return Ok(Box::new(BufReader::new(io::stdin())));
     }

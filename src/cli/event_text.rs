@@ -67,6 +67,10 @@ fn tree_event(body: &Body) -> Option<String> {
         Body::ClusterUpgraded(upgraded) => {
             format!("upgraded the cluster from version {} to {}", upgraded.previous, upgraded.version)
         }
+        Body::EpochStarted(started) => {
+            let how = if started.cause() == v1::EpochCause::Recovery { "a recovery" } else { "a restore" };
+            format!("began epoch {} (id {}) by {how}", started.epoch, started.epoch_id)
+        }
         Body::TemplatePut(put) => {
             format!("put template {} version {} of {} quotas", put.name, put.version, put.quotas.len())
         }
@@ -521,6 +525,7 @@ mod tests {
             Body::Unchanged(v1::Unchanged::default()),
             Body::EventsCompacted(v1::EventsCompacted::default()),
             Body::ClusterUpgraded(v1::ClusterUpgraded::default()),
+            Body::EpochStarted(v1::EpochStarted::default()),
         ];
         let mut words: Vec<String> = bodies.into_iter().map(|body| happened(&event(body))).collect();
         assert!(words.iter().all(|words| !words.contains("something")), "{words:?}");

@@ -51,6 +51,9 @@ pub struct TailEventsArgs {
     /// Begin with this revision [default: with the next event, or with the first since --since]
     #[arg(long, value_name = "N", conflicts_with = "since_start", value_parser = clap::value_parser!(u64).range(1..))]
     from: Option<u64>,
+    /// The epoch in which --from was seen, after a restore or a recovery; 0 is the original one
+    #[arg(long, value_name = "ID", requires = "from")]
+    epoch_id: Option<u64>,
     /// Begin with the first event there is
     #[arg(long)]
     since_start: bool,
@@ -164,16 +167,16 @@ impl ListEventsArgs {
 
 impl TailEventsArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let start = match self.from {
-            Some(from) => Start::FromRevision(from),
+        let (start, epoch_id) = match self.from {
+            Some(from) => (Start::FromRevision(from), self.epoch_id),
             None if self.since_start || self.filter.since.is_some() => {
                 let there = context.client.list_events(0, 1).await?;
-                Start::FromRevision(there.compacted_at + 1)
+                (Start::FromRevision(there.compacted_at + 1), Some(there.epoch_id))
             }
-            None => Start::Now(true),
+            None => (Start::Now(true), None),
         };
         let filter = Some(self.filter.message(context.now_ms()));
-        let request = v1::WatchRequest { start: Some(start), filter, ..Default::default() };
+        let request = v1::WatchRequest { start: Some(start), epoch_id, filter, ..Default::default() };
         let mut watcher = context.client.watch(request);
         while !context.output.is_closed() {
             match watcher.next().await?.item {

@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::output::json_value;
 use super::output::one_line;
 use crate::audit::AuditError;
+use crate::backup::BackupError;
 use crate::bench::BenchError;
 use crate::client::ClientError;
 use crate::client::code_name;
@@ -37,6 +38,8 @@ pub(super) enum Failure {
     /// What was to be verified does not fit.
     #[error("it does not verify: {0}")]
     Audit(AuditError),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
     /// Of several commands some were not tried, and may be.
     #[error("not all was done: {problem}")]
     Untried { request_id: Uuid, problem: String },
@@ -55,7 +58,9 @@ impl Failure {
                 rejected_code(status.code(), rejection.as_deref())
             }
             Self::Client(ClientError::Unknown { .. } | ClientError::Unavailable { .. }) => ERROR,
-            Self::Output(_) | Self::Audit(_) | Self::Untried { .. } | Self::Bench(_) => ERROR,
+            Self::Output(_) | Self::Audit(_) | Self::Backup(_) | Self::Untried { .. } | Self::Bench(_) => {
+                ERROR
+            }
             Self::Answered(code) => *code,
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => USAGE,
         }
@@ -141,9 +146,14 @@ impl Failure {
             Self::Client(ClientError::Unknown { .. }) => "UNKNOWN_OUTCOME",
             Self::Client(ClientError::Unavailable { .. }) => code_name(Code::Unavailable),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => code_name(Code::InvalidArgument),
-            Self::Audit(_) => "DOES_NOT_VERIFY",
+            Self::Audit(_) | Self::Backup(BackupError::Damaged(_) | BackupError::Export(_)) => {
+                "DOES_NOT_VERIFY"
+            }
+            Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
             Self::Untried { .. } => "NOT_TRIED",
-            Self::Output(_) | Self::Bench(_) | Self::Answered(_) => code_name(Code::Internal),
+            Self::Output(_) | Self::Bench(_) | Self::Backup(BackupError::Failed(_)) | Self::Answered(_) => {
+                code_name(Code::Internal)
+            }
         }
     }
 }

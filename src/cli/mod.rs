@@ -6,6 +6,7 @@
 
 mod arguments;
 mod audit;
+mod backup;
 mod batch;
 mod bench;
 mod cluster;
@@ -23,6 +24,7 @@ mod preview;
 mod quota;
 mod quota_view;
 mod read;
+mod recover;
 mod request;
 mod reserve;
 mod resource;
@@ -41,6 +43,7 @@ use clap::Parser;
 use clap::Subcommand;
 use uuid::Uuid;
 
+use self::backup::BackupCommand;
 pub use self::document::command_from_json;
 pub use self::document::plan_from_document;
 pub use self::document::plan_to_document;
@@ -181,6 +184,11 @@ pub enum Command {
     /// Form, show and change the cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// Make, verify and restore backups
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Make a one-node cluster of a stopped survivor, when the majority is gone for good
+    Recover(recover::RecoverArgs),
     /// Measure what a cluster can do
     Bench(Box<bench::BenchArgs>),
     /// Print a completion script for a shell
@@ -256,6 +264,9 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
         Command::Man(arguments) => return arguments.run(CommandLine::command(), output),
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
+        Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
+        Command::Backup(BackupCommand::Restore(arguments)) => return arguments.run(output).await,
+        Command::Recover(arguments) => return arguments.run(output).await,
         // This one has its own clients, and may start its own nodes.
         Command::Bench(arguments) => return arguments.run(global, output).await,
         _ => {}
@@ -291,8 +302,11 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
         Command::History(command) => command.run(&mut context).await,
         Command::Projection(command) => command.run(&mut context).await,
         Command::Cluster(command) => command.run(&mut context).await,
+        Command::Backup(BackupCommand::Create(arguments)) => arguments.run(&mut context).await,
         Command::Start(_)
         | Command::Dev(_)
+        | Command::Backup(_)
+        | Command::Recover(_)
         | Command::Completions(_)
         | Command::Man(_)
         | Command::Verify(_)
@@ -341,6 +355,8 @@ impl Command {
             | Self::History(_)
             | Self::Projection(_)
             | Self::Cluster(_)
+            | Self::Backup(_)
+            | Self::Recover(_)
             | Self::Bench(_)
             | Self::Diff(_)
             | Self::Export(_)
@@ -353,7 +369,7 @@ impl Command {
         match self {
             Self::Cluster(command) if command.is_long() => timeout,
             // A checkpoint reads the whole state.
-            Self::Events(_) => timeout,
+            Self::Events(_) | Self::Backup(_) => timeout,
             // What is large may take long.
             Self::Apply(_) | Self::Diff(_) | Self::Export(_) | Self::Batch(_) => timeout,
             _ => ClientOptions::default().try_timeout,

@@ -36,6 +36,7 @@ pub use self::identity::number_commands;
 pub use self::identity::numbered_request_id;
 pub use self::identity::request_id_of;
 pub use self::identity::request_time_ms;
+pub use self::methods::Backup;
 pub use self::methods::Submission;
 pub use self::methods::Watcher;
 use self::nodes::Nodes;

@@ -7,6 +7,7 @@
 //! | log | Meta | `vote` | format byte, then bincode of the vote |
 //! | log | Meta | `committed` | format byte, then bincode of the last committed log id |
 //! | log | Meta | `purged` | format byte, then bincode of the last purged log id |
+//! | log | Meta | `unfinished` | the verb that is rewriting the data directory, as text |
 //! | log | Entries | index, 8 bytes | format byte, then `quorate.storage.v1.Entry`; a large payload is packed (`packed`) |
 //! | state | Meta | `applied` | format byte, then `quorate.storage.v1.Applied` |
 //! | state | Meta | `checkpoint` | format byte, then the revision of the rows, 8 bytes |
@@ -53,6 +54,8 @@ pub const VOTE: &[u8] = b"vote";
 pub const COMMITTED: &[u8] = b"committed";
 /// The last purged log id.
 pub const PURGED: &[u8] = b"purged";
+/// Present while a restore or a recovery rewrites the data directory.
+pub(crate) const UNFINISHED: &[u8] = b"unfinished";
 /// How far the state has come.
 pub const APPLIED: &[u8] = b"applied";
 /// The revision of the rows.

@@ -694,6 +694,7 @@ fn hold_bodies() -> Vec<Body> {
     let expires_at = NonZeroU64::new(77);
     let after = || HoldAfter { lines: vec![line.clone(), line.clone()], expires_at };
     let reserved = Reserved {
+        hold: 1 << 50,
         lines: vec![line.clone()],
         committed: true,
         forced: true,
@@ -703,6 +704,7 @@ fn hold_bodies() -> Vec<Body> {
         overruns: overruns(),
     };
     let plain = Reserved {
+        hold: 1 << 20,
         lines: vec![line.clone()],
         committed: false,
         forced: false,
@@ -725,6 +727,7 @@ fn hold_bodies() -> Vec<Body> {
         Body::Renewed { hold: 3, origin: origin(), expires_at: NonZeroU64::MIN },
         Body::Resized { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::TimeRefused { clock: 0, node: 2 },
+        Body::EpochStarted { epoch: 2, id: 77, cause: crate::ledger::epoch::EpochCause::Recovery },
         Body::Rejected { command: "Reserve".into(), rejection: Box::new(Rejection::UnknownHold(1)) },
         Body::Unchanged { command: "LockQuota".into(), version: 3 },
     ]

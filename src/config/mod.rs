@@ -4,6 +4,7 @@
 //! stores or the runtime, and opens nothing but the file. Every key is described in
 //! `docs/configuration.md`.
 
+mod backup;
 mod check;
 mod dev;
 
@@ -13,6 +14,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
+pub use self::backup::BackupSettings;
 pub use self::dev::DevArgs;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
@@ -77,6 +79,22 @@ pub struct Config {
     pub raft: RaftSettings,
     /// What is logged, and how.
     pub log: LogSettings,
+}
+
+/// A [`Config`] with the optional sections. Those are here because programs build a `Config` field by field.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// What every node needs.
+    pub node: Config,
+    /// Scheduled backups.
+    pub backup: Option<BackupSettings>,
+}
+
+impl From<Config> for Settings {
+    fn from(node: Config) -> Self {
+        Self { node, backup: None }
+    }
 }
 
 /// The side of the clients.
@@ -243,16 +261,23 @@ fn lines(problems: &[Problem]) -> String {
 /// Reads the file, lays the overrides on it, and checks the result: all problems are reported,
 /// not just the first.
 pub fn load(args: &StartArgs) -> Result<Config, ConfigError> {
+    load_settings(args).map(|settings| settings.node)
+}
+
+/// As [`load`], with the optional sections.
+pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
     let path = &args.config;
     let text =
         std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
-    let file: File = toml::from_str(&text)
+    let mut file: File = toml::from_str(&text)
         .map_err(|error| ConfigError::Parse { path: path.clone(), problem: error.to_string() })?;
+    let backup = file.backup.take();
     let config = file.overridden(args);
 
-    let problems = check::check(&config);
+    let mut problems = check::check(&config);
+    problems.extend(backup.iter().flat_map(|backup| backup.problems(&config.data_dir)));
     if problems.is_empty() {
-        return Ok(config);
+        return Ok(Settings { node: config, backup });
     }
     let located =
         |(key, problem): (String, String)| Problem { origin: origin(args, path, &key), key, problem };
@@ -303,6 +328,7 @@ struct File {
     raft: RaftSettings,
     #[serde(default)]
     log: LogSettings,
+    backup: Option<BackupSettings>,
 }
 
 fn default_max_clock_step_ms() -> u64 {

@@ -9,6 +9,7 @@ use rust_decimal::Decimal;
 use super::LogTime;
 use super::Revision;
 use super::amount::Amount;
+use super::epoch::EpochCause;
 use super::hold::HoldId;
 use super::hold::HoldState;
 use super::hold::Origin;
@@ -331,7 +332,7 @@ pub enum Body {
         /// The versions that its quotas have now; 0 where something else was said.
         quotas: Vec<(ResourceId, u64)>,
     },
-    /// A hold was made; it is named by the revision of this event.
+    /// A hold was made.
     Reserved(Reserved),
     /// Of a hold, held became used.
     Committed {
@@ -405,6 +406,15 @@ pub enum Body {
         /// Request ids from this time on were refused without ever having been used, and are accepted again.
         reopened_from_ms: Option<u64>,
     },
+    /// The ledger was restored or recovered: what followed the event before this one is lost.
+    EpochStarted {
+        /// How many times that has happened.
+        epoch: u64,
+        /// Of the new epoch.
+        id: u64,
+        /// Which of the two.
+        cause: EpochCause,
+    },
     /// A command was not carried out.
     Rejected {
         /// The name of the command.
@@ -425,6 +435,8 @@ pub enum Body {
 /// A hold as it was made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reserved {
+    /// Its id.
+    pub hold: HoldId,
     /// What it takes, each (scope, resource) once.
     pub lines: Vec<EventLine>,
     /// Whether it is final at once: its lines are used, not held.
@@ -511,8 +523,8 @@ impl Event {
     /// of one request, each says its part.
     pub fn verdict(&self) -> Verdict {
         let what = match &self.body {
-            Body::Reserved(Reserved { expires_at, .. }) => {
-                Granted::Hold { hold: self.revision, expires_at: *expires_at }
+            Body::Reserved(Reserved { hold, expires_at, .. }) => {
+                Granted::Hold { hold: *hold, expires_at: *expires_at }
             }
             Body::Renewed { hold, expires_at, .. } => {
                 Granted::Hold { hold: *hold, expires_at: Some(*expires_at) }
@@ -548,6 +560,7 @@ impl Event {
             | Body::Resized { .. }
             | Body::EventsCompacted { .. }
             | Body::ClusterUpgraded { .. }
+            | Body::EpochStarted { .. }
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),
         };

@@ -9,6 +9,8 @@
 use std::sync::Arc;
 
 use super::LogTime;
+use super::epoch;
+use super::epoch::Epoch;
 use super::event::Body;
 use super::event::Cause;
 use super::event::Event;
@@ -244,6 +246,14 @@ impl State {
                 self.mark(RowKey::Globals);
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.globals.version = *version;
+            }
+            Body::EpochStarted { id, .. } => {
+                self.mark(RowKey::Globals);
+                if self.version() < epoch::SINCE {
+                    self.upgrade_request_floor(None);
+                    self.globals.version = epoch::SINCE;
+                }
+                self.globals.epochs.push(Epoch { id: *id, first: event.revision });
             }
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
             _ => self.fold_policy(event),
@@ -482,9 +492,9 @@ impl State {
         let Cause::Request { actor, .. } = &event.cause else {
             unreachable!("nothing is reserved by time");
         };
-        self.mark(RowKey::Hold(event.revision));
+        self.mark(RowKey::Hold(reserved.hold));
         self.put_hold(Hold {
-            id: event.revision,
+            id: reserved.hold,
             lines: lines(&reserved.lines),
             created_at: event.time,
             expires_at: reserved.expires_at,

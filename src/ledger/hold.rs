@@ -17,7 +17,7 @@ use super::scope::ScopeId;
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;
 
-/// A hold is named by the revision that created it.
+/// A hold is named by the revision that created it, plus the offset of its epoch.
 pub type HoldId = Revision;
 
 /// Where a hold is in its life: HELD → COMMITTED → RELEASED, HELD → RELEASED, or HELD → EXPIRED.
@@ -36,7 +36,7 @@ pub enum HoldState {
 /// A live reservation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hold {
-    /// The revision that created it.
+    /// Its name.
     pub id: HoldId,
     /// What it takes, in the order of the request, each (scope, resource) once. None is empty.
     pub lines: HoldLines,

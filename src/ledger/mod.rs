@@ -15,6 +15,7 @@
 //! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
 //! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
 //! | `version` | the cluster version, which selects the rules |
+//! | `epoch` | restores and recoveries: hold ids and positions across them |
 //! | `decide/` | one file per command family |
 //! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
@@ -34,6 +35,7 @@ pub mod command;
 mod cost;
 mod decide;
 pub mod drift;
+pub mod epoch;
 pub mod event;
 mod evolve;
 pub mod export;

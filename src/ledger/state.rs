@@ -12,6 +12,7 @@ use std::sync::Arc;
 use super::LogTime;
 use super::Revision;
 use super::changed::Changed;
+use super::epoch::Epoch;
 use super::hold::ClosedHolds;
 use super::hold::Closing;
 use super::hold::Hold;
@@ -90,11 +91,18 @@ pub struct Globals {
     pub deleted_resources: BTreeSet<ResourceId>,
     /// The first revision of each minute of log time within the window of requests; minutes count from the Unix epoch.
     pub recent_minutes: BTreeMap<u64, Revision>,
+    /// Those after the original one, oldest first.
+    pub epochs: Vec<Epoch>,
 }
 
 impl Default for Globals {
     fn default() -> Self {
-        Self { version: version::OLDEST, deleted_resources: BTreeSet::new(), recent_minutes: BTreeMap::new() }
+        Self {
+            version: version::OLDEST,
+            deleted_resources: BTreeSet::new(),
+            recent_minutes: BTreeMap::new(),
+            epochs: Vec::new(),
+        }
     }
 }
 

@@ -13,6 +13,7 @@
 //! | `read/` | the read path: consistency levels, earlier states, projections, stored events |
 //! | `watch/` | events as they come, for many readers |
 //! | `proofs` | signed checkpoints and Merkle proofs |
+//! | `backup` | backups as streams |
 //! | `membership/` | status, membership changes, leadership transfer |
 //! | `snapshot` | a Raft snapshot on request |
 //! | `background/` | tasks that no caller waits for |
@@ -23,6 +24,7 @@
 //! reported as *unknown*, never as done or not done.
 
 mod background;
+pub(crate) mod backup;
 mod compat;
 mod context;
 pub mod deadline;
@@ -48,11 +50,13 @@ use self::background::Background;
 use self::background::disk_monitor::DiskMonitor;
 use self::background::election_delay::ElectionDelay;
 use self::background::joint_consensus::JointConsensus;
+use self::background::member_keys::MemberKeys;
 use self::background::retention::Compactor;
 pub(crate) use self::background::retention::Retention;
 use self::background::scrub::Scrubber;
 use self::background::tick::Ticker;
 use self::background::tree_check::TreeCheck;
+use self::backup::Backups;
 #[doc(hidden)]
 pub use self::compat::*;
 use self::context::Context;
@@ -103,6 +107,7 @@ use crate::raft::Peers;
 use crate::raft::Raft;
 use crate::replica::Replica;
 use crate::replica::StateGuard;
+use crate::replica::epoch::SharedEpochs;
 use crate::rng::Rng;
 use crate::store::Medium;
 use crate::store::StateStore;
@@ -149,6 +154,7 @@ pub struct Node {
     tree: Arc<EventTree>,
     watches: Arc<Watches>,
     prover: Arc<Prover>,
+    backups: Arc<Backups>,
     membership: Membership,
     _background: Background,
 }
@@ -187,14 +193,18 @@ impl Node {
         let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));
 
         let verifier_key = parts.signer.verifier().to_string();
-        let prover = Arc::new(Prover::new(
+        let signer = Arc::new(parts.signer);
+        let backups = Arc::new(Backups::new(
             context.clone(),
             reads.clone(),
             projections.clone(),
             tree.clone(),
-            parts.signer,
+            signer.clone(),
         ));
-        let status = ClusterStatus::new(context.clone(), clock.clone(), disk.clone(), verifier_key);
+        let prover =
+            Arc::new(Prover::new(context.clone(), reads.clone(), projections.clone(), tree.clone(), signer));
+        let status =
+            ClusterStatus::new(context.clone(), clock.clone(), disk.clone(), backups.clone(), verifier_key);
         let membership = Membership::new(&context, status, &tree);
 
         let background = Background {
@@ -218,6 +228,7 @@ impl Node {
                 membership.leadership.clone(),
             )),
             joint_consensus: Arc::new(JointConsensus::new(context.clone())),
+            member_keys: Arc::new(MemberKeys::new(context.clone(), membership.status.clone())),
         };
 
         // A different order changes the run of every simulation seed.
@@ -235,6 +246,7 @@ impl Node {
         tasks.spawn(background::disk_monitor::run(Arc::downgrade(&background.disk_monitor)));
         tasks.spawn(background::joint_consensus::run(Arc::downgrade(&background.joint_consensus)));
         tasks.spawn(membership::addresses::greet::run(Arc::downgrade(&membership.addresses)));
+        tasks.spawn(background::member_keys::run(Arc::downgrade(&background.member_keys)));
         Ok(Arc::new(Self {
             context,
             writes,
@@ -244,6 +256,7 @@ impl Node {
             tree,
             watches,
             prover,
+            backups,
             membership,
             _background: background,
         }))
@@ -421,7 +434,35 @@ impl Node {
     /// How far the ledger has come: at least everything that was acknowledged anywhere before the call.
     /// Returns the signed note, too.
     pub async fn checkpoint(self: &Arc<Self>, deadline: Instant) -> Result<(Checkpoint, String), Error> {
-        self.prover.checkpoint(deadline).await
+        self.prover.checkpoint(false, deadline).await
+    }
+
+    /// The same of what this node has applied, without a quorum.
+    pub(crate) async fn local_checkpoint(&self, deadline: Instant) -> Result<(Checkpoint, String), Error> {
+        self.prover.checkpoint(true, deadline).await
+    }
+
+    pub(crate) fn backups(&self) -> &Backups {
+        &self.backups
+    }
+
+    /// Readable without the lock of the state.
+    pub(crate) fn epochs(&self) -> &SharedEpochs {
+        self.context.replica.epochs()
+    }
+
+    /// Whether it has applied any log entry.
+    pub(crate) fn has_state(&self) -> bool {
+        self.epochs().get().has_state
+    }
+
+    pub(crate) fn is_leader(&self) -> bool {
+        self.context.raft.is_leader()
+    }
+
+    /// The log time of the last entry that it has applied.
+    pub(crate) fn log_time(&self) -> LogTime {
+        self.context.progress.borrow().time
     }
 
     /// A proof about the tree of some size; `None` is what is written of it, or as much more as is asked about.

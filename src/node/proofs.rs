@@ -56,7 +56,7 @@ pub(super) struct Prover {
     reads: Arc<ReadPath>,
     projections: Arc<Projections>,
     tree: Arc<EventTree>,
-    signer: NoteSigner,
+    signer: Arc<NoteSigner>,
     /// The last checkpoint that was made; made one at a time.
     checkpoints: Arc<Mutex<Option<Checkpoint>>>,
 }
@@ -67,18 +67,21 @@ impl Prover {
         reads: Arc<ReadPath>,
         projections: Arc<Projections>,
         tree: Arc<EventTree>,
-        signer: NoteSigner,
+        signer: Arc<NoteSigner>,
     ) -> Self {
         Self { context, reads, projections, tree, signer, checkpoints: Arc::default() }
     }
 
-    /// How far the ledger has come: at least everything that was acknowledged anywhere before the call.
-    /// Returns the signed note, too.
+    /// How far the ledger has come: at least everything that was acknowledged anywhere before the call, or
+    /// with `local` everything that this node has applied. Returns the signed note, too.
     pub(super) async fn checkpoint(
         self: &Arc<Self>,
+        local: bool,
         deadline: Instant,
     ) -> Result<(Checkpoint, String), Error> {
-        self.reads.linearize(deadline).await?;
+        if !local {
+            self.reads.linearize(deadline).await?;
+        }
         let least = self.context.state().revision();
         let late = || {
             Error::unavailable(

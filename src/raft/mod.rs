@@ -7,10 +7,12 @@
 
 mod acknowledged;
 pub(crate) mod address_book;
+pub(crate) mod bootstrap;
 mod compat;
 pub mod fault;
 pub(crate) mod fence;
 pub mod identity;
+mod lineage;
 pub mod log_store;
 pub mod network;
 mod pace;

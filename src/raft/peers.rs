@@ -23,6 +23,7 @@ use tower::service_fn;
 use super::address_book::AddressBook;
 use super::fault::Faults;
 use super::fence;
+use super::lineage;
 use super::types::Member;
 use super::types::NodeId;
 use crate::ledger::version::NEWEST;
@@ -186,8 +187,13 @@ pub struct Introduce {
 
 impl Interceptor for Introduce {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        // Read at each call: the epoch may begin while a connection lives.
+        let cluster = match lineage::suffix(&self.version.epochs.get()) {
+            Some(suffix) => metadata(&format!("{}{suffix}", self.cluster.to_str().unwrap_or_default()))?,
+            None => self.cluster.clone(),
+        };
         let metadata = request.metadata_mut();
-        metadata.insert(CLUSTER, self.cluster.clone());
+        metadata.insert(CLUSTER, cluster);
         metadata.insert(FROM, self.from.clone());
         metadata.insert(TO, self.to.clone());
         metadata.insert(KEY, self.key.clone());
@@ -259,7 +265,8 @@ impl Interceptor for Recognize {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
         let said =
             |key| request.metadata().get(key).and_then(|value| value.to_str().ok()).unwrap_or("nobody");
-        if said(CLUSTER) != &*self.cluster {
+        let (cluster, suffix) = lineage::split(said(CLUSTER));
+        if cluster != &*self.cluster {
             return Err(Status::unavailable(format!(
                 "this node belongs to cluster {:?}, the call comes from {:?}",
                 self.cluster,
@@ -273,6 +280,9 @@ impl Interceptor for Recognize {
                 said(FROM),
                 said(TO)
             )));
+        }
+        if let Some(problem) = lineage::refusal(suffix, &self.version.epochs.get(), self.me, said(FROM)) {
+            return Err(Status::unavailable(problem));
         }
         self.check_versions(&request, said(FROM))?;
         let key = request.metadata().get(KEY).and_then(|value| value.to_str().ok()).unwrap_or_default();

@@ -57,7 +57,7 @@ fn is_long(entry: &Entry) -> bool {
 pub struct StateMachine(pub Arc<Replica>);
 
 impl StateMachine {
-    fn apply_entry(&self, entry: Entry) -> Result<(Vec<Outcome>, bool), io::Error> {
+    pub(super) fn apply_entry(&self, entry: Entry) -> Result<(Vec<Outcome>, bool), io::Error> {
         let body = match &entry.payload {
             EntryPayload::Blank => EntryBody::Blank,
             EntryPayload::Normal(payload) => EntryBody::Batch(&payload.0),

@@ -32,7 +32,7 @@ pub fn decide(
     position: Position,
 ) -> Result<Decided, Corrupt> {
     let count = reader.requests();
-    let mut events = AbridgedEntry::new(count, position);
+    let mut events = AbridgedEntry::new(count, position).with_hold_offset(state.epoch().hold_offset());
     // An entry without requests is made because something is due, which may be much.
     let mut applying =
         aside_if(count == 0, || Applying::begin(state, stamp, count, &mut |due| events.add_due(due)));

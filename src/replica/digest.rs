@@ -34,17 +34,22 @@ pub struct Digested {
     pub digest: StateDigest,
 }
 
-/// Rows on their way into a digest.
-struct Rows {
+/// Stored rows on their way into a digest, in the order of their keys.
+pub(crate) struct StoredRows {
     /// What those of accounts may lack: it comes before them.
     counted: Counted,
     digest: DigestOfRows,
     ledger: Option<(Revision, LogTime)>,
-    problem: Option<Corrupt>,
 }
 
-impl Rows {
-    fn add(&mut self, key: &[u8], record: &[u8]) -> Result<(), Corrupt> {
+impl Default for StoredRows {
+    fn default() -> Self {
+        Self { counted: Counted::default(), digest: StateDigest::begin(), ledger: None }
+    }
+}
+
+impl StoredRows {
+    pub(crate) fn add(&mut self, key: &[u8], record: &[u8]) -> Result<(), Corrupt> {
         if key < keys::COUNTED.1 {
             return self.counted.add(record);
         }
@@ -56,6 +61,14 @@ impl Rows {
             self.ledger = Some((revision, time));
         }
         self.digest.add(&self.counted.complete(record)?)
+    }
+
+    pub(crate) fn finish(self) -> Digested {
+        match self.ledger {
+            Some((revision, time)) => Digested { revision, time, digest: self.digest.finish() },
+            // Nothing was ever written.
+            None => Digested { revision: 0, time: 0, digest: StateDigest::of(&State::default()) },
+        }
     }
 }
 
@@ -77,25 +90,18 @@ impl Replica {
     }
 
     async fn digest_of_rows(&self) -> Result<Digested, io::Error> {
-        let rows =
-            Rows { counted: Counted::default(), digest: StateDigest::begin(), ledger: None, problem: None };
-        let rows = Arc::new(Mutex::new(Some(rows)));
+        let rows = Arc::new(Mutex::new(Some(Ok(StoredRows::default()))));
         let shown = Arc::clone(&rows);
         let visit = move |key: &[u8], record: &[u8]| {
             let mut shown = shown.lock().expect("nothing panics while it adds a row");
-            let rows = shown.as_mut().expect("it is taken at the end");
-            if rows.problem.is_none() {
-                rows.problem = rows.add(key, record).err();
+            if let Some(Ok(rows)) = &mut *shown
+                && let Err(corrupt) = rows.add(key, record)
+            {
+                *shown = Some(Err(corrupt));
             }
         };
         self.store().visit_all(records::WITH_REQUESTS, Box::new(visit)).await?;
         let rows = rows.lock().expect("nothing panics while it adds a row").take();
-        let Rows { digest, ledger, problem, .. } = rows.expect("it is taken once");
-        match (problem, ledger) {
-            (Some(corrupt), _) => Err(corrupt.into()),
-            (None, Some((revision, time))) => Ok(Digested { revision, time, digest: digest.finish() }),
-            // Nothing was ever written.
-            (None, None) => Ok(Digested { revision: 0, time: 0, digest: StateDigest::of(&State::default()) }),
-        }
+        Ok(rows.expect("it is taken once")?.finish())
     }
 }

@@ -16,14 +16,18 @@
 //! | `keyframe` | copies of all rows at past revisions |
 //! | `point_in_time` | rebuilds the state at an earlier revision |
 //! | `version` | passes the cluster version on to the store and the peer connections |
+//! | `epoch` | begins the epoch of a restored or recovered cluster |
 //! | `digest` | the digest of the stored rows |
+//! | `freeze` | a copy of the store at one revision, for a backup |
 //!
 //! Knows nothing of the consensus engine, the network or other nodes.
 
 pub(crate) mod decide;
 pub(crate) mod digest;
 pub(crate) mod entry;
+pub(crate) mod epoch;
 pub(crate) mod events;
+pub(crate) mod freeze;
 pub(crate) mod keyframe;
 pub(crate) mod point_in_time;
 pub(crate) mod recent_events;
@@ -172,6 +176,7 @@ impl Replica {
             local_clock: Default::default(),
         };
         replica.adopt_version(version)?;
+        replica.publish_epochs(&replica.current());
         Ok(Arc::new(replica))
     }
 
@@ -390,7 +395,7 @@ impl Replica {
         assert!(Some(id) > current.position.last_applied, "entries are applied in order, each once");
         let mut batch = Batch::default();
         let mut outcomes = Vec::new();
-        let mut fresh = None;
+        let (mut started, mut fresh) = (None, None);
         if let EntryBody::Membership(membership) = body {
             current.position.membership = Some(membership);
         }
@@ -403,6 +408,7 @@ impl Replica {
             // Also over entries that lead to no event.
             current.time = current.time.max(stamp.time);
             stamp.time = current.time;
+            started = epoch::start_pending(&mut current, &mut batch)?;
             let first = current.state.revision() + 1;
             let position = event::Position { term: id.term, index: id.index };
             // A part of it may have been decided then, of which no event is stored: no row of that must be.
@@ -415,12 +421,15 @@ impl Replica {
             }
         }
         self.adopt_version(current.state.version())?;
-        current.position.last_applied = Some(id);
+        if current.position.last_applied.replace(id).is_none() || started.is_some() {
+            self.publish_epochs(&current);
+        }
         if planted(Bug::StateInTwoBatches) {
             self.write(&writing, std::mem::take(&mut batch))?;
         }
         put_applied(&mut batch, &current);
         self.write(&writing, batch)?;
+        self.fresh.push(started);
         self.fresh.push(fresh);
         let has_many_changes = current.state.changed_count() >= CHANGES_PER_CHECKPOINT;
         let progress = progress_of(&current);
@@ -454,6 +463,7 @@ impl Replica {
         }
         let recovered = recover(&*self.store)?;
         self.adopt_version(recovered.state.version())?;
+        self.publish_epochs(&recovered);
         let progress = progress_of(&recovered);
         *self.current_mut() = recovered;
         self.generation.fetch_add(1, Ordering::SeqCst);
@@ -514,6 +524,7 @@ fn put_applied(batch: &mut Batch, current: &AppliedState) {
         membership: current.position.membership.clone(),
         revision: current.state.revision(),
         log_time_ms: current.time,
+        lineage: current.lineage,
     };
     batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
 }

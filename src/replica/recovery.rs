@@ -40,6 +40,8 @@ pub(crate) struct AppliedState {
     pub position: LogPosition,
     /// The log time of the last entry that is in it; never behind that of its last event.
     pub time: LogTime,
+    /// What a restored or recovered cluster was made from.
+    pub lineage: Option<storage::Lineage>,
 }
 
 /// Why the state cannot be recovered: a fault of this node.
@@ -62,7 +64,7 @@ pub(crate) fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError
             return Err(Corrupt::new("the state", "it has events but does not say how far it came").into());
         }
         let position = LogPosition::default();
-        return Ok(AppliedState { state, behind, has_outdated_keys, position, time: 0 });
+        return Ok(AppliedState { state, behind, has_outdated_keys, position, time: 0, lineage: None });
     };
     let applied: storage::Applied = local::message("the applied record", &bytes)?;
     if applied.revision != state.revision() {
@@ -72,6 +74,7 @@ pub(crate) fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError
     }
     Ok(AppliedState {
         time: applied.log_time_ms.max(state.time()),
+        lineage: applied.lineage,
         state,
         behind,
         has_outdated_keys,

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering;
 
 use super::Replica;
+use super::epoch::SharedEpochs;
 use crate::ledger::version::NEWEST;
 use crate::ledger::version::OLDEST;
 use crate::ledger::version::Version;
@@ -14,9 +15,12 @@ use crate::store::StoreError;
 const _: () =
     assert!(OLDEST == store::FORMAT && NEWEST == store::NEWEST_FORMAT, "a format is a cluster version");
 
-/// The cluster version that a replica has applied, readable without its lock.
+/// What a replica has applied of the cluster version and of epochs, readable without its lock.
 #[derive(Debug, Clone)]
-pub(crate) struct SharedVersion(Arc<AtomicU32>);
+pub(crate) struct SharedVersion {
+    version: Arc<AtomicU32>,
+    pub epochs: SharedEpochs,
+}
 
 impl Default for SharedVersion {
     fn default() -> Self {
@@ -26,13 +30,13 @@ impl Default for SharedVersion {
 
 impl From<Version> for SharedVersion {
     fn from(version: Version) -> Self {
-        Self(Arc::new(version.into()))
+        Self { version: Arc::new(version.into()), epochs: SharedEpochs::default() }
     }
 }
 
 impl SharedVersion {
     pub(crate) fn get(&self) -> Version {
-        self.0.load(Ordering::Relaxed)
+        self.version.load(Ordering::Relaxed)
     }
 }
 
@@ -47,7 +51,7 @@ impl Replica {
     pub(super) fn adopt_version(&self, version: Version) -> Result<(), StoreError> {
         if version > self.version.get() {
             self.store.raise_format(version).inspect_err(|_| self.is_broken.store(true, Ordering::SeqCst))?;
-            self.version.0.store(version, Ordering::Relaxed);
+            self.version.version.store(version, Ordering::Relaxed);
         }
         Ok(())
     }

@@ -5,6 +5,7 @@
 //! [`Parts`]. A fault (a failed disk, a damaged record, a broken invariant) ends `run` with an
 //! error, and the process with it: nothing is served on top of a fault.
 
+mod backup_schedule;
 mod checkpoint;
 mod health;
 mod listen;
@@ -25,6 +26,7 @@ use self::health::Health;
 use crate::api;
 use crate::clock::Clock;
 use crate::config::Config;
+use crate::config::Settings;
 use crate::net::Listener;
 use crate::net::Net;
 use crate::node;
@@ -53,6 +55,7 @@ use crate::replica::Replica;
 use crate::rng::Rng;
 use crate::store::Opened;
 use crate::store::Store;
+use crate::store::StoreError;
 
 /// How long the calls of clients may take to end when the node stops.
 const DRAIN: Duration = Duration::from_secs(3);
@@ -110,12 +113,26 @@ pub enum ServerError {
 
 /// Runs a node until `stop` completes or something breaks.
 pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+    run_with(config.into(), parts, stop).await
+}
+
+/// As [`run`], with the optional sections of the configuration.
+pub async fn run_with(
+    settings: Settings,
+    parts: Parts,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServerError> {
+    let Settings { node: config, backup } = settings;
     planted::choose();
     // Before anything is touched: a second process on the same ports ends here.
     let clients = bind(&*parts.net, "client.listen", &config.client.listen).await?;
     let peers = bind(&*parts.net, "peer.listen", &config.peer.listen).await?;
 
     let Opened { log, state, medium } = parts.store.open()?;
+    if let Some(verb) = raft::bootstrap::unfinished(&*log)? {
+        let problem = format!("`{verb}` was interrupted on it; run that again");
+        return Err(StoreError::new("open the data directory", problem).into());
+    }
     let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
     if !identity.owns(&*log)? {
         let connections = Peers::new(Arc::clone(&parts.net), &config.cluster, config.node_id);
@@ -158,7 +175,7 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
             applied: Arc::clone(&applied),
             peers: Arc::clone(&connections),
             faults: faults.clone(),
-            clock: parts.clock,
+            clock: Arc::clone(&parts.clock),
             max_clock_step_ms: config.max_clock_step_ms,
             rng: parts.rng,
             signer,
@@ -172,6 +189,9 @@ pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -
         &mut tasks,
     )?;
     announce(&config, &*clients, &*peers);
+    if let Some(backup) = backup {
+        tasks.spawn(backup_schedule::run(Arc::clone(&node), parts.clock, backup));
+    }
     tasks.spawn(serve_peers(
         peers,
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),

@@ -139,7 +139,7 @@ impl Service {
         let mut decided = decided.into_iter();
         let bytes = share(asked.len());
         let mut explained = 0;
-        let mut results = Results::with_capacity(asked.len());
+        let mut results = Results::with_capacity(asked.len(), self.node.epochs().get().hold_offset());
         for Read { tag, holders, answer } in asked {
             let done = answer.map_err(|malformed| Failure::from(*malformed)).and_then(|shape| {
                 let outcome = decided.next().expect("every request has a result")?;
@@ -445,7 +445,7 @@ mod tests {
             tried.lock().expect("not poisoned").extend(tags.clone());
             let code = |tag| if tag == 4 { tonic::Code::Unavailable } else { tonic::Code::Ok };
             let result = move |tag| v1::BatchResult { tag, code: code(tag).into(), ..Default::default() };
-            let mut results = Results::with_capacity(tags.len());
+            let mut results = Results::with_capacity(tags.len(), 0);
             tags.into_iter().for_each(|tag| results.add(&result(tag)));
             async { results }
         };

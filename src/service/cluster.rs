@@ -1,5 +1,8 @@
 //! The nodes.
 
+use futures_util::Stream;
+use futures_util::TryStreamExt as _;
+
 use super::Caller;
 use super::Failure;
 use super::Service;
@@ -22,6 +25,15 @@ impl Service {
         }
         let nodes = vec![self.node.own_status(request.digest).await];
         Ok(v1::StatusResponse { cluster: self.node.cluster().to_owned(), nodes })
+    }
+
+    pub(crate) async fn create_backup(
+        &self,
+        caller: &Caller,
+        request: v1::CreateBackupRequest,
+    ) -> Result<impl Stream<Item = Result<v1::BackupChunk, Failure>> + use<>, Failure> {
+        let chunks = self.node.backups().requested(request.local, caller.deadline).await?;
+        Ok(chunks.map_ok(|data| v1::BackupChunk { data }).err_into())
     }
 
     pub(super) async fn add_node(&self, caller: &Caller, request: v1::AddNodeRequest) -> Changed {

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
@@ -15,6 +16,7 @@ use super::size;
 use crate::codec::event::filter::Filter;
 use crate::ledger::Malformed;
 use crate::ledger::Revision;
+use crate::node::Node;
 use crate::node::watch::Item;
 use crate::node::watch::Message;
 use crate::node::watch::NoEvents;
@@ -46,6 +48,9 @@ impl Service {
         let filter = filter(request.filter.clone())?;
         let revision = self.reach(caller, request.read).await?;
         let (from_revision, omit_commands) = (request.from_revision, request.omit_commands);
+        if request.epoch_id.is_some() {
+            self.check_position(from_revision, request.epoch_id)?;
+        }
         let compacted_at = self.node.compacted_at();
         let from = if from_revision == 0 { compacted_at + 1 } else { from_revision };
         if from <= compacted_at {
@@ -55,13 +60,38 @@ impl Service {
         let from = self.node.first_at(filter.from_ms(), from, revision, caller.deadline).await?;
         let (events, next_revision) =
             self.page(from..revision.saturating_add(1), size, &filter, omit_commands).await?;
-        Ok(v1::ListEventsResponse { events, next_revision, revision, compacted_at })
+        let epoch_id = self.node.epochs().get().id_at(next_revision.saturating_sub(1));
+        Ok(v1::ListEventsResponse { events, next_revision, revision, compacted_at, epoch_id })
     }
 
     /// The events that pass the filter of the request, as they come.
     pub(crate) async fn watch(&self, caller: &Caller, request: v1::WatchRequest) -> Result<Watched, Failure> {
-        let watcher = self.node.watch(wanted(request)?, caller.deadline).await?;
-        Ok(Box::pin(messages(watcher)))
+        let (epoch_id, wanted) = (request.epoch_id, wanted(request)?);
+        let start = wanted.start;
+        let watcher = self.node.watch(wanted, caller.deadline).await;
+        // Only now: this node has reached the position, or knows that the cluster has not.
+        if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
+            self.check_position(from, epoch_id)?;
+        }
+        Ok(Box::pin(messages(Arc::clone(&self.node), watcher?)))
+    }
+
+    /// Refuses to go on after events that a restore or a recovery has lost.
+    fn check_position(&self, from: Revision, epoch_id: Option<u64>) -> Result<(), Failure> {
+        let now = self.node.log_time();
+        let state = self.node.state();
+        state.check_position(from.saturating_sub(1), epoch_id, now).map_err(|resume_from| {
+            let cut = format!("the ledger was restored or recovered, and revisions from {resume_from} on were used again");
+            let remedy = format!("discard what came from there on and resume from {resume_from}, or begin with a snapshot");
+            let problem = match epoch_id {
+                Some(_) => format!("{cut}: the events before {from} that this reader has seen are lost; {remedy}"),
+                None => format!(
+                    "{cut}: if the position {from} is from after that, give the epoch id {}; otherwise {remedy}",
+                    state.epoch().id
+                ),
+            };
+            Failure::PositionLost { resume_from, problem }
+        })
     }
 
     pub(super) async fn export_events(
@@ -161,17 +191,20 @@ fn wanted(request: v1::WatchRequest) -> Result<Wanted, Failure> {
 
 /// All that a watcher says, up to the error that ends it. Each is made when the connection has room for
 /// it, and a watcher is gone with its connection.
-fn messages(watcher: Watcher) -> impl Stream<Item = Result<v1::WatchResponse, Failure>> {
-    stream::unfold(Some(watcher), |watcher| async move {
-        let mut watcher = watcher?;
+fn messages(node: Arc<Node>, watcher: Watcher) -> impl Stream<Item = Result<v1::WatchResponse, Failure>> {
+    stream::unfold(Some((node, watcher)), |watching| async move {
+        let (node, mut watcher) = watching?;
         match watcher.next().await {
-            Ok(message) => Some((Ok(encode(message)), Some(watcher))),
+            Ok(message) => {
+                let epoch_id = node.epochs().get().id_at(message.revision);
+                Some((Ok(encode(message, epoch_id)), Some((node, watcher))))
+            }
             Err(error) => Some((Err(Failure::from(error)), None)),
         }
     })
 }
 
-fn encode(message: Message) -> v1::WatchResponse {
+fn encode(message: Message, epoch_id: u64) -> v1::WatchResponse {
     use watch_response::Item as Encoded;
     let item = match message.item {
         Item::Events(events) => Encoded::Events(v1::WatchedEvents { events }),
@@ -181,5 +214,5 @@ fn encode(message: Message) -> v1::WatchResponse {
         Item::Snapshot(part) => Encoded::Snapshot(part),
         Item::SnapshotEnd(log_time_ms) => Encoded::SnapshotEnd(v1::SnapshotEnd { log_time_ms }),
     };
-    v1::WatchResponse { revision: message.revision, item: Some(item) }
+    v1::WatchResponse { revision: message.revision, epoch_id, item: Some(item) }
 }

@@ -32,6 +32,8 @@ pub(crate) enum Failure {
     Failed(node::Error),
     /// The events that a reader wants are not there.
     NoEvents(NoEvents),
+    /// A reader has seen events that a restore or a recovery has lost, or may have.
+    PositionLost { resume_from: Revision, problem: String },
     /// A batch, or a command of a stream, is not valid protobuf.
     Undecodable(prost::DecodeError),
     /// A stream of commands ends because one of them has no outcome.
@@ -82,7 +84,11 @@ impl Failure {
         let (rejection, holders) = match self {
             Self::Malformed(error) => return Some(rejection::encode(&Rejection::Malformed(error.clone()))),
             Self::Rejected { rejection, holders, .. } => (rejection, holders),
-            Self::Failed(_) | Self::NoEvents(_) | Self::Undecodable(_) | Self::Interrupted => return None,
+            Self::Failed(_)
+            | Self::NoEvents(_)
+            | Self::PositionLost { .. }
+            | Self::Undecodable(_)
+            | Self::Interrupted => return None,
         };
         let mut message = rejection::encode(rejection);
         if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
@@ -115,6 +121,7 @@ impl Failure {
             Self::NoEvents(error @ NoEvents::NotReached { .. }) => {
                 (Code::OutOfRange, "REVISION_NOT_REACHED", error.to_string())
             }
+            Self::PositionLost { problem, .. } => (Code::OutOfRange, "POSITION_LOST", problem.clone()),
             Self::Undecodable(error) => (Code::Internal, "", error.to_string()),
             Self::Interrupted => {
                 let problem = "a command has no outcome, and those after it were not tried; send them again in \

@@ -179,15 +179,19 @@ impl Service {
             Some(from.unwrap_or(0).max(compacted_at)).filter(|from| *from > 0)
         };
         // One more than is shown tells whether there is more.
-        let read = |store: &_| history::revisions(store, &subject, request.newest_first, from, size + 1);
+        let made = subject.hold().and_then(|hold| self.node.state().revision_of_hold(hold));
+        let read = |store: &_| match (&subject, made) {
+            (Subject::Hold(_), None) => Ok(Vec::new()),
+            _ => history::revisions_since(store, &subject, made, request.newest_first, from, size + 1),
+        };
         let (found, revision) = self.read_views(history::ABOUT, wanted, read).await?;
         let found: Vec<_> = found.into_iter().filter(|revision| *revision > compacted_at).collect();
         let mut events = self.node.events_at(&found[..found.len().min(size)], page::MOST_BYTES)?;
         events.truncate(size::fitting(&events, size::MAX_LIST_BYTES).max(1));
         // A number that is no hold has no history.
         let is_made = |event: &v1::Event| match (&subject, &event.body) {
-            (Subject::Hold(hold), Some(v1::event::Body::Reserved(_))) => event.revision == *hold,
-            (Subject::Hold(hold), _) => event.revision != *hold,
+            (Subject::Hold(hold), Some(v1::event::Body::Reserved(reserved))) => reserved.hold_id == *hold,
+            (Subject::Hold(_), _) => Some(event.revision) != made,
             _ => true,
         };
         let last = events.last().map(|event| event.revision);

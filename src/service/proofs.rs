@@ -12,9 +12,12 @@ impl Service {
     pub(super) async fn get_checkpoint(
         &self,
         caller: &Caller,
-        _: v1::GetCheckpointRequest,
+        request: v1::GetCheckpointRequest,
     ) -> Result<v1::GetCheckpointResponse, Failure> {
-        let (checkpoint, note) = self.node.checkpoint(caller.deadline).await?;
+        let (checkpoint, note) = match request.local {
+            true => self.node.local_checkpoint(caller.deadline).await?,
+            false => self.node.checkpoint(caller.deadline).await?,
+        };
         Ok(v1::GetCheckpointResponse {
             note,
             size: checkpoint.size,

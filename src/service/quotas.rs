@@ -4,7 +4,6 @@ use super::Caller;
 use super::Failure;
 use super::Service;
 use super::page;
-use super::size;
 use crate::codec::command;
 use crate::codec::plan;
 use crate::codec::view;
@@ -17,8 +16,6 @@ use crate::ledger::drift::drift;
 use crate::ledger::export::export_to;
 use crate::ledger::export::is_at_most;
 use crate::proto::v1;
-
-const IN_PARTS: &str = "export it with a depth, and what is further down scope by scope";
 
 /// The scope at a path of a request; `None` for "".
 fn scope_at(state: &State, path: &str) -> Result<Option<ScopeId>, Failure> {
@@ -158,11 +155,12 @@ impl Service {
         // Counted before anything is copied: the ledger waits meanwhile.
         if !is_at_most(&state, within, depth, MAX_BATCH) {
             let problem = format!(
-                "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: {IN_PARTS}"
+                "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: export it \
+                 with a depth, and what is further down scope by scope"
             );
             return Err(Failure::from(Malformed::new("scope", problem)));
         }
         let plan = Some(plan::encode(&export_to(&state, within, depth)));
-        size::whole(v1::ExportPlanResponse { plan, revision: state.revision() }, "scope", IN_PARTS)
+        Ok(v1::ExportPlanResponse { plan, revision: state.revision() })
     }
 }

@@ -27,11 +27,13 @@ pub(super) struct Results {
     /// A `BatchResponse`.
     bytes: Vec<u8>,
     has_open: bool,
+    /// What the id of a new hold exceeds its revision by.
+    hold_offset: u64,
 }
 
 impl Results {
-    pub(super) fn with_capacity(results: usize) -> Self {
-        Self { bytes: Vec::with_capacity(results * USUAL), has_open: false }
+    pub(super) fn with_capacity(results: usize, hold_offset: u64) -> Self {
+        Self { bytes: Vec::with_capacity(results * USUAL), has_open: false, hold_offset }
     }
 
     pub(super) fn add(&mut self, result: &v1::BatchResult) {
@@ -45,7 +47,7 @@ impl Results {
         let is_usual = done.grant.is_plain() && done.preview.is_none() && !done.replayed;
         match done.grant.what {
             // A hold is named by the revision that reserved it: nothing else is answered so.
-            Granted::Hold { hold, expires_at } if hold == done.revision && is_usual => {
+            Granted::Hold { hold, expires_at } if hold == done.revision + self.hold_offset && is_usual => {
                 Writer(&mut self.bytes).message(RESULTS, |result| {
                     result.number(1, tag);
                     result.number(5, done.revision);
@@ -107,7 +109,7 @@ mod tests {
             (reserve, Grant::new(hold(5), partial), 300, false),
             (renew, Grant::plain(hold(5)), 301, false),
         ];
-        let (mut results, mut expected) = (Results::with_capacity(0), v1::BatchResponse::default());
+        let (mut results, mut expected) = (Results::with_capacity(0, 0), v1::BatchResponse::default());
         for (tag, (shape, grant, revision, replayed)) in (0..).zip(cases) {
             let done = || CommandResult::new(grant.clone(), revision, replayed);
             results.add_done(tag, shape, done(), 256);

@@ -1,11 +1,9 @@
-//! Keeps responses within the 4 MiB that gRPC clients receive by default. Lists are paginated, explanations are
-//! abbreviated, and a document is refused. Outcomes and events are never cut.
+//! Keeps responses within the 4 MiB that gRPC clients receive by default. Lists are paginated and explanations are
+//! abbreviated. Outcomes, events and documents are never cut: clients with a higher limit rely on getting them whole.
 
 use prost::Message;
 
-use super::Failure;
 use super::abbreviate;
-use crate::ledger::Malformed;
 use crate::proto::v1;
 use crate::proto::v1::batch_result::Result as Answer;
 
@@ -36,18 +34,6 @@ pub(super) fn fitting(items: &[impl Message], bytes: usize) -> usize {
         taken <= bytes
     };
     items.iter().take_while(fits).count()
-}
-
-/// Refuses a response that has no pages and is too large. `advice` says how to ask for less.
-pub(super) fn whole<T: Message>(response: T, field: &str, advice: &str) -> Result<T, Failure> {
-    let bytes = response.encoded_len();
-    if bytes <= CLIENT_LIMIT_BYTES {
-        return Ok(response);
-    }
-    let problem = format!(
-        "leads to a response of {bytes} bytes, and clients receive at most {CLIENT_LIMIT_BYTES}: {advice}"
-    );
-    Err(Malformed::new(field, problem).into())
 }
 
 /// Makes the results of a batch fit into a response. Earlier results keep their details in preference to later ones.

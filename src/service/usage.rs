@@ -243,6 +243,5 @@ pub(super) fn consumer_view(state: &State, path: &Path) -> Result<v1::GetConsume
             available: least(&mut accounts().filter_map(|account| room(account, state.time()))),
         }
     });
-    let view = v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() };
-    size::whole(view, "scope", "list its quotas page by page")
+    Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })
 }

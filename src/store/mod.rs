@@ -243,6 +243,11 @@ pub trait Snapshot: Send + Sync + 'static {
     /// Reads everything that it holds, once: damage is found here, by the node whose disk it is, and not
     /// by the one that would take it in. Does nothing when that was done before.
     fn verify(&self) -> StoreFuture<()>;
+
+    /// Opens it for reading by key. The snapshot must outlive what is returned.
+    fn open(&self) -> Result<Box<dyn Read>, StoreError> {
+        Err(StoreError::new("open a snapshot", "this kind of store cannot read one by key"))
+    }
 }
 
 /// Takes in a snapshot, file by file.

@@ -49,6 +49,7 @@ impl Arena {
             Kind::Snapshot => self.leave_behind().await,
             Kind::Transfer => self.transfer(kind).await,
             Kind::Replace => self.lose_disk().await,
+            Kind::Recover => self.lose_majority(kind).await,
             Kind::Upgrade => self.upgrade(kind).await,
         }
     }
@@ -311,6 +312,37 @@ impl Arena {
         let old = self.cluster.nodes[at].id;
         let client = self.cluster.client(at + 1);
         eventually("the node is removed", async || removed(&client, old).await).await;
+        (old, self.add_successor(at, &client).await)
+    }
+
+    /// While one node is down, both others have all that is acknowledged: so this recovery must lose nothing.
+    async fn lose_majority(&mut self, kind: Kind) -> (String, Duration) {
+        if self.versions.len() > 1 {
+            return ("left out: it would raise the cluster version".to_owned(), Duration::ZERO);
+        }
+        let first = self.victim(kind).await;
+        let (second, survivor) = ((first + 1) % 3, (first + 2) % 3);
+        self.pulse.watch();
+        self.kill(first);
+        self.progress().await;
+        self.kill(second);
+        self.kill(survivor);
+        let node = &self.cluster.nodes[survivor];
+        let mut recover = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let recovered = recover.args(["recover", "--yes", "--config"]).arg(&node.config).output().await;
+        assert!(recovered.as_ref().is_ok_and(|output| output.status.success()), "{recovered:?}");
+        let (id, client) = (node.id, node.client());
+        self.cluster.start_node(survivor);
+        self.progress().await;
+        let gap = self.pulse.longest();
+        for at in [first, second] {
+            self.add_successor(at, &client).await;
+        }
+        (format!("from node {id}"), gap)
+    }
+
+    /// Wipes a seat, and makes a node with a new id on it a voter.
+    async fn add_successor(&mut self, at: usize, client: &Client) -> u64 {
         drop(fs::remove_dir_all(&self.cluster.nodes[at].data_dir));
         self.last_id += 1;
         let new = self.last_id;
@@ -327,7 +359,7 @@ impl Arena {
         })
         .await;
         eventually("the new node is promoted", async || client.promote_node(new).await.ok()).await;
-        (old, new)
+        new
     }
 }
 

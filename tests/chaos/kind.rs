@@ -39,6 +39,8 @@ pub enum Kind {
     Transfer,
     /// A node lost its disk, and another one takes its place.
     Replace,
+    /// Two nodes are lost for good, and the third is recovered.
+    Recover,
     /// A node ends in order and starts as the other version of the program: back and forth.
     Upgrade,
 }
@@ -65,7 +67,7 @@ pub enum Left {
 }
 
 impl Kind {
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::KillLeader,
         Self::KillFollower,
         Self::KillAll,
@@ -90,6 +92,7 @@ impl Kind {
         Self::Snapshot,
         Self::Transfer,
         Self::Replace,
+        Self::Recover,
         Self::Upgrade,
     ];
 
@@ -119,6 +122,7 @@ impl Kind {
             Self::Snapshot => "snapshot",
             Self::Transfer => "transfer",
             Self::Replace => "replace",
+            Self::Recover => "recover",
             Self::Upgrade => "upgrade",
         }
     }
@@ -145,7 +149,11 @@ impl Kind {
     }
 
     pub fn left(self) -> Left {
-        if matches!(self, Self::KillAll | Self::Loss | Self::LostTail) { Left::Fewer } else { Left::Majority }
+        if matches!(self, Self::KillAll | Self::Loss | Self::LostTail | Self::Recover) {
+            Left::Fewer
+        } else {
+            Left::Majority
+        }
     }
 
     /// Whether it happens to whoever leads; otherwise, of those that happen to one node, to one that

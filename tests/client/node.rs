@@ -234,7 +234,12 @@ impl Events for Node {
         let next_revision = (from_revision + u64::from(page_size)).min(HISTORY + 1);
         let event = |revision| Event { revision, actor: "alice".into(), ..Default::default() };
         let events = (from_revision..next_revision).map(event).collect();
-        Ok(Response::new(ListEventsResponse { events, next_revision, revision: HISTORY, compacted_at: 0 }))
+        Ok(Response::new(ListEventsResponse {
+            events,
+            next_revision,
+            revision: HISTORY,
+            ..Default::default()
+        }))
     }
 
     async fn get_checkpoint(
@@ -338,9 +343,13 @@ pub fn overloaded() -> Act {
 pub fn watched(revisions: std::ops::RangeInclusive<u64>) -> WatchResponse {
     let revision = *revisions.end();
     let events = revisions.map(|revision| Event { revision, ..Default::default() }).collect();
-    WatchResponse { revision, item: Some(watch_response::Item::Events(WatchedEvents { events })) }
+    WatchResponse {
+        revision,
+        epoch_id: 0,
+        item: Some(watch_response::Item::Events(WatchedEvents { events })),
+    }
 }
 
 pub fn caught_up(revision: u64) -> WatchResponse {
-    WatchResponse { revision, item: Some(watch_response::Item::CaughtUp(CaughtUp::default())) }
+    WatchResponse { revision, epoch_id: 0, item: Some(watch_response::Item::CaughtUp(CaughtUp::default())) }
 }

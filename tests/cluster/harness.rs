@@ -219,18 +219,21 @@ impl Process {
 
     /// Memory that is resident, in kilobytes.
     pub fn resident_kb(&self) -> u64 {
-        self.memory_kb("VmRSS:")
+        self.memory_kb("VmRSS:").expect("a live process")
     }
 
     /// The most that ever was resident, however short a time.
     pub fn peak_kb(&self) -> u64 {
+        self.peak_kb_if_alive().expect("a live process")
+    }
+
+    pub fn peak_kb_if_alive(&self) -> Option<u64> {
         self.memory_kb("VmHWM:")
     }
 
-    fn memory_kb(&self, what: &str) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.0.id())).expect("a live process");
-        let line = status.lines().find(|line| line.starts_with(what)).expect(what);
-        line.split_whitespace().nth(1).and_then(|word| word.parse().ok()).expect("a number")
+    fn memory_kb(&self, what: &str) -> Option<u64> {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.0.id())).ok()?;
+        status.lines().find(|line| line.starts_with(what))?.split_whitespace().nth(1)?.parse().ok()
     }
 }
 

@@ -11,6 +11,7 @@ use rustix::fs::CWD;
 use rustix::fs::FileType;
 use rustix::fs::Mode;
 
+use crate::command_line::Shell;
 use crate::harness::Cluster;
 use crate::harness::Directory;
 use crate::harness::Node;
@@ -138,6 +139,19 @@ async fn a_node_that_lost_what_it_acknowledged_forms_no_quorum_with_one_that_lag
     assert_eq!(scene.refusal(follower, "a torn write").await, None);
 
     assert_eq!(scene.refusal(leader, "the old leader").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_survivor_is_recovered_up_to_the_damage_once_the_loss_is_accepted() {
+    let Scene { mut cluster, follower, .. } = Scene::new().await;
+    let (shell, node) = (Shell::new(&cluster), &mut cluster.nodes[follower]);
+    Harm::Truncate(0).inflict(&wal::newest(&node.data_dir.join("log"), ".log"));
+    let recover = format!("recover --config {}", node.config.display());
+    shell.failure(&recover, 2, &["its own log is damaged", "--yes"]).await;
+    assert_eq!(node.fails().await.code, Some(1), "to look at the loss is not to accept it");
+    assert_eq!(shell.run(&format!("{recover} --yes")).await.code, Some(0));
+    node.start();
+    shell.answer("quota get acme instances").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

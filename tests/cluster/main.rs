@@ -15,6 +15,7 @@
 
 mod addresses;
 mod allocator;
+mod backup;
 mod bad_input;
 mod behind;
 mod bulk;

@@ -23,6 +23,7 @@ use quorate::codec::event;
 use quorate::codec::rejection;
 use quorate::ledger;
 use quorate::ledger::State;
+use quorate::ledger::epoch::EpochCause;
 use rust_decimal::Decimal;
 use uuid::Uuid;
 
@@ -64,7 +65,13 @@ impl Witness {
                 Some(_) => {}
             }
         }
-        let applied = ledger::apply(&mut self.state, stamp, &requests);
+        let applied = match first.body {
+            Some(Body::EpochStarted(_)) => {
+                let events = vec![self.state.start_epoch(stamp.time, EpochCause::Recovery)];
+                ledger::Applied { events, outcomes: Vec::new() }
+            }
+            _ => ledger::apply(&mut self.state, stamp, &requests),
+        };
         let position = event::Position { term: first.raft_term, index: first.raft_index };
         let commands = batch::commands(&requests);
         let block = event::write_entry(&applied.events, &requests, &commands, position);

@@ -212,8 +212,13 @@ fn records() -> Vec<Vec<u8>> {
         of_kind(3, local::encode(&identity)),
     ];
     records.extend(entries().iter().map(|entry| of_kind(4, local::framed(entry))));
-    let applied =
-        storage::Applied { log_id: Some(log_id()), membership: Some(stored()), revision: 9, log_time_ms: 8 };
+    let applied = storage::Applied {
+        lineage: None,
+        log_id: Some(log_id()),
+        membership: Some(stored()),
+        revision: 9,
+        log_time_ms: 8,
+    };
     records.push(of_kind(5, local::framed(&applied)));
     records.push(of_kind(5, vec![FORMAT]));
     records

@@ -72,7 +72,7 @@ kinds! {
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
-        Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded;
+        Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted;
     ClockKind: Grace Burst;
     Planned: Change Override;
     OverrunReason: Warn Shadow Forced Soft;

@@ -17,6 +17,7 @@
 //! update_scope PATH [label.KEY=VALUE …|labels=none] [schema=…] [child_policy=…]
 //! move_scope PATH NEW_PATH [force]
 //! compact REVISION                  lets go of the events up to it
+//! restore | recover                 an epoch begins
 //! upgrade VERSION                   every script begins at cluster version 12
 //!   [unused_from=DURATION unused_to=DURATION]   reopens the request ids made between so long ago
 //! delete_scope PATH [recursive]
@@ -165,6 +166,7 @@ scripts! {
     the_largest_holders_are_known: "holders",
     the_oldest_events_are_let_go: "compact",
     the_cluster_version_only_rises: "upgrade",
+    a_hold_id_of_a_lost_future_is_never_used_again: "epochs",
     a_resource_that_nothing_refers_to_is_deleted: "delete_resource",
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use quorate::ledger::apply::RefusedClock;
+use quorate::ledger::epoch::EpochCause;
 use quorate::ledger::*;
 
 use super::Result;
@@ -92,6 +93,11 @@ impl goldenscript::Runner for Script {
                 let node = arguments.number("node")?.ok_or("node= is missing")?;
                 self.enter(apply::Stamp { time: self.time, refused: Some(RefusedClock { clock, node }) }, &[])
             }
+            "restore" | "recover" => {
+                let cause = if name == "restore" { EpochCause::Restore } else { EpochCause::Recovery };
+                let events = vec![self.state.start_epoch(self.time, cause)];
+                self.show(&[], apply::Applied { outcomes: Vec::new(), events })
+            }
             "restart" => {
                 self.state = State::from_rows(self.state.rows())?;
                 Ok(format!("restarted; {}\n", print::deadline(&self.state, self.time)))
@@ -141,6 +147,10 @@ impl Script {
     /// One log entry.
     fn enter(&mut self, stamp: apply::Stamp, requests: &[Request]) -> Result<String> {
         let applied = apply(&mut self.state, stamp, requests);
+        self.show(requests, applied)
+    }
+
+    fn show(&mut self, requests: &[Request], applied: apply::Applied) -> Result<String> {
         self.seen.entry(requests, &applied);
         self.last = applied.outcomes.last().cloned();
         let mut output = String::new();

@@ -116,6 +116,7 @@ const KINDS: &[&str] = &[
     "EventsCompacted",
     "ClusterUpgraded",
     "request ids reopened",
+    "EpochStarted",
     // What requests were.
     "of Batch",
     "of ApplyPlan",

@@ -15,6 +15,7 @@ use quorate::ledger::State;
 use quorate::ledger::apply;
 use quorate::ledger::apply::RefusedClock;
 use quorate::ledger::command::Command;
+use quorate::ledger::epoch::EpochCause;
 use quorate::ledger::preview;
 use quorate::ledger::rows::Changes;
 use quorate::ledger::rows::Count;
@@ -75,6 +76,8 @@ pub struct Entry {
     step_ms: i64,
     /// Whether a clock was refused.
     refused: bool,
+    /// Whether it is the first after a restore.
+    restored: bool,
     /// Whether the request is previewed, if there is one.
     preview: bool,
     asks: Vec<Ask>,
@@ -114,12 +117,10 @@ pub fn entry() -> impl Strategy<Value = Entry> {
         1 => -5000..0i64,
     ];
     let refused = prop::bool::weighted(0.02);
-    (step_ms, refused, any::<bool>(), asks).prop_map(|(step_ms, refused, preview, asks)| Entry {
-        step_ms,
-        refused,
-        preview,
-        asks,
-    })
+    let restored = prop::bool::weighted(0.003);
+    (step_ms, (refused, restored), any::<bool>(), asks).prop_map(
+        |(step_ms, (refused, restored), preview, asks)| Entry { restored, step_ms, refused, preview, asks },
+    )
 }
 
 /// The two ledgers side by side, with what follows the first one by its events and its rows.
@@ -196,7 +197,8 @@ impl Pair {
         }
         for wish in wishes {
             let ask = Ask { identity: Identity::New(0), wish, actor: "" };
-            let entry = Entry { step_ms: 0, refused: false, preview: false, asks: vec![ask] };
+            let entry =
+                Entry { step_ms: 0, refused: false, restored: false, preview: false, asks: vec![ask] };
             pair.run(&entry).expect("nothing is in the way");
         }
         pair
@@ -206,6 +208,11 @@ impl Pair {
         self.leader_ms = self.leader_ms.saturating_add_signed(entry.step_ms);
         let refused = entry.refused.then_some(RefusedClock { clock: 7, node: 1 });
         let stamp = Stamp { time: self.leader_ms, refused };
+        if entry.restored {
+            self.model.start_epoch(stamp.time);
+            let events = vec![self.ledger.start_epoch(stamp.time, EpochCause::Restore)];
+            self.compare(&[], &[], Applied { outcomes: Vec::new(), events })?;
+        }
         self.model.begin(stamp.time, entry.refused);
         let by_time = self.model.world.log.len();
         let mut requests = Vec::new();
@@ -240,6 +247,15 @@ impl Pair {
         self.sent.extend_from_slice(requests);
         self.steps += requests.len() as u64;
         let applied = apply(&mut self.ledger, stamp, requests);
+        self.compare(requests, expected, applied)
+    }
+
+    fn compare(
+        &mut self,
+        requests: &[Request],
+        expected: &[Reply],
+        applied: Applied,
+    ) -> Result<Applied, TestCaseError> {
         encoding::check_block(requests, &applied.events)?;
         for outcome in &applied.outcomes {
             encoding::check_verdict(&outcome.verdict)?;

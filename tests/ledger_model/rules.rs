@@ -57,7 +57,7 @@ pub fn check_changes(before: &State, event: &Event) -> Result<(), TestCaseError>
 /// and lose is what is counted at the root, but for budgets, which keep what was used.
 pub fn check_split(before: &State, event: &Event) -> Result<(), TestCaseError> {
     let (hold, after) = match &event.body {
-        Body::Reserved(Reserved { lines, .. }) => (event.revision, Some(lines.as_slice())),
+        Body::Reserved(Reserved { hold, lines, .. }) => (*hold, Some(lines.as_slice())),
         Body::Committed { hold, after, .. } => (*hold, after.as_ref().map(|after| after.lines.as_slice())),
         Body::Released { hold, after, .. } | Body::Expired { hold, after, .. } => {
             (*hold, Some(after.as_ref().map_or(&[][..], |after| &after.lines)))

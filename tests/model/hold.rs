@@ -74,10 +74,11 @@ impl World {
                 None => parts.push(Part { place: place.clone(), held, used }),
             }
         }
-        let id = self.revision + 1;
+        let revision = self.revision + 1;
+        let id = self.epoch_id * 1_000 + revision;
         let expires_at = ttl_ms.map(|ttl_ms| self.now.saturating_add(ttl_ms));
         let (created_at, actor, tags) = (self.now, actor.to_string(), command.tags.clone());
-        self.holds.insert(id, Hold { parts, created_at, expires_at, revision: id, actor, tags });
+        self.holds.insert(id, Hold { parts, created_at, expires_at, revision, actor, tags });
         let numbers =
             lines.iter().zip(&granted).map(|((_, resource), amount)| self.number(*amount, resource));
         let details = Details {

@@ -77,6 +77,19 @@ impl Model {
         self.world.sweep();
     }
 
+    /// The first event after a restore, before any entry.
+    pub fn start_epoch(&mut self, time_ms: u64) {
+        let world = &mut self.world;
+        world.now = time_ms.max(world.time);
+        world.log.clear();
+        if world.version < 13 {
+            self.ids.upgrade(UpgradeCluster::to(13).expect("a version"), world);
+        }
+        (world.epoch_id, world.version) = (world.now.max(world.epoch_id + 1), 13);
+        let before = world.counters();
+        world.happen(Happened::new("EpochStarted"), &[], &before);
+    }
+
     /// One request of the entry.
     pub fn step(&mut self, request: &Request) -> Reply {
         let made_ms = request.id.time_ms();

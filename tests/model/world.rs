@@ -185,6 +185,7 @@ pub struct World {
     pub revision: u64,
     pub compacted_at: u64,
     pub version: u32,
+    pub epoch_id: u64,
     /// In the order of registration.
     pub kinds: Vec<Kind>,
     /// In the order in which they were made.

@@ -116,11 +116,6 @@ async fn a_page_ends_before_the_event_that_would_make_it_too_large() {
         request.page_token = page.next_page_token;
     }
     assert_eq!(history[1..], (first..=last).collect::<Vec<_>>());
-
-    bench.apply(v1::Plan { scopes: heavy_scopes(980..1_020), ..Default::default() }).await;
-    let refused = bench.quotas.export_plan(v1::ExportPlanRequest::default()).await.expect_err("too large");
-    assert_eq!(reason(&refused), "MALFORMED");
-    assert!(refused.message().contains("with a depth"), "{refused:?}");
 }
 
 #[tokio::test]

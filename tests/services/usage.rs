@@ -243,7 +243,7 @@ async fn a_node_proves_its_events_also_while_the_tree_is_made_anew() {
     for round in 0..20 {
         drop(bench.ledger.reserve(reserve("9")).await);
         let checkpoint =
-            bench.events.get_checkpoint(v1::GetCheckpointRequest {}).await.expect("a checkpoint");
+            bench.events.get_checkpoint(v1::GetCheckpointRequest::default()).await.expect("a checkpoint");
         let checkpoint = checkpoint.into_inner();
         assert_eq!(checkpoint.size, bench.revision().await);
         let root = Hash(checkpoint.root.try_into().expect("32 bytes"));

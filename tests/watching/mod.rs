@@ -46,6 +46,7 @@ pub fn request(number: usize, world: &World) -> WatchRequest {
     };
     let start = if number % 3 == 1 { Start::Now(true) } else { Start::FromRevision(1) };
     WatchRequest {
+        epoch_id: None,
         start: Some(start),
         filter,
         bookmark_interval_ms: BOOKMARK_MS,
@@ -86,7 +87,7 @@ impl Watch {
     /// Takes one message, or finds that no node has one at the moment. When what comes next was removed, it
     /// goes on behind that; returns up to where it was removed then.
     pub async fn step(&mut self) -> Result<Option<u64>, String> {
-        let WatchResponse { revision, item } = match self.watcher.next().await {
+        let WatchResponse { revision, item, .. } = match self.watcher.next().await {
             Ok(message) => message,
             Err(ClientError::Unavailable { .. }) => return Ok(None),
             Err(error) => return self.skip(&error).map(Some),

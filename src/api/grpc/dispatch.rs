@@ -105,6 +105,18 @@ impl Adapter {
         Box::pin(async move { Ok(grpc.server_streaming(watch, call).await) })
     }
 
+    fn create_backup(self, call: Call) -> Answer {
+        let mut grpc = self.grpc(Codec::<v1::BackupChunk, v1::CreateBackupRequest>::default());
+        let create = service_fn(move |request: Request<v1::CreateBackupRequest>| {
+            let service = self.service.clone();
+            async move {
+                let chunks = service.create_backup(&reader_of(&request), request.into_inner()).await?;
+                Ok(Response::new(chunks.map_err(Status::from)))
+            }
+        });
+        Box::pin(async move { Ok(grpc.server_streaming(create, call).await) })
+    }
+
     fn unary<C, F>(
         self,
         call: Call,

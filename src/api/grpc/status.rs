@@ -106,6 +106,9 @@ fn status(failure: &Failure, budget: Budget) -> Status {
         Failure::NoEvents(NoEvents::NotReached { newest, .. }) => {
             plain([("newest".to_owned(), newest.to_string())].into(), None)
         }
+        Failure::PositionLost { resume_from, .. } => {
+            plain([("resume_from".to_owned(), resume_from.to_string())].into(), None)
+        }
         Failure::Undecodable(error) => unreadable(error.clone()),
         Failure::Interrupted => {
             let ErrorDetail { code, message, .. } = failure.detail(budget.characters);

@@ -7,6 +7,7 @@
 //!
 //! Knows nothing of nodes, deadlines or failures.
 
+mod backup;
 mod bulk;
 mod cluster;
 mod encoded;
@@ -17,6 +18,7 @@ mod watch;
 
 use tonic::transport::Channel;
 
+pub use self::backup::Backup;
 pub use self::bulk::Submission;
 pub use self::watch::Watcher;
 use super::DECODE_LIMIT_BYTES;

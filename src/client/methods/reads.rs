@@ -110,7 +110,12 @@ impl Client {
 
     /// How far the ledger has come, signed.
     pub async fn checkpoint(&self) -> Result<GetCheckpointResponse, ClientError> {
-        call!(self, Repeat::Read, events.get_checkpoint, GetCheckpointRequest {})
+        call!(self, Repeat::Read, events.get_checkpoint, GetCheckpointRequest { local: false })
+    }
+
+    /// The same of what the node asked has applied: it needs no quorum, and may lack acknowledged events.
+    pub async fn local_checkpoint(&self) -> Result<GetCheckpointResponse, ClientError> {
+        call!(self, Repeat::Read, events.get_checkpoint, GetCheckpointRequest { local: true })
     }
 
     /// What shows that an event is in the tree, or that an old tree is the beginning of a newer one.

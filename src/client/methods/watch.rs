@@ -79,7 +79,7 @@ impl Watcher {
     ///
     /// [`ClientError::Unavailable`] when no node has given one for as long as a call may take; asking
     /// again goes on. [`ClientError::Rejected`] when the request is refused, or what comes next has
-    /// been removed meanwhile.
+    /// been removed meanwhile, or what it has handed out was lost in a restore or a recovery (`POSITION_LOST`).
     pub async fn next(&mut self) -> Result<WatchResponse, ClientError> {
         let mut deadline = None;
         loop {
@@ -122,6 +122,7 @@ impl Watcher {
         self.position.advance(&message).map_err(lost)?;
         if let Some(next) = self.position.next() {
             self.request.start = Some(Start::FromRevision(next));
+            self.request.epoch_id = Some(message.epoch_id);
         }
         Ok(message)
     }
@@ -234,11 +235,11 @@ mod tests {
     fn events(revisions: &[u64], revision: u64) -> WatchResponse {
         let event = |revision: &u64| Event { revision: *revision, ..Default::default() };
         let events = revisions.iter().map(event).collect();
-        WatchResponse { revision, item: Some(Item::Events(WatchedEvents { events })) }
+        WatchResponse { revision, epoch_id: 0, item: Some(Item::Events(WatchedEvents { events })) }
     }
 
     fn bookmark(revision: u64) -> WatchResponse {
-        WatchResponse { revision, item: Some(Item::Bookmark(Bookmark::default())) }
+        WatchResponse { revision, epoch_id: 0, item: Some(Item::Bookmark(Bookmark::default())) }
     }
 
     #[test]
@@ -291,10 +292,12 @@ mod tests {
     #[test]
     fn a_state_that_is_cut_off_begins_again_and_a_complete_one_does_not() {
         let mut position = all(Start::Snapshot(true));
-        let part = WatchResponse { revision: 9, item: Some(Item::Snapshot(Snapshot::default())) };
+        let part =
+            WatchResponse { revision: 9, epoch_id: 0, item: Some(Item::Snapshot(Snapshot::default())) };
         position.advance(&part).expect("a part");
         assert_eq!(position.next(), None);
-        let end = WatchResponse { revision: 9, item: Some(Item::SnapshotEnd(SnapshotEnd::default())) };
+        let end =
+            WatchResponse { revision: 9, epoch_id: 0, item: Some(Item::SnapshotEnd(SnapshotEnd::default())) };
         position.advance(&end).expect("the end");
         assert_eq!(position.next(), Some(10));
     }

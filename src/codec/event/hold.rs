@@ -26,9 +26,9 @@ use crate::ledger::event::Reserved;
 use crate::ledger::hold::Origin;
 use crate::proto::v1;
 
-pub(super) fn encode(body: &Body, revision: Revision) -> Message {
+pub(super) fn encode(body: &Body) -> Message {
     match body {
-        Body::Reserved(reserved) => Message::Reserved(encode_reserved(reserved, revision)),
+        Body::Reserved(reserved) => Message::Reserved(encode_reserved(reserved)),
         Body::Committed { hold, origin, after, overruns } => Message::Committed(v1::Committed {
             hold_id: *hold,
             after: after.as_ref().map(encode_after),
@@ -95,11 +95,11 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
     })
 }
 
-fn encode_reserved(reserved: &Reserved, revision: Revision) -> v1::Reserved {
+fn encode_reserved(reserved: &Reserved) -> v1::Reserved {
     let (job, consumer, labels) = encode_tags(reserved.tags.as_deref());
     let granted = reserved.granted.iter().flatten().map(|amount| number::write(*amount));
     v1::Reserved {
-        hold_id: revision,
+        hold_id: reserved.hold,
         lines: reserved.lines.iter().map(encode_line).collect(),
         committed: reserved.committed,
         forced: reserved.forced,
@@ -117,11 +117,12 @@ fn decode_reserved(
     revision: Revision,
     decimals: Decimals<'_>,
 ) -> Result<Reserved, Corrupt> {
-    if message.hold_id != revision {
-        return Err(Corrupt::new(WHAT, "a hold is not named by its revision"));
+    if message.hold_id < revision {
+        return Err(Corrupt::new(WHAT, "the id of a hold is below its revision"));
     }
     let lines = message.lines.iter().map(|line| decode_line(line, decimals));
     Ok(Reserved {
+        hold: message.hold_id,
         lines: lines.collect::<Result<_, _>>()?,
         committed: message.committed,
         forced: message.forced,

@@ -41,6 +41,7 @@ use crate::ledger::Event;
 use crate::ledger::RequestId;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
+use crate::ledger::epoch::EpochCause;
 use crate::ledger::event::Part;
 use crate::ledger::event::Touched;
 use crate::ledger::quota::Clocks;
@@ -165,7 +166,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Released { .. }
         | Body::Expired { .. }
         | Body::Renewed { .. }
-        | Body::Resized { .. } => hold::encode(&event.body, event.revision),
+        | Body::Resized { .. } => hold::encode(&event.body),
         Body::ResourceDeleted { id, name } => {
             Message::ResourceDeleted(v1::ResourceDeleted { resource_id: id.0, resource: name.to_string() })
         }
@@ -181,6 +182,10 @@ fn encode_body(event: &Event) -> Message {
                 previous: *previous,
                 reopened_from_ms: reopened_from_ms.unwrap_or(0),
             })
+        }
+        Body::EpochStarted { epoch, id, cause } => {
+            let cause = encode_epoch_cause(*cause).into();
+            Message::EpochStarted(v1::EpochStarted { epoch: *epoch, epoch_id: *id, cause })
         }
         Body::Rejected { command, rejection } => Message::Rejected(v1::Rejected {
             command: command.to_string(),
@@ -231,12 +236,33 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
             let reopened_from_ms = Some(body.reopened_from_ms).filter(|ms| *ms > 0);
             Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms })
         }
+        Message::EpochStarted(body) => {
+            let cause = decode_epoch_cause(body.cause)?;
+            Ok(Body::EpochStarted { epoch: body.epoch, id: body.epoch_id, cause })
+        }
         Message::Rejected(body) => Ok(Body::Rejected {
             command: body.command.into(),
             rejection: Box::new(rejection::decode(required(body.rejection, WHAT, "rejection")?)?),
         }),
         Message::Unchanged(body) => {
             Ok(Body::Unchanged { command: body.command.into(), version: body.version })
+        }
+    }
+}
+
+fn encode_epoch_cause(cause: EpochCause) -> v1::EpochCause {
+    match cause {
+        EpochCause::Restore => v1::EpochCause::Restore,
+        EpochCause::Recovery => v1::EpochCause::Recovery,
+    }
+}
+
+pub(crate) fn decode_epoch_cause(cause: i32) -> Result<EpochCause, Corrupt> {
+    match v1::EpochCause::try_from(cause) {
+        Ok(v1::EpochCause::Restore) => Ok(EpochCause::Restore),
+        Ok(v1::EpochCause::Recovery) => Ok(EpochCause::Recovery),
+        Ok(v1::EpochCause::Unspecified) | Err(_) => {
+            Err(Corrupt::new(WHAT, format!("{cause} is no cause of an epoch")))
         }
     }
 }

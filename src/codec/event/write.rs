@@ -149,7 +149,7 @@ pub(in crate::codec) fn write(
 pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
     match &event.body {
         Body::Reserved(reserved) => {
-            bytes.message(RESERVED, |bytes| write_reserved(bytes, reserved, event.revision));
+            bytes.message(RESERVED, |bytes| write_reserved(bytes, reserved));
         }
         Body::Committed { hold, origin, after, overruns } if overruns.is_empty() => {
             bytes.message(35, |bytes| write_change(bytes, *hold, origin, after.as_ref()));
@@ -190,8 +190,8 @@ fn write_touched(bytes: &mut Writer<'_>, touched: &Touched) {
     }
 }
 
-fn write_reserved(bytes: &mut Writer<'_>, reserved: &Reserved, revision: u64) {
-    bytes.number(1, revision);
+fn write_reserved(bytes: &mut Writer<'_>, reserved: &Reserved) {
+    bytes.number(1, reserved.hold);
     write_lines(bytes, 2, &reserved.lines);
     write_terms(bytes, reserved);
 }

@@ -11,6 +11,7 @@
 //! |---|---|---|---|
 //! | 2 | holds of one line | resource; its decimals; behind their length the fields from `actor` on | steps of its id, `created_at_ms`, `expires_at_ms` and `revision`; scope; units `held` and `used` |
 //! | 3 | requests that made a hold, with nothing more to tell | the first 15 bytes of the id | its last byte; 16 bytes of fingerprint; steps of `revision` and `expires_at_ms` |
+//! | 4 | the same after a restore | the offset of hold ids from revisions; then as 3 | as 3 |
 
 use std::borrow::Cow;
 use std::iter::Peekable;
@@ -46,6 +47,7 @@ use crate::ledger::request::Decided;
 /// The fields of `Record` with runs.
 const HOLDS: u32 = 2;
 const REQUESTS: u32 = 3;
+const OFFSET_REQUESTS: u32 = 4;
 
 /// No run has more rows: a few bytes repeat all that they share, so a damaged one could fill the memory.
 const LONGEST: u8 = 64;
@@ -129,17 +131,24 @@ pub(super) fn write_requests<'a>(
 ) {
     let mut requests = requests.peekable();
     while let Some(&(id, first)) = requests.peek() {
-        if hold_made(first).is_none() {
+        let Some((offset, _)) = hold_made(first) else {
             bytes.message(ROWS, |bytes| write_request_row(bytes, id, first));
             requests.next();
             continue;
-        }
+        };
         let [beginning @ .., _] = id.to_bytes();
-        let shared = |bytes: &mut Writer<'_>| bytes.0.extend_from_slice(&beginning);
+        let shared = |bytes: &mut Writer<'_>| {
+            if offset > 0 {
+                bytes.varint(offset);
+            }
+            bytes.0.extend_from_slice(&beginning);
+        };
+        let field = if offset > 0 { OFFSET_REQUESTS } else { REQUESTS };
         let mut before = Before([0; 2]);
-        write_run(bytes, REQUESTS, &mut requests, shared, |bytes, (id, decided)| {
+        write_run(bytes, field, &mut requests, shared, |bytes, (id, decided)| {
             let [its_beginning @ .., last] = id.to_bytes();
-            let made = hold_made(decided).filter(|_| its_beginning == beginning)?;
+            let (_, made) =
+                hold_made(decided).filter(|made| made.0 == offset && its_beginning == beginning)?;
             bytes.0.push(last);
             bytes.0.extend_from_slice(&decided.fingerprint);
             before.write(bytes, made);
@@ -148,12 +157,12 @@ pub(super) fn write_requests<'a>(
     }
 }
 
-/// The revision that made it, and when it expires.
+/// The offset of its id; the revision that made it, and when it expires.
 #[inline]
-fn hold_made(decided: &Decided) -> Option<[u64; 2]> {
+fn hold_made(decided: &Decided) -> Option<(u64, [u64; 2])> {
     let grant = decided.verdict.as_ref().ok().filter(|grant| grant.is_plain())?;
     let Granted::Hold { hold, expires_at } = grant.what else { return None };
-    (hold == decided.revision).then(|| [hold, expires_at.map_or(0, NonZeroU64::get)])
+    Some((hold.checked_sub(decided.revision)?, [decided.revision, expires_at.map_or(0, NonZeroU64::get)]))
 }
 
 /// How many rows a record has, without looking into them; there is at least one.
@@ -162,7 +171,7 @@ pub fn count(record: &[u8]) -> Result<usize, Corrupt> {
     while let Some(field) = fields.next()? {
         match field {
             ROWS => rows += 1,
-            HOLDS | REQUESTS => rows += usize::from(open(fields.bytes()?)?.0),
+            HOLDS | REQUESTS | OFFSET_REQUESTS => rows += usize::from(open(fields.bytes()?)?.0),
             _ => {}
         }
     }
@@ -180,10 +189,14 @@ pub fn in_full(record: &[u8]) -> Result<Cow<'_, [u8]>, Corrupt> {
     while let Some(field) = fields.next()? {
         match field {
             ROWS => bytes.encoded(ROWS, fields.bytes()?),
-            HOLDS | REQUESTS => {
+            HOLDS | REQUESTS | OFFSET_REQUESTS => {
                 let (count, mut run) = open(fields.bytes()?)?;
-                let read = if field == HOLDS { read_holds } else { read_requests };
-                read(&mut run, count, bytes)?;
+                if field == HOLDS {
+                    read_holds(&mut run, count, bytes)?;
+                } else {
+                    let offset = if field == OFFSET_REQUESTS { run.varint()? } else { 0 };
+                    read_requests(&mut run, count, offset, bytes)?;
+                }
                 if !run.rest().is_empty() {
                     return Err(Corrupt::new(WHAT, "a run has more rows than it says"));
                 }
@@ -196,7 +209,7 @@ pub fn in_full(record: &[u8]) -> Result<Cow<'_, [u8]>, Corrupt> {
 
 fn has_runs(mut fields: Fields<'_>) -> Result<bool, Corrupt> {
     while let Some(field) = fields.next()? {
-        if matches!(field, HOLDS | REQUESTS) {
+        if matches!(field, HOLDS | REQUESTS | OFFSET_REQUESTS) {
             return Ok(true);
         }
     }
@@ -232,14 +245,20 @@ fn read_holds(run: &mut Fields<'_>, count: u8, bytes: &mut Writer<'_>) -> Result
     Ok(())
 }
 
-fn read_requests(run: &mut Fields<'_>, count: u8, bytes: &mut Writer<'_>) -> Result<(), Corrupt> {
+fn read_requests(
+    run: &mut Fields<'_>,
+    count: u8,
+    offset: u64,
+    bytes: &mut Writer<'_>,
+) -> Result<(), Corrupt> {
     let (mut id, mut before) = ([0; 16], Before([0; 2]));
     id[..15].copy_from_slice(run.take(15)?);
     for _ in 0..count {
         id[15] = run.take(1)?[0];
         let fingerprint = array(run.take(16)?, WHAT, "fingerprint")?;
         let [revision, expires_at] = before.read(run)?;
-        let what = Granted::Hold { hold: revision, expires_at: NonZeroU64::new(expires_at) };
+        let what =
+            Granted::Hold { hold: revision.saturating_add(offset), expires_at: NonZeroU64::new(expires_at) };
         let decided = Decided { fingerprint, revision, verdict: Ok(Grant::plain(what)) };
         bytes.message(ROWS, |bytes| write_request_row(bytes, RequestId::floor_from_bytes(id), &decided));
     }
@@ -297,7 +316,8 @@ mod tests {
             of(&[line(1, 2, 1 << 64)]),
             of(&[line(1, 2, 1), line(2, 0, 1)]),
         ];
-        let granted = [made(7, 99), made(7, 0), made(2, 99), made(7, u64::MAX), Granted::Done];
+        let granted =
+            [made(7, 99), made(7, 0), made(2, 99), made(7, u64::MAX), made(1 << 50, 99), Granted::Done];
         let requests = (0..).zip(granted).map(|(number, what)| request(number, 7, what));
         checked(unusual.into_iter().flat_map(|other| [hold(8), other]).collect(), requests.collect())
     }

@@ -39,6 +39,7 @@ use crate::ledger::RequestId;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::epoch::Epoch;
 use crate::ledger::hold::Closing;
 use crate::ledger::hold::HoldLine;
 use crate::ledger::quota::Clocks;
@@ -151,6 +152,11 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             cluster_version: globals.version,
             deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
             recent_minutes: globals.recent_minutes.clone(),
+            epochs: globals
+                .epochs
+                .iter()
+                .map(|epoch| storage::EpochRow { epoch_id: epoch.id, first_revision: epoch.first })
+                .collect(),
         }),
         Row::Resource(id, resource) => Message::Resource(storage::ResourceRow {
             resource_id: id.0,
@@ -227,6 +233,11 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             version: row.cluster_version,
             deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
             recent_minutes: row.recent_minutes,
+            epochs: row
+                .epochs
+                .iter()
+                .map(|row| Epoch { id: row.epoch_id, first: row.first_revision })
+                .collect(),
         }),
         Message::Resource(row) => Row::Resource(
             ResourceId(row.resource_id),

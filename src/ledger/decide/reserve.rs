@@ -60,6 +60,7 @@ pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided 
     let force = command.mode == Mode::Force;
     let admitted = admit(cx, &charged, Admission { force, hold: None })?;
     let reserved = Reserved {
+        hold: cx.state.next_hold(),
         lines: event_lines(lines, command.commit),
         committed: command.commit,
         forced: force,

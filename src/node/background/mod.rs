@@ -10,11 +10,13 @@
 //! | `disk_monitor` | checks free space, and moves leadership away from a full disk |
 //! | `election_delay` | delays the first election of a restarted node |
 //! | `joint_consensus` | completes an abandoned change of voters |
+//! | `member_keys` | records the keys of a restored cluster's members |
 
 pub(super) mod clock_check;
 pub(super) mod disk_monitor;
 pub(super) mod election_delay;
 pub(super) mod joint_consensus;
+pub(super) mod member_keys;
 pub(super) mod retention;
 pub(super) mod scrub;
 pub(super) mod tick;
@@ -25,6 +27,7 @@ use std::sync::Arc;
 use self::disk_monitor::DiskMonitor;
 use self::election_delay::ElectionDelay;
 use self::joint_consensus::JointConsensus;
+use self::member_keys::MemberKeys;
 use self::retention::Compactor;
 use self::scrub::Scrubber;
 use self::tick::Ticker;
@@ -39,4 +42,5 @@ pub(super) struct Background {
     pub election_delay: Arc<ElectionDelay>,
     pub disk_monitor: Arc<DiskMonitor>,
     pub joint_consensus: Arc<JointConsensus>,
+    pub member_keys: Arc<MemberKeys>,
 }

@@ -115,6 +115,9 @@ impl Ticker {
             return if self.context.raft.is_leader() { Due::In(LOOK) } else { Due::Never };
         };
         let now = if planted(Bug::TickByOwnClock) { self.context.clock_ms() } else { now };
+        if self.context.replica.epochs().get().is_pending() {
+            return Due::Now;
+        }
         match self.context.state().next_deadline() {
             None => Due::Idle,
             Some(deadline) if deadline <= now => Due::Now,

@@ -14,6 +14,7 @@ use super::addresses::Addresses;
 use super::addresses::explain;
 use crate::ledger::version;
 use crate::node::Error;
+use crate::node::backup::Backups;
 use crate::node::context::Context;
 use crate::node::disk_space::DiskSpace;
 use crate::node::time::LeaderClock;
@@ -37,6 +38,7 @@ pub(in crate::node) struct ClusterStatus {
     clock: Arc<LeaderClock>,
     disk: Arc<DiskSpace>,
     pub(super) addresses: Arc<Addresses>,
+    backups: Arc<Backups>,
     verifier_key: String,
 }
 
@@ -45,10 +47,11 @@ impl ClusterStatus {
         context: Arc<Context>,
         clock: Arc<LeaderClock>,
         disk: Arc<DiskSpace>,
+        backups: Arc<Backups>,
         verifier_key: String,
     ) -> Self {
         let addresses = Arc::new(Addresses::new(context.clone(), verifier_key.clone()));
-        Self { context, clock, disk, addresses, verifier_key }
+        Self { context, clock, disk, addresses, backups, verifier_key }
     }
 
     pub(in crate::node) fn verifier_key(&self) -> &str {
@@ -107,9 +110,9 @@ impl ClusterStatus {
 
     /// This node alone.
     pub(in crate::node) async fn own(&self, digest: bool) -> v1::NodeStatus {
-        let (mut revision, mut time, cluster_version) = {
+        let (mut revision, mut time, cluster_version, epoch, epoch_id) = {
             let state = self.context.state();
-            (state.revision(), state.time(), state.version())
+            (state.revision(), state.time(), state.version(), state.epoch_count(), state.epoch().id)
         };
         let mut told = String::new();
         let mut unreadable = None;
@@ -133,6 +136,7 @@ impl ClusterStatus {
         let metrics = metrics.borrow_watched();
         let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
         let room = self.disk.seen();
+        let backups = self.backups.schedule();
         let member = metrics.membership_config.get_node(&id).or_else(|| {
             self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
         });
@@ -151,7 +155,7 @@ impl ClusterStatus {
             digest: told,
             voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            problem: [fault, unreadable, unsettled, room.problem, of_time]
+            problem: [fault, unreadable, unsettled, room.problem, of_time, backups.problem]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()
@@ -165,6 +169,9 @@ impl ClusterStatus {
             disk_nearly_full: room.is_nearly_full,
             cluster_version,
             max_cluster_version: version::NEWEST,
+            epoch,
+            epoch_id,
+            last_backup_ms: backups.last_ms,
         }
     }
 

@@ -7,7 +7,7 @@
 //! | key | value |
 //! |---|---|
 //! | stretch, 4 bytes; 1; scope, 4 bytes; resource, 4 bytes; first revision, 8 bytes | `Revisions` |
-//! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`; the one that made it is its number |
+//! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`; the one that made it follows from its id |
 //! | stretch, 4 bytes; 3; job; 0; first revision, 8 bytes | `Revisions` |
 //! | stretch, 4 bytes; 4; holds, the first 7 bytes; first revision, 8 bytes | `Revisions` that closed them (`ends`); earlier programs put those under 2 |
 
@@ -76,6 +76,13 @@ pub enum Subject {
 }
 
 impl Subject {
+    pub(crate) fn hold(&self) -> Option<HoldId> {
+        match self {
+            Self::Hold(hold) => Some(*hold),
+            Self::Quota(..) | Self::Job(_) => None,
+        }
+    }
+
     fn prefix(&self) -> Vec<u8> {
         match self {
             Self::Quota(scope, resource) => quota_prefix(scope.0, resource.0),
@@ -262,17 +269,26 @@ pub fn revisions(
     from: Option<Revision>,
     limit: usize,
 ) -> Result<Vec<Revision>, ProjectionError> {
+    revisions_since(store, subject, subject.hold(), newest_first, from, limit)
+}
+
+/// As [`revisions`], in any epoch: `made` is the revision that created a hold.
+pub(crate) fn revisions_since(
+    store: &dyn StateStore,
+    subject: &Subject,
+    made: Option<Revision>,
+    newest_first: bool,
+    from: Option<Revision>,
+    limit: usize,
+) -> Result<Vec<Revision>, ProjectionError> {
     let views = Views::new(store, ABOUT);
     let prefix = subject.prefix();
-    let made = match subject {
-        Subject::Hold(hold) => Some(*hold),
-        Subject::Quota(..) | Subject::Job(_) => None,
-    };
     // Nothing happened before it was made, and nothing has happened yet after the last event.
     let (first, last) = (stretch(made.unwrap_or(0)), stretch(views.revision()?.unwrap_or(0)));
     // Before the others: when it is written, all of them are.
-    let end =
-        made.and_then(|hold| (first..=last).find_map(|number| ends::find(&views, number, hold).transpose()));
+    let end = subject
+        .hold()
+        .and_then(|hold| (first..=last).find_map(|number| ends::find(&views, number, hold).transpose()));
     let end = end.transpose()?;
     let last = end.map_or(last, stretch);
     // Behind those that are in its runs.
@@ -286,7 +302,7 @@ pub fn revisions(
         from.is_none_or(|from| if newest_first { *revision < from } else { *revision > from })
     };
     latest.retain(is_asked);
-    // The event that made a hold is not kept: it is its number.
+    // The event that made a hold is not kept: it follows from its id.
     let made = Vec::from_iter(made.filter(is_asked));
     let (mut found, behind) =
         if newest_first { (latest.into_iter().rev().collect(), made) } else { (made, latest) };

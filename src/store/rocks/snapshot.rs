@@ -23,10 +23,12 @@ use super::folder::TemporaryFolder;
 use super::folder::sync_folder;
 use super::options::Shared;
 use super::threads::Threads;
+use crate::store::Read;
 use crate::store::Received;
 use crate::store::Snapshot;
 use crate::store::SnapshotFile;
 use crate::store::SnapshotReceiver;
+use crate::store::Space;
 use crate::store::StoreError;
 use crate::store::StoreFuture;
 use crate::store::transfer::Transfer;
@@ -103,6 +105,33 @@ impl Snapshot for Checkpointed {
             verified.get_or_init(|| ());
             Ok(())
         })
+    }
+
+    fn open(&self) -> Result<Box<dyn Read>, StoreError> {
+        let lock = Arc::clone(&self.lock);
+        Ok(Box::new(ReadOnly(Engine::open_to_read(self.folder.path(), Instance::State, &self.shared, lock)?)))
+    }
+}
+
+struct ReadOnly(Engine);
+
+impl Read for ReadOnly {
+    fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.0.get(space, key)
+    }
+
+    fn scan(
+        &self,
+        space: Space,
+        from: &[u8],
+        to: &[u8],
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
+    ) -> Result<(), StoreError> {
+        self.0.scan(space, from, to, visit)
+    }
+
+    fn last(&self, space: Space, from: &[u8], to: &[u8]) -> Result<Option<(Bytes, Bytes)>, StoreError> {
+        self.0.last(space, from, to)
     }
 }
 

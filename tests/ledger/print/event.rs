@@ -115,6 +115,7 @@ fn body(state: &State, event: &Event) -> String {
             let reopened = reopened_from_ms.map(|ms| format!("; request ids reopened from {}", time(ms)));
             format!("cluster version {previous} → {version}{}", reopened.unwrap_or_default())
         }
+        Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
         Body::Reserved(_)

@@ -11,6 +11,7 @@
 //!
 //! Numbers are varints, amounts and changes are units of their resource with the sign in the lowest bit, and *bytes*
 //! follow their length. A block is the byte 3, its first revision, log time, Raft term and Raft index, and its events.
+//! After a restore it begins with the byte 4 instead, and the offset of hold ids from revisions follows the index.
 //! An event is either 0 and its *bytes* in full, after which no account is known any more, or:
 //!
 //! | what | how |
@@ -33,6 +34,7 @@ pub use write::AbridgedEntry;
 
 /// The first byte of such a block.
 const ABRIDGED: u8 = 3;
+const WITH_HOLD_OFFSET: u8 = 4;
 
 /// What an event begins with.
 const IN_FULL: u64 = 0;

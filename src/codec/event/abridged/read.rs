@@ -8,6 +8,7 @@ use super::BY_TIME;
 use super::Counters;
 use super::IN_FULL;
 use super::NEW;
+use super::WITH_HOLD_OFFSET;
 use super::write::USUAL;
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Gist;
@@ -39,6 +40,7 @@ pub struct Reader<'a> {
     /// Of the next event.
     revision: Revision,
     time: LogTime,
+    hold_offset: u64,
     /// The fields that all have alike: log time, term and index.
     common: Vec<u8>,
     request: u128,
@@ -65,15 +67,27 @@ fn corrupt(problem: &str) -> Corrupt {
 impl<'a> Reader<'a> {
     /// At the first event of a block; `None` when that is not abridged.
     pub fn of(block: &'a [u8]) -> Result<Option<Self>, Corrupt> {
-        let Some((&ABRIDGED, rest)) = block.split_first() else { return Ok(None) };
+        let Some((&form @ (ABRIDGED | WITH_HOLD_OFFSET), rest)) = block.split_first() else {
+            return Ok(None);
+        };
         let mut rest = Fields::new(WHAT, rest);
         let (revision, time) = (rest.varint()?, rest.varint()?);
         let mut common = Vec::with_capacity(40);
         for (field, number) in [(2, time), (3, rest.varint()?), (4, rest.varint()?)] {
             Writer(&mut common).number(field, number);
         }
+        let hold_offset = if form == WITH_HOLD_OFFSET { rest.varint()? } else { 0 };
         let accounts = Vec::with_capacity((block.len() / USUAL).min(USUAL_ACCOUNTS));
-        Ok(Some(Self { rest, revision, time, common, request: 0, accounts, touched: Vec::new() }))
+        Ok(Some(Self {
+            rest,
+            revision,
+            time,
+            hold_offset,
+            common,
+            request: 0,
+            accounts,
+            touched: Vec::new(),
+        }))
     }
 
     /// Whether all events were read.
@@ -174,7 +188,7 @@ impl<'a> Reader<'a> {
             return Ok((field, body));
         }
         bytes.message(RESERVED, |bytes| {
-            bytes.number(1, revision);
+            bytes.number(1, revision.saturating_add(self.hold_offset));
             (0..lines).try_for_each(|_| self.line(bytes))?;
             let (RESERVED, terms) = self.field()? else { return Err(corrupt("only a new hold has lines")) };
             bytes.0.extend_from_slice(terms);

@@ -65,7 +65,8 @@ fn entry(state: &mut State, commands: Vec<Message>) -> (Vec<u8>, Vec<u8>) {
     let (commands, position) = (batch::commands(&requests), Position { term: 2, index: 300 });
     let ledger::Applied { events, outcomes } = ledger::apply(state, time, &requests);
     assert_eq!(outcomes.iter().find(|outcome| outcome.verdict.is_err()), None);
-    let mut entry = AbridgedEntry::new(requests.len(), position);
+    let mut entry =
+        AbridgedEntry::new(requests.len(), position).with_hold_offset(state.epoch().hold_offset());
     entry.add(&events, &requests, &commands);
     let (abridged, full) =
         (entry.finish().expect("events"), write_entry(&events, &requests, &commands, position));
@@ -83,6 +84,16 @@ fn entry(state: &mut State, commands: Vec<Message>) -> (Vec<u8>, Vec<u8>) {
         );
     }
     (abridged, full)
+}
+
+#[test]
+fn holds_after_a_restore_are_abridged_as_well() {
+    let mut state = tree();
+    let many = || vec![reserve("acme/ml", "whole", "1"); 100];
+    let (before, _) = entry(&mut state, many());
+    state.start_epoch(NOW, ledger::epoch::EpochCause::Restore);
+    let (after, _) = entry(&mut state, many());
+    assert!(after.len() < before.len() + 32, "{} bytes instead of {}", after.len(), before.len());
 }
 
 /// An entry with something of everything that the form has.

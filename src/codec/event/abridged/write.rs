@@ -8,6 +8,7 @@ use super::BY_TIME;
 use super::Counters;
 use super::IN_FULL;
 use super::NEW;
+use super::WITH_HOLD_OFFSET;
 use crate::codec::event::Position;
 use crate::codec::event::write;
 use crate::codec::event::write::Answered;
@@ -46,6 +47,7 @@ pub struct AbridgedEntry {
 
 /// What a reader knows when it has come here.
 struct Known {
+    hold_offset: u64,
     request: u128,
     /// Scope and resource, in the order in which they became known.
     accounts: Vec<((u32, u32), Counters)>,
@@ -58,8 +60,14 @@ impl AbridgedEntry {
     /// Of an entry with so many requests.
     pub fn new(requests: usize, position: Position) -> Self {
         let places = vec![0; (4 * requests).next_power_of_two().max(LEAST_PLACES)];
-        let known = Known { request: 0, accounts: Vec::with_capacity(requests + 2), places };
+        let known = Known { hold_offset: 0, request: 0, accounts: Vec::with_capacity(requests + 2), places };
         Self { position, next: None, known, block: Vec::with_capacity((requests + 2) * USUAL) }
+    }
+
+    /// In an epoch whose hold ids exceed their revisions by so much.
+    pub(crate) fn with_hold_offset(mut self, offset: u64) -> Self {
+        self.known.hold_offset = offset;
+        self
     }
 
     /// Adds the next events, which answer no request.
@@ -85,8 +93,10 @@ impl AbridgedEntry {
             match next.replace((event.revision + 1, event.time)) {
                 Some(next) => assert_eq!(next, (event.revision, event.time), "it is the next of its entry"),
                 None => {
-                    bytes.0.push(ABRIDGED);
-                    for number in [event.revision, event.time, position.term, position.index] {
+                    let offset = Some(known.hold_offset).filter(|offset| *offset > 0);
+                    bytes.0.push(offset.map_or(ABRIDGED, |_| WITH_HOLD_OFFSET));
+                    let numbers = [event.revision, event.time, position.term, position.index];
+                    for number in numbers.into_iter().chain(offset) {
                         bytes.varint(number);
                     }
                 }
@@ -133,7 +143,7 @@ impl Known {
             bytes.counted(reason.as_bytes());
             write_command(bytes, command, event.touched.last());
         }
-        write_body(bytes, event)
+        write_body(bytes, event, self.hold_offset)
     }
 
     fn cause(&mut self, bytes: &mut Writer<'_>, cause: &Cause) {
@@ -229,12 +239,15 @@ fn write_command(bytes: &mut Writer<'_>, command: &[u8], last: Option<&Touched>)
     bytes.0.extend_from_slice(after);
 }
 
-fn write_body(bytes: &mut Writer<'_>, event: &Event) -> Option<()> {
+fn write_body(bytes: &mut Writer<'_>, event: &Event, hold_offset: u64) -> Option<()> {
     let Body::Reserved(reserved) = &event.body else {
         bytes.varint(0);
         write::write_body(bytes, event);
         return Some(());
     };
+    if reserved.hold != event.revision.saturating_add(hold_offset) {
+        return None;
+    }
     assert!(!reserved.lines.is_empty(), "a hold has lines: without any it would be read as another body");
     bytes.varint(reserved.lines.len() as u64);
     for line in &reserved.lines {

@@ -1,0 +1,79 @@
+//! What the records of a backup add up to: the digest of the state and the root over the events. The writer signs
+//! these, and the verifier compares them with what was signed.
+
+use crate::codec::Corrupt;
+use crate::codec::block;
+use crate::codec::keys;
+use crate::codec::local;
+use crate::proof::merkle;
+use crate::proof::merkle::Edge;
+use crate::proof::signed_note::Checkpoint;
+use crate::proto::storage::v1 as storage;
+use crate::replica::digest::StoredRows;
+use crate::replica::records;
+use crate::store::STATE_SPACES;
+use crate::store::Space;
+
+const WHAT: &str = "the backup";
+
+/// The spaces in the order of the file, by their names there. Never renamed.
+pub(super) const SPACES: [(Space, &str); STATE_SPACES.len()] = [
+    (Space::Meta, "meta"),
+    (Space::Rows, "rows"),
+    (Space::Holds, "holds"),
+    (Space::Closed, "closed"),
+    (Space::Requests, "requests"),
+    (Space::Events, "events"),
+    (Space::Views, "views"),
+    (Space::History, "history"),
+    (Space::Proofs, "proofs"),
+    (Space::Keyframes, "keyframes"),
+];
+
+/// Takes constant memory, but for the accounts whose rows are behind.
+pub(super) struct Contents {
+    rows: StoredRows,
+    tree: Edge,
+    applied: Option<storage::Applied>,
+}
+
+impl Contents {
+    /// `tree` is over the events that were removed.
+    pub(super) fn new(tree: Edge) -> Self {
+        Self { rows: StoredRows::default(), tree, applied: None }
+    }
+
+    pub(super) fn add(&mut self, space: Space, key: &[u8], value: &[u8]) -> Result<(), Corrupt> {
+        match space {
+            Space::Meta if key == keys::APPLIED => self.applied = Some(local::message(WHAT, value)?),
+            Space::Events => {
+                let next = self.tree.size() + 1;
+                if keys::number(key) != Some(next) {
+                    return Err(Corrupt::new(WHAT, format!("event {next} is missing")));
+                }
+                let events = block::in_full(value)?;
+                merkle::leaves(&block::events(&events)?).into_iter().for_each(|leaf| self.tree.push(leaf));
+            }
+            _ if records::WITH_REQUESTS.contains(&space) => self.rows.add(key, value)?,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The checkpoint that describes the records, and their place in the log.
+    pub(super) fn finish(self, origin: String) -> Result<(Checkpoint, storage::Applied), Corrupt> {
+        let applied = self.applied.ok_or_else(|| Corrupt::new(WHAT, "it has no place in the log"))?;
+        let (rows, size) = (self.rows.finish(), self.tree.size());
+        if rows.revision != size || applied.revision != size {
+            let problem = format!(
+                "its events end at {size}, its rows at {} and its log at {}",
+                rows.revision, applied.revision
+            );
+            return Err(Corrupt::new(WHAT, problem));
+        }
+        Ok((
+            Checkpoint { origin, size, root: self.tree.root(), time: rows.time, state: rows.digest },
+            applied,
+        ))
+    }
+}

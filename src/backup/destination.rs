@@ -1,0 +1,165 @@
+//! The folder or bucket of scheduled backups. A backup is named by the time at which it was due, so that nodes which
+//! share a destination make one between them.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::Stream;
+use futures_util::StreamExt as _;
+use object_store::ObjectStore;
+use object_store::ObjectStoreExt as _;
+use object_store::RetryConfig;
+use object_store::WriteMultipart;
+use object_store::aws::AmazonS3Builder;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+
+use crate::config::BackupSettings;
+use crate::describe::utc;
+use crate::ledger::LogTime;
+
+pub(crate) type DestinationError = Box<dyn Error + Send + Sync>;
+
+/// S3 takes 10,000 parts, so a backup may have 160 GiB.
+const PART_BYTES: usize = 16 << 20;
+
+const PARTS_IN_FLIGHT: usize = 2;
+
+const SUFFIX: &str = "Z.backup";
+
+pub(crate) struct Destination {
+    store: Box<dyn ObjectStore>,
+    prefix: Path,
+    cluster: String,
+}
+
+impl Destination {
+    /// Makes a folder that is not there. Credentials come from the `AWS_` variables of the environment.
+    pub(crate) fn open(settings: &BackupSettings, cluster: &str) -> Result<Self, DestinationError> {
+        let cluster = cluster.to_owned();
+        let Some((bucket, prefix)) = settings.bucket() else {
+            std::fs::create_dir_all(&settings.destination)?;
+            let folder = LocalFileSystem::new_with_prefix(&settings.destination)?.with_fsync(true);
+            return Ok(Self { store: Box::new(folder), prefix: Path::default(), cluster });
+        };
+        #[expect(
+            deprecated,
+            reason = "ring has no post-quantum key exchange, but aws-lc is a second C library to build"
+        )]
+        let provider = rustls::crypto::ring::default_provider();
+        // It fails only if one is installed already, which serves as well.
+        drop(provider.install_default());
+        // The schedule retries too, and reports meanwhile.
+        let retry =
+            RetryConfig { max_retries: 3, retry_timeout: Duration::from_secs(60), ..Default::default() };
+        let mut s3 = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry);
+        if let Some(endpoint) = &settings.s3_endpoint {
+            s3 = s3.with_endpoint(endpoint).with_allow_http(endpoint.starts_with("http://"));
+        }
+        if let Some(region) = &settings.s3_region {
+            s3 = s3.with_region(region);
+        }
+        Ok(Self { store: Box::new(s3.build()?), prefix: Path::parse(prefix)?, cluster })
+    }
+
+    /// `main-20261226T120000Z.backup`: names sort by time.
+    pub(crate) fn name(&self, due: LogTime) -> String {
+        let time = utc(due).replace(['-', ':'], "");
+        format!("{}-{}{SUFFIX}", self.cluster, time.split('.').next().unwrap_or_default())
+    }
+
+    /// The backups of this cluster by name. Other files are not ours to count or delete.
+    async fn list(&self) -> Result<BTreeMap<String, Path>, DestinationError> {
+        let objects = self.store.list_with_delimiter(Some(&self.prefix)).await?.objects;
+        let named = objects.into_iter().filter_map(|object| {
+            let name = object.location.filename().filter(|name| is_backup_of(&self.cluster, name))?;
+            Some((name.to_owned(), object.location))
+        });
+        Ok(named.collect())
+    }
+
+    pub(crate) async fn has(&self, name: &str) -> Result<bool, DestinationError> {
+        Ok(self.list().await?.contains_key(name))
+    }
+
+    /// The backup appears only when it is complete.
+    pub(crate) async fn put(
+        &self,
+        name: &str,
+        mut chunks: impl Stream<Item = Result<Bytes, DestinationError>> + Unpin,
+    ) -> Result<(), DestinationError> {
+        let path: Path = self.prefix.parts().chain([name.into()]).collect();
+        let mut upload =
+            WriteMultipart::new_with_chunk_size(self.store.put_multipart(&path).await?, PART_BYTES);
+        let copied = async {
+            while let Some(chunk) = chunks.next().await {
+                upload.wait_for_capacity(PARTS_IN_FLIGHT).await?;
+                upload.put(chunk?);
+            }
+            Ok::<(), DestinationError>(())
+        };
+        if let Err(error) = copied.await {
+            return Err(match upload.abort().await {
+                Ok(()) => error,
+                Err(left) => format!("{error}; its parts were not removed: {left}").into(),
+            });
+        }
+        upload.finish().await?;
+        Ok(())
+    }
+
+    /// Deletes all but the newest `keep` up to `newest`. Later ones were named by a wrong clock: counting them would
+    /// have every new backup deleted.
+    pub(crate) async fn prune(&self, newest: &str, keep: usize) -> Result<(), DestinationError> {
+        let backups = self.list().await?;
+        for (_, path) in backups.iter().rev().filter(|(name, _)| name.as_str() <= newest).skip(keep) {
+            match self.store.delete(path).await {
+                // Another node may prune at the same time.
+                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_backup_of(cluster: &str, name: &str) -> bool {
+    let time = name.strip_prefix(cluster).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(SUFFIX));
+    time.and_then(|time| time.split_once('T')).is_some_and(|(day, second)| {
+        (day.len(), second.len()) == (8, 6)
+            && day.bytes().chain(second.bytes()).all(|byte| byte.is_ascii_digit())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::stream;
+
+    use super::*;
+
+    const HOUR: u64 = 3_600_000;
+
+    #[tokio::test]
+    async fn only_complete_backups_appear_and_only_old_ones_of_this_cluster_go() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let settings = toml::from_str(&format!("destination = {:?}", folder.path())).expect("a section");
+        let destination = Destination::open(&settings, "main").expect("it opens");
+        let others = ["main-eu-19700101T000000Z.backup", "main-20990101T000000Z.backup", "main-old.backup"];
+        others.iter().for_each(|name| std::fs::write(folder.path().join(name), "x").expect("written"));
+        for hour in 1..=3 {
+            let chunks = stream::iter([Ok(Bytes::from("whole"))]);
+            destination.put(&destination.name(hour * HOUR), chunks).await.expect("stored");
+        }
+        let cut = stream::iter([Ok(Bytes::from("half")), Err("the node broke".into())]);
+        assert!(destination.put(&destination.name(4 * HOUR), cut).await.is_err());
+        destination.prune(&destination.name(3 * HOUR), 2).await.expect("pruned");
+        let entries = std::fs::read_dir(folder.path()).expect("listed");
+        let mut names: Vec<_> = entries.map(|entry| entry.expect("an entry").file_name()).collect();
+        names.sort();
+        let kept =
+            ["main-19700101T020000Z.backup", "main-19700101T030000Z.backup", others[1], others[0], others[2]];
+        assert_eq!(names, kept);
+    }
+}

@@ -1,0 +1,72 @@
+//! Backups, and the two ways to a new cluster: from a backup, and from a surviving node.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `frame` | the file: compressed frames under a chain of checksums |
+//! | `contents` | what the records of a backup add up to |
+//! | `write`, `verify` | from a copy of the store to a file; whether a file is whole and signed |
+//! | `destination` | the folder or bucket of scheduled backups |
+//! | `restore`, `roll_forward` | a data directory from a backup, and from exported events after it |
+//! | `recover` | a one-node cluster from a survivor's data directory |
+//!
+//! Knows nothing of running nodes, or of how a result is shown.
+
+mod contents;
+pub(crate) mod destination;
+mod frame;
+pub(crate) mod recover;
+pub(crate) mod restore;
+pub(crate) mod roll_forward;
+#[cfg(test)]
+mod tests;
+pub(crate) mod verify;
+pub(crate) mod write;
+
+use crate::audit::AuditError;
+use crate::codec::Corrupt;
+use crate::config;
+use crate::raft::Member;
+use crate::store::StoreError;
+
+/// A configured member, whose key is not known.
+fn member(configured: &config::Member) -> Member {
+    let config::Member { client_address, peer_address, .. } = configured.clone();
+    Member { client_address, peer_address, verifier_key: String::new() }
+}
+
+/// Why a backup is not verified or restored, or a node not recovered.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackupError {
+    #[error("the backup does not verify: {0}")]
+    Damaged(String),
+    #[error("the export does not verify: {0}")]
+    Export(#[from] AuditError),
+    /// What was asked for cannot be done.
+    #[error("{0}")]
+    Refused(String),
+    /// A disk failed, or what is on it is damaged.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl BackupError {
+    fn damaged(problem: impl ToString) -> Self {
+        Self::Damaged(problem.to_string())
+    }
+
+    fn failed(problem: impl ToString) -> Self {
+        Self::Failed(problem.to_string())
+    }
+}
+
+impl From<Corrupt> for BackupError {
+    fn from(corrupt: Corrupt) -> Self {
+        Self::damaged(corrupt)
+    }
+}
+
+impl From<StoreError> for BackupError {
+    fn from(error: StoreError) -> Self {
+        Self::failed(error)
+    }
+}

@@ -1,0 +1,107 @@
+//! From the data directory of a survivor to a cluster of that node alone.
+
+use std::collections::BTreeMap;
+
+use super::BackupError;
+use super::restore;
+use crate::config::Config;
+use crate::ledger::LogTime;
+use crate::ledger::Revision;
+use crate::proto::v1;
+use crate::raft::Log;
+use crate::raft::Member;
+use crate::raft::NodeId;
+use crate::raft::bootstrap;
+use crate::raft::bootstrap::Bootstrap;
+use crate::raft::bootstrap::Stopped;
+use crate::raft::identity::Identity;
+use crate::replica::Replica;
+use crate::store::Opened;
+use crate::store::rocks::RocksStore;
+
+/// Marks a directory until its recovery is complete.
+const VERB: &str = "quorate recover";
+
+/// A stopped node, locked against being started. Until [`Survivor::recover`] nothing is changed, but that a damaged
+/// log is copied aside and cut at the damage.
+pub(crate) struct Survivor {
+    node: Stopped,
+    stores: Opened,
+    me: (NodeId, Member),
+    others: BTreeMap<NodeId, Member>,
+    time: LogTime,
+    /// What its own disk has lost of the log.
+    pub damage: Option<String>,
+}
+
+/// How far a survivor has come.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Standing {
+    pub revision: Revision,
+    /// Of the last entry of its log.
+    pub time: LogTime,
+    pub epoch: u64,
+    pub last_log_index: u64,
+    /// Log entries that it has received and not applied.
+    pub unapplied: u64,
+}
+
+impl Survivor {
+    pub(crate) async fn open(config: &Config) -> Result<Self, BackupError> {
+        let refused = |problem: &str| {
+            BackupError::Refused(format!("the data directory {} {problem}", config.data_dir.display()))
+        };
+        // Opening would make one.
+        if !config.data_dir.join("FORMAT").exists() {
+            return Err(refused("holds no node's data; to begin from a backup, run: quorate backup restore"));
+        }
+        let (stores, damage) = RocksStore::new(config.data_dir.clone()).salvage()?;
+        if bootstrap::unfinished(&*stores.log)?.is_some_and(|verb| verb == restore::VERB) {
+            return Err(refused("holds an interrupted restore; empty it, and restore again"));
+        }
+        let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
+        identity.owns(&*stores.log).map_err(|error| BackupError::Refused(error.to_string()))?;
+        let node = Stopped {
+            replica: Replica::open(stores.state.clone()).map_err(BackupError::failed)?,
+            log: Log::open(stores.log.clone()).map_err(BackupError::failed)?,
+        };
+        let (mut others, time) = node.survey().await.map_err(BackupError::failed)?;
+        if others.is_empty() {
+            return Err(refused("never belonged to a cluster: there is nothing to recover"));
+        }
+        let recorded = others.remove(&config.node_id);
+        let configured = config.members.iter().find(|member| member.node_id == config.node_id);
+        // Where it was last: a changed entry in `members` moves it when it starts.
+        let Some(me) = recorded.or_else(|| configured.map(super::member)) else {
+            return Err(refused("does not record this node's addresses; name it in `members`"));
+        };
+        Ok(Self { node, stores, me: (config.node_id, me), others, time, damage })
+    }
+
+    /// The other members, as far as it knows.
+    pub(crate) fn others(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.others.iter().map(|(id, member)| (*id, member.client_address.as_str()))
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        let replica = &self.node.replica;
+        let (time, unapplied) = (self.time.max(replica.log_time()), self.node.unapplied().count() as u64);
+        let last_log_index = self.node.log.last_index().unwrap_or(0);
+        let state = replica.read();
+        Standing { revision: state.revision(), time, epoch: state.epoch_count(), last_log_index, unapplied }
+    }
+
+    /// Returns where the old epoch ends. If it is interrupted, the node does not start until it is run again.
+    pub(crate) async fn recover(self) -> Result<Standing, BackupError> {
+        bootstrap::begin(&self.stores, VERB).await?;
+        let after = self.node.apply_the_log().await.map_err(BackupError::failed)?;
+        let standing = self.standing();
+        let Standing { revision, time, epoch, .. } = standing;
+        // The members tell it from what another survivor would make.
+        let (cause, history, members) = (v1::EpochCause::Recovery, Vec::new(), BTreeMap::from([self.me]));
+        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }
+            .write(&self.stores)
+            .await?;
+        Ok(standing)
+    }
+}

@@ -1,0 +1,115 @@
+//! From a backup to the data directory of a member of a new cluster.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::io::Read;
+use std::path::Path;
+use std::path::PathBuf;
+
+use super::BackupError;
+use super::roll_forward::Reached;
+use super::roll_forward::RollForward;
+use super::verify;
+use super::verify::Verified;
+use crate::config::Config;
+use crate::proof::signed_note::NoteVerifier;
+use crate::proto::v1;
+use crate::raft::Member;
+use crate::raft::NodeId;
+use crate::raft::bootstrap;
+use crate::raft::bootstrap::Bootstrap;
+use crate::raft::identity::Identity;
+use crate::store::Batch;
+use crate::store::Store as _;
+use crate::store::rocks::RocksStore;
+
+/// Marks a directory until its restore is complete.
+pub(super) const VERB: &str = "quorate backup restore";
+
+/// What a new file system has in its root.
+const LOST_AND_FOUND: &str = "lost+found";
+
+pub(crate) struct Restored {
+    pub backup: Verified,
+    pub reached: Reached,
+}
+
+/// Fills the data directory of `config`, which must be empty or absent, and is so again after an error. `secret` is
+/// what the node will sign with.
+pub(crate) async fn restore(
+    config: &Config,
+    file: impl Read,
+    keys: &[NoteVerifier],
+    forward: Option<RollForward>,
+    secret: [u8; 32],
+) -> Result<Restored, BackupError> {
+    let members = members(config)?;
+    let data_dir = &config.data_dir;
+    if !entries(data_dir).map_err(|error| unusable(data_dir, &error))?.is_empty() {
+        return Err(BackupError::Refused(format!(
+            "the data directory {} is not empty; a restore never overwrites data: move it away, or name another one",
+            data_dir.display()
+        )));
+    }
+    let existed = data_dir.exists();
+    // Not cleared away if this fails: another restore may have the lock.
+    let stores = RocksStore::new(data_dir.clone()).open()?;
+    let restored = async {
+        bootstrap::begin(&stores, VERB).await?;
+        let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
+        identity.claim(&*stores.log, secret).await.map_err(BackupError::failed)?;
+        let backup = verify::read(file, keys, |space, records| {
+            let mut batch = Batch::default();
+            records.into_iter().for_each(|record| batch.put(space, record.key, record.value));
+            Ok(stores.state.write(batch)?)
+        })?;
+        stores.state.raise_format(backup.version)?;
+        let reached = match forward {
+            Some(forward) => forward.run(&*stores.state, &backup, keys)?,
+            None => Reached::of(&backup),
+        };
+        let Reached { revision, time, position: after, epoch, root } = reached;
+        let (cause, history) = (v1::EpochCause::Restore, root.0.to_vec());
+        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }.write(&stores).await?;
+        Ok(Restored { backup, reached })
+    }
+    .await;
+    drop(stores);
+    restored.map_err(|error| match clear(data_dir, existed) {
+        Ok(()) => error,
+        Err(left) => BackupError::Failed(format!("{error}; remove {} ({left})", data_dir.display())),
+    })
+}
+
+/// Without keys: each node makes its own, and the first leader records them.
+fn members(config: &Config) -> Result<BTreeMap<NodeId, Member>, BackupError> {
+    if config.members.is_empty() {
+        let problem =
+            "the configuration has no `members`; name every node of the new cluster, this one included";
+        return Err(BackupError::Refused(problem.to_owned()));
+    }
+    Ok(config.members.iter().map(|member| (member.node_id, super::member(member))).collect())
+}
+
+fn entries(data_dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match fs::read_dir(data_dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| !path.ends_with(LOST_AND_FOUND));
+    Ok(paths)
+}
+
+/// A directory that was there stays: it may be a mount point, or have an owner of its own.
+fn clear(data_dir: &Path, existed: bool) -> io::Result<()> {
+    for path in entries(data_dir)? {
+        if path.is_dir() { fs::remove_dir_all(path)? } else { fs::remove_file(path)? }
+    }
+    if existed { Ok(()) } else { fs::remove_dir(data_dir) }
+}
+
+fn unusable(data_dir: &Path, error: &io::Error) -> BackupError {
+    BackupError::Failed(format!("read the data directory {}: {error}", data_dir.display()))
+}

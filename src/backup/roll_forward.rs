@@ -1,0 +1,196 @@
+//! Point-in-time recovery: adds exported events to a restored store. Each is decided again by the rules first.
+
+use std::io::BufRead;
+
+use super::BackupError;
+use super::verify::Verified;
+use crate::audit::AuditError;
+use crate::audit::replay::Replay;
+use crate::audit::verify::follow;
+use crate::codec::Corrupt;
+use crate::codec::block;
+use crate::codec::event::Position;
+use crate::codec::event::Recorded;
+use crate::codec::keys;
+use crate::codec::packed;
+use crate::describe::utc;
+use crate::ledger::LogTime;
+use crate::ledger::Revision;
+use crate::proof::merkle::Edge;
+use crate::proof::merkle::Hash;
+use crate::proof::signed_note::NoteVerifier;
+use crate::replica::recovery;
+use crate::store::Batch;
+use crate::store::Space;
+use crate::store::StateStore;
+
+/// The last event to restore.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Target {
+    End,
+    Revision(Revision),
+    /// The last that is not after this log time.
+    Time(LogTime),
+}
+
+pub(crate) struct RollForward {
+    pub export: Box<dyn BufRead>,
+    pub target: Target,
+}
+
+/// Where a restored ledger stands.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reached {
+    pub revision: Revision,
+    pub time: LogTime,
+    pub epoch: u64,
+    pub(super) position: Position,
+    pub(super) root: Hash,
+}
+
+impl Reached {
+    pub(super) fn of(backup: &Verified) -> Self {
+        let id = backup.applied.log_id.unwrap_or_default();
+        Self {
+            revision: backup.checkpoint.size,
+            time: backup.applied.log_time_ms,
+            epoch: backup.epoch,
+            position: Position { term: id.leader_id.unwrap_or_default().term, index: id.index },
+            root: backup.checkpoint.root,
+        }
+    }
+}
+
+impl RollForward {
+    /// `store` holds the backup. The rows stay at its revision: the node folds the new events when it starts.
+    pub(super) fn run(
+        self,
+        store: &dyn StateStore,
+        backup: &Verified,
+        keys: &[NoteVerifier],
+    ) -> Result<Reached, BackupError> {
+        let reached = Reached::of(backup);
+        self.target.check_not_before(backup)?;
+        let state = recovery::load(store).map_err(BackupError::damaged)?.state;
+        let replay = Replay::after(state);
+        let mut roller =
+            Roller { store, backup, target: self.target, replay, reached, entry: Vec::new(), is_done: false };
+        let mut own = None;
+        let report = follow(self.export, keys, |tree, event| {
+            roller.take(tree, event).map_err(|error| {
+                own = Some(error);
+                AuditError::Checkpoint(String::new())
+            })
+        });
+        let last = report.map_err(|error| own.unwrap_or(error.into()))?.to;
+        let needed =
+            if let Target::Revision(revision) = self.target { revision } else { backup.checkpoint.size };
+        if last < needed {
+            return Err(BackupError::Refused(format!("the export ends at event {last}, before {needed}")));
+        }
+        roller.write_entry()?;
+        store.raise_format(roller.replay.state().version())?;
+        Ok(Reached { epoch: roller.replay.state().epoch_count(), ..roller.reached })
+    }
+}
+
+impl Target {
+    fn check_not_before(self, backup: &Verified) -> Result<(), BackupError> {
+        let (size, time) = (backup.checkpoint.size, backup.checkpoint.time);
+        if self.includes(size, time) {
+            return Ok(());
+        }
+        Err(BackupError::Refused(format!(
+            "the backup is at revision {size} ({}), which is after the target; restore an older backup",
+            utc(time)
+        )))
+    }
+
+    fn includes(self, revision: Revision, time: LogTime) -> bool {
+        match self {
+            Self::End => true,
+            Self::Revision(last) => revision <= last,
+            Self::Time(last) => time <= last,
+        }
+    }
+}
+
+struct Roller<'a> {
+    store: &'a dyn StateStore,
+    backup: &'a Verified,
+    target: Target,
+    replay: Replay,
+    /// With the events of `entry`.
+    reached: Reached,
+    /// The events of the last log entry, which are not written yet.
+    entry: Vec<Recorded>,
+    is_done: bool,
+}
+
+impl Roller<'_> {
+    /// `tree` includes `event`; without one it is that before the export, or after it.
+    fn take(&mut self, tree: &Edge, event: Option<Recorded>) -> Result<(), BackupError> {
+        let start = self.backup.checkpoint.size;
+        if tree.size() == start && tree.root() != self.backup.checkpoint.root {
+            let problem =
+                format!("the export is of another history: its events up to {start} are not the backup's");
+            return Err(BackupError::Refused(problem));
+        }
+        let Some(event) = event.filter(|event| event.revision > start && !self.is_done) else {
+            return Ok(());
+        };
+        if event.revision != self.reached.revision + 1 {
+            let (first, needed) = (event.revision, start + 1);
+            let problem =
+                format!("the export begins at event {first}, and the backup needs it from {needed}");
+            return Err(BackupError::Refused(problem));
+        }
+        let bad =
+            |corrupt: Corrupt| AuditError::Event { revision: event.revision, problem: corrupt.to_string() };
+        let message = block::event(&event.bytes).map_err(bad)?;
+        let is_same_entry = self.replay.is_within_entry_of(&event);
+        if !self.target.includes(event.revision, message.log_time_ms) {
+            self.is_done = true;
+            let is_continuation =
+                message.request_id.is_empty() || message.part.is_some_and(|part| part.index > 0);
+            return if is_same_entry && is_continuation { Err(self.within_a_step()?) } else { Ok(()) };
+        }
+        if !is_same_entry {
+            self.write_entry()?;
+        }
+        self.reached = Reached {
+            revision: event.revision,
+            time: self.reached.time.max(message.log_time_ms),
+            position: event.position,
+            root: tree.root(),
+            ..self.reached
+        };
+        self.entry.push(event.clone());
+        Ok(self.replay.push(event)?)
+    }
+
+    fn write_entry(&mut self) -> Result<(), BackupError> {
+        let Some(first) = self.entry.first().map(|event| event.revision) else { return Ok(()) };
+        self.replay.finish()?;
+        let mut events = vec![keys::FORMAT];
+        self.entry.drain(..).for_each(|event| block::push(&event.bytes, &mut events));
+        let mut batch = Batch::default();
+        batch.put(Space::Events, keys::block(first), packed::pack(&events));
+        Ok(self.store.write(batch)?)
+    }
+
+    /// The events of an atomic batch, and all that is due at one time, happen together or not at all.
+    fn within_a_step(&self) -> Result<BackupError, Corrupt> {
+        let mut before = self.entry[0].revision - 1;
+        for event in &self.entry {
+            let message = block::event(&event.bytes)?;
+            if !message.request_id.is_empty() && message.part.is_none_or(|part| part.index == 0) {
+                before = event.revision - 1;
+            }
+        }
+        Ok(BackupError::Refused(format!(
+            "event {} and the next are one atomic step, which cannot be cut; the last revision before it is {before}",
+            self.reached.revision
+        )))
+    }
+}

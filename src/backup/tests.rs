@@ -1,0 +1,73 @@
+//! What `verify` says of every damage to a small backup.
+
+use std::sync::Arc;
+
+use super::BackupError;
+use super::frame::FrameReader;
+use super::frame::FrameWriter;
+use super::verify::verify;
+use super::write::Source;
+use super::write::Witness;
+use super::write::Writer;
+use crate::proof::merkle;
+use crate::proof::merkle::Edge;
+use crate::proof::signed_note::NoteSigner;
+use crate::proto::storage::v1 as storage;
+use crate::proto::storage::v1::backup_frame::Frame;
+use crate::replica::Replica;
+use crate::replica::entry::EntryBody;
+use crate::replica::entry::EntryId;
+use crate::store::Store as _;
+use crate::store::rocks::RocksStore;
+
+fn signer(seed: u8) -> Arc<NoteSigner> {
+    Arc::new(NoteSigner::new("quorate/main/1".to_owned(), &[seed; 32]))
+}
+
+/// Of a ledger that has only what is built in.
+async fn backup() -> Vec<u8> {
+    let folder = tempfile::tempdir().expect("a folder");
+    let stores = RocksStore::new(folder.path().to_owned()).open().expect("it opens");
+    let replica = Replica::open(stores.state).expect("an empty ledger");
+    replica.apply_entry(EntryId { term: 1, leader: 1, index: 0 }, EntryBody::Blank).expect("applied");
+    let source = Source::open(replica.freeze().await.expect("a copy")).expect("it opens");
+    let (removed, root) = (Edge::new(0, Vec::new()).expect("an empty tree"), merkle::empty_root());
+    let witness = Witness { origin: "quorate/main".to_owned(), signer: signer(1), removed, root };
+    Writer::new(source, witness).collect::<Result<Vec<_>, _>>().expect("written").concat()
+}
+
+/// With other frames, and checksums that fit them.
+fn forged(backup: &[u8], change: impl FnOnce(&mut Vec<Frame>)) -> Vec<u8> {
+    let mut reader = FrameReader::new(backup).expect("a backup");
+    let mut frames: Vec<_> = std::iter::from_fn(|| reader.read().ok()).collect();
+    change(&mut frames);
+    let (mut writer, mut bytes) = FrameWriter::new();
+    frames.into_iter().for_each(|frame| writer.write(frame, &mut bytes));
+    bytes
+}
+
+fn is_refused(bytes: &[u8]) -> bool {
+    matches!(verify(bytes, &[]), Err(BackupError::Damaged(_)))
+}
+
+#[tokio::test]
+async fn a_backup_that_is_cut_or_has_a_flipped_bit_anywhere_is_refused() {
+    let whole = backup().await;
+    assert_eq!(verify(&whole[..], &[signer(1).verifier()]).expect("it verifies").bytes, whole.len() as u64);
+    for at in 0..whole.len() {
+        let mut flipped = whole.clone();
+        flipped[at] ^= 1 << (at % 8);
+        assert!(is_refused(&flipped) && is_refused(&whole[..at]), "at byte {at}");
+    }
+}
+
+#[tokio::test]
+async fn new_checksums_do_not_hide_a_change() {
+    let whole = backup().await;
+    assert!(!is_refused(&forged(&whole, |_| {})));
+    // No checkpoint covers projections: only the seal does.
+    let record = storage::BackupRecord { key: vec![1], value: vec![2] };
+    let views = Frame::Records(storage::BackupRecords { space: "views".to_owned(), records: vec![record] });
+    assert!(is_refused(&forged(&whole, |frames| frames.insert(1, views))));
+    assert!(verify(&whole[..], &[signer(2).verifier()]).is_err());
+}

@@ -1,0 +1,121 @@
+//! Whether a backup is whole, and holds the state and the events that its node signed.
+
+use std::io::Read;
+
+use super::BackupError;
+use super::contents::Contents;
+use super::contents::SPACES;
+use super::frame;
+use super::frame::FrameReader;
+use crate::ledger::Revision;
+use crate::ledger::version::NEWEST;
+use crate::ledger::version::OLDEST;
+use crate::ledger::version::Version;
+use crate::proof::merkle::Edge;
+use crate::proof::merkle::Hash;
+use crate::proof::signed_note::Checkpoint;
+use crate::proof::signed_note::NoteVerifier;
+use crate::proof::signed_note::SignedNote;
+use crate::proto::storage::v1 as storage;
+use crate::proto::storage::v1::backup_frame::Frame;
+use crate::store::Space;
+
+/// What a backup was found to be.
+#[derive(Debug)]
+pub(crate) struct Verified {
+    pub checkpoint: Checkpoint,
+    /// The same as it was signed.
+    pub note: String,
+    pub signer: NoteVerifier,
+    /// Whether that key was given, and not only found in the backup.
+    pub is_trusted: bool,
+    pub version: Version,
+    pub epoch: u64,
+    /// The events up to here are not in it.
+    pub removed_through: Revision,
+    pub bytes: u64,
+    pub(super) applied: storage::Applied,
+}
+
+/// The signature must be by one of `keys`; if there are none, the key in the backup is believed.
+pub(crate) fn verify(file: impl Read, keys: &[NoteVerifier]) -> Result<Verified, BackupError> {
+    read(file, keys, |_, _| Ok(()))
+}
+
+/// As [`verify`], and hands the records to `take`. They are not authentic until this returns.
+pub(super) fn read(
+    file: impl Read,
+    keys: &[NoteVerifier],
+    mut take: impl FnMut(Space, Vec<storage::BackupRecord>) -> Result<(), BackupError>,
+) -> Result<Verified, BackupError> {
+    let mut frames = FrameReader::new(file)?;
+    let Frame::Header(header) = frames.read()? else {
+        return Err(BackupError::damaged("it does not begin with its header"));
+    };
+    let mut contents = Contents::new(removed_events(&header)?);
+    let (trailer, sealed) = loop {
+        let before = frames.checksum();
+        match frames.read()? {
+            Frame::Records(storage::BackupRecords { space, records }) => {
+                let Some(&(space, _)) = SPACES.iter().find(|(_, name)| *name == space) else {
+                    return Err(BackupError::Damaged(format!(
+                        "it has records of the unknown kind {space:?}"
+                    )));
+                };
+                records.iter().try_for_each(|record| contents.add(space, &record.key, &record.value))?;
+                take(space, records)?;
+            }
+            Frame::Trailer(trailer) => break (trailer, before),
+            Frame::Header(_) => return Err(BackupError::damaged("it has two headers")),
+        }
+    };
+    let bytes = frames.finish()?;
+    let (signed, signer) = signed(&trailer, &sealed, keys)?;
+    let (checkpoint, applied) = contents.finish(signed.origin.clone())?;
+    if checkpoint != signed {
+        return Err(BackupError::damaged("its state or its events are not those of its signed checkpoint"));
+    }
+    Ok(Verified {
+        checkpoint,
+        note: trailer.checkpoint,
+        signer,
+        is_trusted: !keys.is_empty(),
+        version: header.cluster_version,
+        epoch: header.epoch,
+        removed_through: header.removed_through,
+        bytes,
+        applied,
+    })
+}
+
+/// Checks the header, and returns the tree over the events that are not in the backup.
+fn removed_events(header: &storage::BackupHeader) -> Result<Edge, BackupError> {
+    let version = header.cluster_version;
+    if !(OLDEST..=NEWEST).contains(&version) {
+        return Err(BackupError::Failed(format!(
+            "the backup is of cluster version {version}, and this release supports {OLDEST} to {NEWEST}"
+        )));
+    }
+    let hashes = header.edge.iter().map(|hash| hash.as_slice().try_into().map(Hash));
+    let hashes = hashes.collect::<Result<_, _>>().ok().filter(|_| header.removed_through < 1 << 60);
+    hashes.and_then(|hashes| Edge::new(header.removed_through, hashes)).ok_or_else(|| {
+        BackupError::damaged("its header does not say what the tree before its first event is")
+    })
+}
+
+/// The checkpoint of a trailer and its signer, who must also have sealed the bytes up to `sealed`.
+fn signed(
+    trailer: &storage::BackupTrailer,
+    sealed: &Hash,
+    keys: &[NoteVerifier],
+) -> Result<(Checkpoint, NoteVerifier), BackupError> {
+    let own = [trailer.verifier_key.parse().map_err(BackupError::damaged)?];
+    let note: SignedNote = trailer.checkpoint.parse().map_err(BackupError::damaged)?;
+    let signer = note.verify(if keys.is_empty() { &own } else { keys }).map_err(BackupError::damaged)?;
+    let seal: SignedNote = trailer.seal.parse().map_err(BackupError::damaged)?;
+    seal.verify(std::slice::from_ref(signer)).map_err(BackupError::damaged)?;
+    if seal.text() != frame::seal(sealed) {
+        return Err(BackupError::damaged("its bytes are not those that were signed: it was altered"));
+    }
+    Ok((note.text().parse().map_err(BackupError::damaged)?, signer.clone()))
+}

@@ -1,0 +1,238 @@
+//! The verbs of backups: making one online, and verifying and restoring one offline.
+
+use std::fs;
+use std::fs::File;
+use std::io;
+use std::io::IsTerminal as _;
+use std::io::Write;
+use std::path::Path;
+use std::path::PathBuf;
+
+use clap::Args;
+use clap::Subcommand;
+use serde_json::json;
+
+use super::Context;
+use super::Failure;
+use super::audit::named;
+use super::audit::open;
+use super::output::Output;
+use super::output::fields;
+use super::times::Bound;
+use super::times::utc;
+use crate::backup::restore::Restored;
+use crate::backup::restore::restore;
+use crate::backup::roll_forward::RollForward;
+use crate::backup::roll_forward::Target;
+use crate::backup::verify::Verified;
+use crate::backup::verify::verify;
+use crate::client::Backup;
+use crate::config;
+use crate::config::StartArgs;
+use crate::proof::signed_note::NoteVerifier;
+use crate::rng::Rng as _;
+use crate::rng::SystemRng;
+
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Write a backup of the running cluster, consistent at one revision
+    Create(CreateArgs),
+    /// Check a backup, without any node
+    Verify(VerifyArgs),
+    /// Fill the empty data directory of a node of a new cluster from a backup
+    Restore(Box<RestoreArgs>),
+}
+
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    /// Where to; it appears when it is complete and verified. - for standard output
+    #[arg(long, short = 'o', value_name = "FILE")]
+    out: PathBuf,
+    /// Back up what the node asked has applied: needs no quorum, and may lack acknowledged commands
+    #[arg(long)]
+    local: bool,
+}
+
+const VERIFY_HELP: &str = "\
+Every frame must match its checksum, and the state and the events must be those of the signed
+checkpoint. Without --key the key in the backup is believed: it may then be whole and still be
+somebody else's.
+
+Exit codes: 0 it verifies, 1 it does not.";
+
+#[derive(Debug, Args)]
+#[command(after_help = VERIFY_HELP)]
+pub struct VerifyArgs {
+    /// What `quorate backup create` wrote; - for standard input
+    file: String,
+    /// The verifier key of a node whose signature is believed; may be given more than once
+    #[arg(long, value_name = "KEY")]
+    key: Vec<NoteVerifier>,
+}
+
+const RESTORE_HELP: &str = "\
+Run it once for each of the `members` in the configuration, with the same backup and the same
+target, and start the nodes: they form the cluster without `cluster init`, and begin a new epoch.
+The backup is verified on the way; if it does not verify, nothing is left behind.";
+
+#[derive(Debug, Args)]
+#[command(after_help = RESTORE_HELP)]
+pub struct RestoreArgs {
+    /// What `quorate backup create` wrote; - for standard input
+    file: String,
+    /// Roll forward with the later events of this `quorate events export`
+    #[arg(long, value_name = "EXPORT")]
+    events: Option<String>,
+    /// Roll forward up to this event [default: the last in the export]
+    #[arg(long, value_name = "N", requires = "events")]
+    to_revision: Option<u64>,
+    /// Roll forward up to this log time: UTC like 2026-11-21T12:00:00Z, or how long ago like 2h
+    #[arg(long, value_name = "TIME", requires = "events", conflicts_with = "to_revision")]
+    to_time: Option<Bound>,
+    /// The verifier key of a node whose signature is believed; may be given more than once
+    #[arg(long, value_name = "KEY")]
+    key: Vec<NoteVerifier>,
+    #[command(flatten)]
+    node: StartArgs,
+}
+
+impl CreateArgs {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        if self.out == Path::new("-") {
+            if io::stdout().is_terminal() {
+                return Err(Failure::Usage("a backup is binary: pipe it, or name a file with -o".to_owned()));
+            }
+            return copy(context.client.create_backup(self.local).await?, io::stdout()).await.map(drop);
+        }
+        // Under another name until it is whole, so that an older backup of this name survives a failure.
+        let mut part = self.out.clone().into_os_string();
+        part.push(".part");
+        let file = File::create(&part).map_err(|error| named(&part, &error))?;
+        let verified = match self.write(context, file, Path::new(&part)).await {
+            Ok(verified) => verified,
+            Err(failure) => {
+                fs::remove_file(&part).map_err(|error| named(&part, &error))?;
+                return Err(failure);
+            }
+        };
+        let folder = self.out.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
+        File::open(folder)
+            .and_then(|folder| folder.sync_all())
+            .map_err(|error| named(folder.as_os_str(), &error))?;
+        show(context.output, &format!("backed up to {}", self.out.display()), &verified)
+    }
+
+    async fn write(&self, context: &Context<'_>, file: File, part: &Path) -> Result<Verified, Failure> {
+        let file = copy(context.client.create_backup(self.local).await?, file).await?;
+        let failed = |error| named(self.out.as_os_str(), &error);
+        file.sync_all().map_err(failed)?;
+        let verified = verify(File::open(part).map_err(failed)?, &[])?;
+        fs::rename(part, &self.out).map_err(failed)?;
+        Ok(verified)
+    }
+}
+
+/// Writes on another thread: behind a slow pipe this one must still answer the node's keepalive pings.
+#[expect(clippy::disallowed_methods, reason = "this is the program of a client: no simulation runs it")]
+async fn copy<W: Write + Send + 'static>(mut backup: Backup, mut sink: W) -> Result<W, Failure> {
+    while let Some(chunk) = backup.next().await? {
+        let written = tokio::task::spawn_blocking(move || sink.write_all(&chunk).map(|()| sink));
+        sink = written.await.map_err(io::Error::other)??;
+    }
+    sink.flush()?;
+    Ok(sink)
+}
+
+impl VerifyArgs {
+    pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        show(output, "it verifies", &verify(open(&self.file)?, &self.key)?)
+    }
+}
+
+fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Failure> {
+    let checkpoint = &backup.checkpoint;
+    if output.is_json() {
+        let shown = json!({
+            "verifies": true,
+            "origin": checkpoint.origin,
+            "revision": checkpoint.size,
+            "log_time_ms": checkpoint.time,
+            "epoch": backup.epoch,
+            "cluster_version": backup.version,
+            "removed_through": backup.removed_through,
+            "root": checkpoint.root.to_string(),
+            "state_digest": checkpoint.state.to_string(),
+            "signed_by": backup.signer.name(),
+            "verifier_key": backup.signer.to_string(),
+            "key_was_given": backup.is_trusted,
+            "checkpoint": backup.note,
+            "bytes": backup.bytes,
+        });
+        return Ok(output.line(&shown.to_string())?);
+    }
+    let key = if backup.is_trusted { "the key that was given" } else { "the key in the backup" };
+    let events = match backup.removed_through {
+        removed if removed == checkpoint.size => "none".to_owned(),
+        removed => format!("{} to {}", removed + 1, checkpoint.size),
+    };
+    let rows = [
+        ("ledger", format!("{}, epoch {}", checkpoint.origin, backup.epoch)),
+        ("revision", format!("{} at {}", checkpoint.size, utc(checkpoint.time))),
+        ("events", events),
+        ("state", checkpoint.state.to_string()),
+        ("signed by", format!("{}, by {key}", backup.signer.name())),
+        ("bytes", backup.bytes.to_string()),
+    ];
+    Ok(output.raw(format!("{headline}\n{}", fields(&rows)).as_bytes())?)
+}
+
+impl RestoreArgs {
+    pub(super) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
+        if self.file == "-" && self.events.as_deref() == Some("-") {
+            return Err(Failure::Usage(
+                "only one of the backup and the export can be standard input".to_owned(),
+            ));
+        }
+        let target = match (self.to_revision, self.to_time) {
+            (Some(revision), _) => Target::Revision(revision),
+            (None, Some(time)) => Target::Time(time.ms(super::now_ms())),
+            (None, None) => Target::End,
+        };
+        let forward =
+            self.events.as_deref().map(open).transpose()?.map(|export| RollForward { export, target });
+        let Restored { backup, reached } =
+            restore(&config, open(&self.file)?, &self.key, forward, SystemRng.secret()).await?;
+        let (revision, epoch) = (reached.revision, reached.epoch + 1);
+        let others = config.members.iter().map(|member| member.node_id).filter(|id| *id != config.node_id);
+        let others: Vec<_> = others.collect();
+        if output.is_json() {
+            let shown = json!({
+                "node_id": config.node_id, "revision": revision, "backup_revision": backup.checkpoint.size,
+                "log_time_ms": reached.time, "epoch": epoch, "other_members": others,
+            });
+            return Ok(output.line(&shown.to_string())?);
+        }
+        let next = match &others[..] {
+            [] => "start it".to_owned(),
+            others => {
+                let ids: Vec<_> = others.iter().map(u64::to_string).collect();
+                let to = if self.events.is_some() {
+                    format!(" with --to-revision {revision}")
+                } else {
+                    String::new()
+                };
+                format!(
+                    "restore the other members ({}) from the same backup{to}, and start all",
+                    ids.join(", ")
+                )
+            }
+        };
+        Ok(output.line(&format!(
+            "restored: node {} at revision {revision} ({}), in {}\nnext: {next}; the cluster begins epoch {epoch}",
+            config.node_id,
+            utc(reached.time),
+            config.data_dir.display()
+        ))?)
+    }
+}

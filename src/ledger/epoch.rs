@@ -1,0 +1,170 @@
+//! Epochs: a restore or a recovery cuts the history, and the revisions after the cut are used again.
+//!
+//! Clients may still know holds and positions of the lost future. So each epoch numbers its holds in a range of its
+//! own, and a position is judged together with the epoch in which it was handed out.
+
+use super::LogTime;
+use super::Revision;
+use super::event::Body;
+use super::event::Cause;
+use super::event::Event;
+use super::hold::HoldId;
+use super::state::State;
+use super::version::Version;
+
+/// The first cluster version with epochs.
+pub(crate) const SINCE: Version = 13;
+
+/// Hold ids per millisecond between two epochs. Ranges overlap only if the lost future averaged a million events a
+/// second; ids stay below 2^53, which JSON numbers hold exactly, until the year 2255.
+const HOLDS_PER_MS: u64 = 1_000;
+
+/// For so long after a cut, a position without an epoch id is not trusted. Not for ever: clients that know nothing of
+/// epochs could never resume a watch again.
+const QUARANTINE_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// A span of the history between two cuts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Epoch {
+    /// When it began, so that it differs from other restores of the same backup; 0 for the original epoch.
+    pub id: u64,
+    /// Of the event that began it.
+    pub first: Revision,
+}
+
+impl Epoch {
+    /// What the id of a hold exceeds the revision that created it by.
+    #[inline]
+    pub(crate) fn hold_offset(self) -> u64 {
+        self.id.saturating_mul(HOLDS_PER_MS)
+    }
+}
+
+/// Why an epoch began.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EpochCause {
+    /// From a backup.
+    Restore,
+    /// From a surviving node.
+    Recovery,
+}
+
+impl State {
+    /// How many restores and recoveries led to this ledger.
+    pub fn epoch_count(&self) -> u64 {
+        self.globals.epochs.len() as u64
+    }
+
+    /// Those after the original one, oldest first.
+    pub fn epochs(&self) -> &[Epoch] {
+        &self.globals.epochs
+    }
+
+    /// The current epoch.
+    #[inline]
+    pub fn epoch(&self) -> Epoch {
+        self.globals.epochs.last().copied().unwrap_or_default()
+    }
+
+    fn epoch_at(&self, revision: Revision) -> Epoch {
+        self.globals.epochs.iter().rfind(|epoch| epoch.first <= revision).copied().unwrap_or_default()
+    }
+
+    /// The id of a hold that the next event creates.
+    #[inline]
+    pub(super) fn next_hold(&self) -> HoldId {
+        (self.revision + 1).saturating_add(self.epoch().hold_offset())
+    }
+
+    /// The revision that would have created a hold; `None` for an id of a lost future.
+    pub fn revision_of_hold(&self, hold: HoldId) -> Option<Revision> {
+        let of_hold = self.globals.epochs.iter().rfind(|epoch| epoch.hold_offset() < hold);
+        let epoch = of_hold.copied().unwrap_or_default();
+        let revision = hold - epoch.hold_offset();
+        (self.epoch_at(revision) == epoch).then_some(revision)
+    }
+
+    /// Checks the position of a reader who has seen the events up to `seen`, in the epoch with `epoch_id` if it says.
+    ///
+    /// # Errors
+    ///
+    /// The revision to resume from, when some of what it has seen is lost, or may be.
+    pub fn check_position(
+        &self,
+        seen: Revision,
+        epoch_id: Option<u64>,
+        now: LogTime,
+    ) -> Result<(), Revision> {
+        let mut epochs = self.globals.epochs.iter();
+        let cut = match epoch_id {
+            None => epochs.find(|epoch| now < epoch.id.saturating_add(QUARANTINE_MS)),
+            Some(0) => epochs.next(),
+            Some(id) if epochs.any(|epoch| epoch.id == id) => epochs.next(),
+            // Another restore of the same backup: its history may have parted from this one at any cut.
+            Some(_) => return Err(self.globals.epochs.first().map_or(1, |epoch| epoch.first)),
+        };
+        cut.filter(|next| seen >= next.first).map_or(Ok(()), |next| Err(next.first))
+    }
+
+    /// Begins the next epoch at a log time, and returns its event.
+    pub fn start_epoch(&mut self, time: LogTime, cause: EpochCause) -> Event {
+        let time = time.max(self.time);
+        let id = time.max(self.epoch().id + 1);
+        let event = Event {
+            revision: self.revision + 1,
+            time,
+            cause: Cause::Time,
+            part: None,
+            body: Body::EpochStarted { epoch: self.epoch_count() + 1, id, cause },
+            touched: Vec::new(),
+        };
+        self.fold(&event);
+        event
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FIRST: u64 = 1_800_000_000_000;
+    const SECOND: u64 = FIRST + 2 * QUARANTINE_MS;
+
+    /// Cut after the revisions 10 and 20.
+    fn twice_cut() -> State {
+        let mut state = State::default();
+        for (revision, time) in [(10, FIRST), (20, SECOND)] {
+            state.revision = revision;
+            state.start_epoch(time, EpochCause::Restore);
+        }
+        state.revision = 30;
+        state
+    }
+
+    #[test]
+    fn a_position_holds_up_to_the_end_of_its_epoch() {
+        let state = twice_cut();
+        let check = |seen, epoch_id| state.check_position(seen, Some(epoch_id), SECOND);
+        assert_eq!([check(10, 0), check(11, 0), check(25, 0)], [Ok(()), Err(11), Err(11)]);
+        assert_eq!([check(20, FIRST), check(21, FIRST), check(30, SECOND)], [Ok(()), Err(21), Ok(())]);
+        assert_eq!(check(15, FIRST + 1), Err(11));
+    }
+
+    #[test]
+    fn a_position_without_an_epoch_is_refused_behind_a_recent_cut() {
+        let state = twice_cut();
+        let check = |seen, now| state.check_position(seen, None, now);
+        assert_eq!([check(20, SECOND), check(21, SECOND + QUARANTINE_MS - 1)], [Ok(()), Err(21)]);
+        assert_eq!(check(21, SECOND + QUARANTINE_MS), Ok(()));
+        assert_eq!(State::default().check_position(5, None, 0), Ok(()));
+    }
+
+    #[test]
+    fn a_hold_id_of_a_lost_future_names_no_revision() {
+        let state = twice_cut();
+        let of = |epoch_id: u64, revision: u64| state.revision_of_hold(epoch_id * HOLDS_PER_MS + revision);
+        assert_eq!([of(0, 10), of(FIRST, 12), of(SECOND, 22)], [Some(10), Some(12), Some(22)]);
+        assert_eq!([of(0, 12), of(FIRST, 22), of(SECOND, 12), of(FIRST + 1, 12)], [None; 4]);
+        assert_eq!(state.next_hold(), SECOND * HOLDS_PER_MS + 31);
+    }
+}

@@ -1,0 +1,161 @@
+//! Backups of this node, as streams of bytes. Commands wait only while the store is copied by hard links.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::Stream;
+use futures_util::stream;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use super::Error;
+use super::context::Context;
+use super::read::ReadPath;
+use super::read::event_tree::EventTree;
+use super::read::projections::Projections;
+use crate::backup::write::Source;
+use crate::backup::write::Witness;
+use crate::backup::write::Writer;
+use crate::ledger::LogTime;
+use crate::long_work::aside;
+use crate::projection::proofs;
+use crate::proof::signed_note;
+use crate::proof::signed_note::NoteSigner;
+
+const ACTION: &str = "make a backup";
+
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// A reader that takes nothing for so long is given up: its copy keeps deleted files on the disk.
+const STALLED: Duration = Duration::from_secs(300);
+
+/// The file is complete only if this ends without an error.
+pub(crate) type Chunks = Pin<Box<dyn Stream<Item = Result<Bytes, Error>> + Send>>;
+
+/// What the schedule has achieved, for the status.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ScheduleReport {
+    /// When the newest backup was due; 0 for none.
+    pub last_ms: LogTime,
+    pub problem: Option<String>,
+}
+
+pub(crate) struct Backups {
+    context: Arc<Context>,
+    reads: Arc<ReadPath>,
+    projections: Arc<Projections>,
+    tree: Arc<EventTree>,
+    signer: Arc<NoteSigner>,
+    /// Clients get one at a time. The schedule does not wait for them.
+    turn: Arc<Semaphore>,
+    schedule: Mutex<ScheduleReport>,
+}
+
+impl Backups {
+    pub(super) fn new(
+        context: Arc<Context>,
+        reads: Arc<ReadPath>,
+        projections: Arc<Projections>,
+        tree: Arc<EventTree>,
+        signer: Arc<NoteSigner>,
+    ) -> Self {
+        let (turn, schedule) = (Arc::new(Semaphore::new(1)), Mutex::default());
+        Self { context, reads, projections, tree, signer, turn, schedule }
+    }
+
+    /// For a client. Unless it is `local`, it has everything that was acknowledged before the call.
+    pub(crate) async fn requested(&self, local: bool, deadline: Instant) -> Result<Chunks, Error> {
+        let Ok(turn) = Arc::clone(&self.turn).try_acquire_owned() else {
+            return Err(Error::unavailable(
+                "this node is making another backup; ask another, or try again later",
+            ));
+        };
+        self.begin(local, Some(turn), deadline).await
+    }
+
+    pub(crate) async fn scheduled(&self, deadline: Instant) -> Result<Chunks, Error> {
+        self.begin(false, None, deadline).await
+    }
+
+    /// Takes note of how a scheduled backup went: when it was due, or what kept it from being stored.
+    pub(crate) fn report(&self, result: Result<LogTime, String>) {
+        let mut schedule = self.schedule.lock().expect("nothing panics while it holds the report");
+        match result {
+            Ok(last_ms) => *schedule = ScheduleReport { last_ms, problem: None },
+            Err(problem) => schedule.problem = Some(problem),
+        }
+    }
+
+    pub(super) fn schedule(&self) -> ScheduleReport {
+        self.schedule.lock().expect("nothing panics while it holds the report").clone()
+    }
+
+    async fn begin(
+        &self,
+        local: bool,
+        turn: Option<OwnedSemaphorePermit>,
+        deadline: Instant,
+    ) -> Result<Chunks, Error> {
+        if !local {
+            self.reads.linearize(deadline).await?;
+        } else if self.context.progress.borrow().index.is_none() {
+            return Err(Error::refused("this node has applied nothing: it has nothing to back up"));
+        }
+        let broken = |error| self.context.broken(ACTION, &error);
+        let frozen = self.context.replica.freeze().await.map_err(broken)?;
+        let source = aside(|| Source::open(frozen)).map_err(broken)?;
+        let (revision, removed_through) = (source.revision(), source.removed_through().map_err(broken)?);
+        self.projections.projected(proofs::ABOUT.name, revision, deadline).await?;
+        let (removed, root) =
+            self.tree.with_tree(|tree| Ok((tree.edge(removed_through)?, tree.root(revision)?)))?;
+        let (origin, signer) = (signed_note::origin(&self.context.cluster), Arc::clone(&self.signer));
+        let writer = Writer::new(source, Witness { origin, signer, removed, root });
+        let (sender, receiver) = mpsc::channel(1);
+        let context = Arc::clone(&self.context);
+        tokio::spawn(async move {
+            let end = produce(&context, writer, &sender).await;
+            // Before the reader learns of the end: it may ask for the next at once.
+            drop(turn);
+            if let Some(end) = end {
+                // A reader that has gone needs no end.
+                drop(sender.send_timeout(end.map(|()| None), STALLED).await);
+            }
+        });
+        Ok(consume(receiver))
+    }
+}
+
+/// `None` is the end. A channel that closes without it has lost its producer.
+type Piece = Result<Option<Bytes>, Error>;
+
+/// Returns how it ended, unless the reader has gone or stalled.
+async fn produce(
+    context: &Context,
+    mut writer: Writer,
+    to: &mpsc::Sender<Piece>,
+) -> Option<Result<(), Error>> {
+    while let Some(frame) = aside(|| writer.next()) {
+        let mut frame = match frame {
+            Ok(frame) => Bytes::from(frame),
+            Err(error) => return Some(Err(context.broken(ACTION, &error))),
+        };
+        while !frame.is_empty() {
+            let chunk = frame.split_to(frame.len().min(CHUNK_BYTES));
+            to.send_timeout(Ok(Some(chunk)), STALLED).await.ok()?;
+        }
+    }
+    Some(Ok(()))
+}
+
+fn consume(receiver: mpsc::Receiver<Piece>) -> Chunks {
+    Box::pin(stream::try_unfold(receiver, |mut receiver| async move {
+        let cut =
+            || Err(Error::unavailable(format!("the backup was given up: it was not read for {STALLED:?}")));
+        Ok(receiver.recv().await.unwrap_or_else(cut)?.map(|chunk| (chunk, receiver)))
+    }))
+}

@@ -1,0 +1,177 @@
+//! Offline: makes a data directory that of a member of a new cluster, whose log begins where the state stands.
+//!
+//! The result looks as if the node had installed a snapshot whose last entry named the new members. Nothing is in the
+//! log, so a node that is added later gets a snapshot, and never replays the new log onto an empty state.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use openraft::EntryPayload;
+use openraft::Membership;
+use openraft::RaftLogReader as _;
+use prost::Message as _;
+
+use super::Log;
+use super::Member;
+use super::NodeId;
+use super::StateMachine;
+use super::state_machine::decode_position;
+use super::types::Entry;
+use super::types::LeaderId;
+use super::types::LogId;
+use super::types::StoredMembership;
+use super::types::Vote;
+use super::wire;
+use crate::codec::batch;
+use crate::codec::event::Position;
+use crate::codec::keys;
+use crate::codec::local;
+use crate::codec::sha256::sha256;
+use crate::ledger::LogTime;
+use crate::ledger::Revision;
+use crate::ledger::epoch;
+use crate::proto::storage::v1 as storage;
+use crate::proto::v1;
+use crate::replica::Replica;
+use crate::store::Batch;
+use crate::store::Durability;
+use crate::store::LogStore;
+use crate::store::Opened;
+use crate::store::Space;
+use crate::store::StoreError;
+
+/// What a new cluster begins with.
+pub(crate) struct Bootstrap {
+    pub revision: Revision,
+    pub time: LogTime,
+    /// No entry of the state, and no vote of this node, is later.
+    pub after: Position,
+    /// The number of the new epoch.
+    pub epoch: u64,
+    pub cause: v1::EpochCause,
+    /// Tells this history from others that end at the same place.
+    pub history: Vec<u8>,
+    /// All are voters.
+    pub members: BTreeMap<NodeId, Member>,
+}
+
+/// The verb that has begun to rewrite a data directory and not finished.
+pub(crate) fn unfinished(log: &dyn LogStore) -> Result<Option<String>, StoreError> {
+    Ok(log.get(Space::Meta, keys::UNFINISHED)?.map(|verb| String::from_utf8_lossy(&verb).into_owned()))
+}
+
+/// From now until [`Bootstrap::write`] is done, no node starts on this directory.
+pub(crate) async fn begin(stores: &Opened, verb: &'static str) -> Result<(), StoreError> {
+    // An older release would not see the marker.
+    stores.state.raise_format(epoch::SINCE)?;
+    let mut batch = Batch::default();
+    batch.put(Space::Meta, keys::UNFINISHED, verb);
+    write_synced(&*stores.log, batch).await
+}
+
+impl Bootstrap {
+    /// Writes the same on every member.
+    pub(crate) async fn write(self, stores: &Opened) -> Result<(), StoreError> {
+        let Self { revision, time, after, epoch, cause, history, members } = self;
+        // No node has the id 0, so no leader's entry has this log id.
+        let start =
+            LogId { leader_id: LeaderId { term: after.term + 1, node_id: 0 }, index: after.index + 1 };
+        let membership = Membership::new(vec![members.keys().copied().collect()], members)
+            .map_err(|error| StoreError::new("name the members", error))?;
+        let mut applied = storage::Applied {
+            log_id: Some(wire::encode_log_id(start)),
+            membership: Some(wire::encode_stored_membership(&StoredMembership::new(Some(start), membership))),
+            revision,
+            log_time_ms: time,
+            lineage: None,
+        };
+        let hash = sha256(&[&applied.encode_to_vec(), &history]);
+        let fingerprint = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));
+        applied.lineage =
+            Some(storage::Lineage { epoch, fingerprint, cause: cause.into(), start: applied.log_id });
+        let mut batch = Batch::default();
+        batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
+        stores.state.write(batch)?;
+        stores.state.flush().await?;
+
+        let mut batch = Batch::default();
+        batch.delete_range(Space::Entries, keys::entry(0), keys::entry(u64::MAX));
+        batch.put(Space::Meta, keys::VOTE, local::encode(&Vote::new(start.leader_id.term, 0)));
+        batch.put(Space::Meta, keys::PURGED, local::encode(&start));
+        batch.put(Space::Meta, keys::COMMITTED, local::encode(&start));
+        batch.delete(Space::Meta, keys::UNFINISHED);
+        write_synced(&*stores.log, batch).await
+    }
+}
+
+/// The log and the state of a node that does not run.
+pub(crate) struct Stopped {
+    pub log: Log,
+    pub replica: Arc<Replica>,
+}
+
+impl Stopped {
+    /// The newest members and the latest log time, whether applied or only in the log.
+    pub(crate) async fn survey(&self) -> io::Result<(BTreeMap<NodeId, Member>, LogTime)> {
+        let mut membership = decode_position(self.replica.position())?.last_membership.membership().clone();
+        let mut last_batch = None;
+        self.visit_unapplied(|entry| {
+            match entry.payload {
+                EntryPayload::Membership(newer) => membership = newer,
+                EntryPayload::Normal(batch) => last_batch = Some(batch),
+                EntryPayload::Blank => {}
+            }
+            Ok(())
+        })
+        .await?;
+        let mut time = self.replica.log_time();
+        if let Some(last) = last_batch {
+            time = time.max(batch::Reader::open(&batch::unpack(&last.0)?, None)?.part().stamp.time);
+        }
+        Ok((membership.nodes().map(|(id, member)| (*id, member.clone())).collect(), time))
+    }
+
+    /// The indexes of the log that are not applied.
+    pub(crate) fn unapplied(&self) -> Range<u64> {
+        let after = |last: Option<u64>| last.map_or(0, |index| index + 1);
+        after(self.replica.position().last_applied.map(|id| id.index))..after(self.log.last_index())
+    }
+
+    async fn visit_unapplied(&self, mut visit: impl FnMut(Entry) -> io::Result<()>) -> io::Result<()> {
+        let (mut log, Range { start: mut next, end }) = (self.log.clone(), self.unapplied());
+        while next < end {
+            let entries = log.limited_get_log_entries(next, end).await?;
+            if entries.is_empty() {
+                return Err(io::Error::other(format!(
+                    "the log lacks entry {next}, which the state needs next"
+                )));
+            }
+            next += entries.len() as u64;
+            entries.into_iter().try_for_each(&mut visit)?;
+        }
+        Ok(())
+    }
+
+    /// Applies them, committed or not: any of them may have been acknowledged. Returns the latest term and index.
+    pub(crate) async fn apply_the_log(&self) -> io::Result<Position> {
+        let machine = StateMachine(Arc::clone(&self.replica));
+        self.visit_unapplied(|entry| {
+            if let (_, true) = machine.apply_entry(entry)? {
+                self.replica.checkpoint()?;
+            }
+            Ok(())
+        })
+        .await?;
+        self.replica.checkpoint()?;
+        let (term, index) = self.replica.position().last_applied.map_or((0, 0), |id| (id.term, id.index));
+        Ok(Position { term: term.max(self.log.vote().map_or(0, |vote| vote.leader_id.term)), index })
+    }
+}
+
+async fn write_synced(log: &dyn LogStore, batch: Batch) -> Result<(), StoreError> {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    log.submit(batch, Durability::Synced, Box::new(move |result| drop(sender.send(result))));
+    receiver.await.map_err(|_| StoreError::new("rewrite the log", "the store stopped before it was done"))?
+}

@@ -1,0 +1,92 @@
+//! What follows the epoch outside the ledger: its first event, and what peers and watchers are told of it.
+//!
+//! A restore runs on each node by itself and must leave the same bytes on all, so it cannot choose a unique epoch id.
+//! It stores a lineage instead, and the first log entry with a time begins the epoch, before anything else.
+
+use std::sync::Arc;
+use std::sync::RwLock;
+use std::sync::RwLockReadGuard;
+
+use bytes::Bytes;
+
+use super::NO_PANIC;
+use super::Replica;
+use super::entry::EntryId;
+use super::recent_events::Fresh;
+use super::recovery::AppliedState;
+use crate::codec::Corrupt;
+use crate::codec::event;
+use crate::codec::keys;
+use crate::ledger::Revision;
+use crate::ledger::epoch::Epoch;
+use crate::proto::storage::v1 as storage;
+use crate::store::Batch;
+use crate::store::Space;
+
+/// The epochs that a replica has applied, readable without its lock.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SharedEpochs(Arc<RwLock<Epochs>>);
+
+#[derive(Debug, Default)]
+pub(crate) struct Epochs {
+    /// Whether any entry was applied. An empty node may join a cluster of any lineage.
+    pub has_state: bool,
+    pub lineage: Option<storage::Lineage>,
+    /// Those after the original one, oldest first.
+    pub begun: Vec<Epoch>,
+}
+
+impl Epochs {
+    /// The id of the epoch of a revision.
+    pub(crate) fn id_at(&self, revision: Revision) -> u64 {
+        self.begun.iter().rfind(|epoch| epoch.first <= revision).map_or(0, |epoch| epoch.id)
+    }
+
+    pub(crate) fn hold_offset(&self) -> u64 {
+        self.begun.last().map_or(0, |epoch| epoch.hold_offset())
+    }
+
+    /// Whether the epoch of the lineage has yet to begin.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.lineage.as_ref().is_some_and(|lineage| lineage.epoch > self.begun.len() as u64)
+    }
+}
+
+impl SharedEpochs {
+    pub(crate) fn get(&self) -> RwLockReadGuard<'_, Epochs> {
+        self.0.read().expect(NO_PANIC)
+    }
+
+    fn set(&self, epochs: Epochs) {
+        *self.0.write().expect(NO_PANIC) = epochs;
+    }
+}
+
+impl Replica {
+    pub(crate) fn epochs(&self) -> &SharedEpochs {
+        &self.version.epochs
+    }
+
+    pub(super) fn publish_epochs(&self, current: &AppliedState) {
+        self.epochs().set(Epochs {
+            has_state: current.position.last_applied.is_some(),
+            lineage: current.lineage,
+            begun: current.state.epochs().to_vec(),
+        });
+    }
+}
+
+/// Begins the epoch if it is pending, at the log time of the state, and adds its event to `batch`.
+pub(super) fn start_pending(current: &mut AppliedState, batch: &mut Batch) -> Result<Option<Fresh>, Corrupt> {
+    let Some(lineage) = current.lineage.filter(|lineage| lineage.epoch > current.state.epoch_count()) else {
+        return Ok(None);
+    };
+    let start = lineage.start.ok_or_else(|| Corrupt::new("the lineage", "it has no place in the log"))?;
+    let EntryId { term, index, .. } = EntryId::decode(start)?;
+    let started = current.state.start_epoch(current.time, event::decode_epoch_cause(lineage.cause)?);
+    let (first, no_commands) = (started.revision, [[0u8; 0]; 0]);
+    let block =
+        Bytes::from(event::write_entry(&[started], &[], &no_commands, event::Position { term, index }));
+    batch.put(Space::Events, keys::block(first), block.clone());
+    Ok(Some(Fresh { first, block }))
+}

@@ -1,0 +1,55 @@
+//! A copy of the store whose rows and events end at the same revision: what a backup is read from.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::Replica;
+use crate::ledger::Revision;
+use crate::ledger::version::Version;
+use crate::long_work::aside;
+use crate::store::Snapshot;
+use crate::store::StoreError;
+
+/// How long to wait for those who read stored rows.
+const BUSY: Duration = Duration::from_millis(5);
+
+pub(crate) struct Frozen {
+    pub revision: Revision,
+    pub version: Version,
+    /// How many restores and recoveries led to it.
+    pub epoch: u64,
+    pub snapshot: Arc<dyn Snapshot>,
+}
+
+impl Replica {
+    /// No entry is applied while the rows that changed are written and the copy is made. Reads go on meanwhile.
+    pub(crate) async fn freeze(&self) -> Result<Frozen, StoreError> {
+        // So that little is left to write and flush under the lock.
+        self.checkpoint()?;
+        self.store.flush().await?;
+        loop {
+            if let Some(frozen) = aside(|| self.try_freeze())? {
+                return Ok(frozen);
+            }
+            sleep(BUSY).await;
+        }
+    }
+
+    fn try_freeze(&self) -> Result<Option<Frozen>, StoreError> {
+        let (_applying, writing) = (self.applying(), self.writing());
+        if self.is_broken.load(Ordering::SeqCst) {
+            return Err(StoreError::new("copy the state", "an earlier write has failed"));
+        }
+        let mut current = self.current_mut();
+        if current.state.changed_count() > 0 && !self.write_rows(&writing, &mut current)? {
+            return Ok(None);
+        }
+        let state = &current.state;
+        let (revision, version, epoch) = (state.revision(), state.version(), state.epoch_count());
+        drop(current);
+        Ok(Some(Frozen { revision, version, epoch, snapshot: self.store.snapshot()? }))
+    }
+}

@@ -1,0 +1,63 @@
+//! Scheduled backups: one for each interval of the clock, unless the destination has it already.
+//!
+//! A failure is not a fault: the node goes on serving, reports it in its status, and tries again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::TryStreamExt as _;
+use tokio::time::Instant;
+use tokio::time::sleep;
+
+use crate::backup::destination::Destination;
+use crate::backup::destination::DestinationError;
+use crate::clock::Clock;
+use crate::config::BackupSettings;
+use crate::ledger::LogTime;
+use crate::node::Node;
+
+/// The clock is read at least this often, since it may be set; and a failure is retried as often.
+const LOOK: Duration = Duration::from_secs(10);
+
+/// How long a node may wait for a quorum and for its event tree.
+const START: Duration = Duration::from_secs(60);
+
+/// The leader lets the followers go first, by a tenth of the interval and at most this.
+const LEADER_DELAY_MS: u64 = 60_000;
+
+pub(super) async fn run(node: Arc<Node>, clock: Arc<dyn Clock>, settings: BackupSettings) {
+    let interval = settings.interval_ms;
+    let mut done = None;
+    loop {
+        let now = clock.now_ms();
+        let due = now - now % interval;
+        let delay = if node.is_leader() { (interval / 10).min(LEADER_DELAY_MS) } else { 0 };
+        // There is nothing to back up before the cluster is formed.
+        if done != Some(due) && now >= due + delay && node.has_state() {
+            match back_up(&node, &settings, due).await {
+                Ok(()) => {
+                    done = Some(due);
+                    node.backups().report(Ok(due));
+                }
+                Err(error) => {
+                    let problem = format!("the scheduled backup to {} failed: {error}", settings.destination);
+                    tracing::error!("{problem}");
+                    node.backups().report(Err(problem));
+                }
+            }
+        }
+        let next = if now < due + delay { due + delay } else { due + interval };
+        sleep(LOOK.min(Duration::from_millis(next.saturating_sub(clock.now_ms())))).await;
+    }
+}
+
+async fn back_up(node: &Node, settings: &BackupSettings, due: LogTime) -> Result<(), DestinationError> {
+    let destination = Destination::open(settings, node.cluster())?;
+    let name = destination.name(due);
+    if !destination.has(&name).await? {
+        let chunks = node.backups().scheduled(Instant::now() + START).await?;
+        destination.put(&name, chunks.err_into()).await?;
+        tracing::info!(destination = settings.destination, name, "backup stored");
+    }
+    destination.prune(&name, settings.keep).await
+}

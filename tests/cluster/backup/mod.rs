@@ -1,0 +1,82 @@
+//! Backups, restores and recoveries, by the verbs of an operator.
+
+mod create;
+mod large;
+mod recover;
+mod restore;
+mod runbook;
+mod schedule;
+
+use std::path::Path;
+
+use crate::command_line::Shell;
+use crate::harness::Cluster;
+use crate::harness::Node;
+use crate::harness::Settings;
+use crate::harness::eventually;
+
+fn alone() -> Settings {
+    Settings { nodes: 1, ..Settings::default() }
+}
+
+fn text(path: &Path) -> &str {
+    path.to_str().expect("a path in UTF-8")
+}
+
+fn file(shell: &Shell, name: &str) -> String {
+    text(&shell.directory.path().join(name)).to_owned()
+}
+
+/// Three events with the one that formed the cluster.
+async fn furnish(shell: &Shell) {
+    shell.answer("scope create acme").await;
+    shell.answer("quota set acme memory_gb 20").await;
+}
+
+async fn reserve(shell: &Shell, amount: u32) -> u64 {
+    let granted = shell.json(&format!("reserve acme:memory_gb={amount}")).await;
+    granted["hold_id"].as_u64().unwrap_or_else(|| panic!("no hold in {granted}"))
+}
+
+async fn held(shell: &Shell) -> String {
+    let quota = shell.json("quota get acme memory_gb").await;
+    quota["quota"]["counters"]["held"]
+        .as_str()
+        .unwrap_or_else(|| panic!("nothing is held in {quota}"))
+        .to_owned()
+}
+
+/// Replaces the nodes by as many configured ones as there are ids, on other addresses. Returns the old ones as they are.
+fn renew(cluster: &mut Cluster, ids: &[u64]) -> Vec<Node> {
+    let nodes: Vec<_> = ids.iter().map(|id| cluster.node(*id)).collect();
+    let members: Vec<_> = nodes.iter().map(Node::member).collect();
+    nodes.iter().for_each(|node| node.write_config(&cluster.name, &members, &cluster.settings));
+    std::mem::replace(&mut cluster.nodes, nodes)
+}
+
+/// Restores and starts all nodes, and returns when the epoch has begun and their keys are recorded.
+async fn restore_all(cluster: &mut Cluster, shell: &Shell, words: &str) -> Shell {
+    for node in &mut cluster.nodes {
+        shell.answer(&format!("backup restore {words} --config {}", text(&node.config))).await;
+        node.start();
+    }
+    settled(cluster).await
+}
+
+async fn settled(cluster: &Cluster) -> Shell {
+    for node in cluster.nodes.iter().filter(|node| node.is_up()) {
+        eventually("the epoch begins, and the member's key is recorded", async || {
+            let status = node.status(false).await?;
+            (status.epoch > 0 && status.member?.verifier_key == status.verifier_key).then_some(())
+        })
+        .await;
+    }
+    Shell::new(cluster)
+}
+
+/// Exports all events, and has each decided again.
+async fn audit(shell: &Shell) {
+    let export = file(shell, "audit.jsonl");
+    shell.answer(&format!("events export -o {export}")).await;
+    assert!(shell.json(&format!("verify {export}")).await["state_digest"].is_string());
+}

@@ -1,0 +1,81 @@
+//! A survivor becomes a cluster.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_keeps_all_that_it_received_and_the_old_members_are_refused() {
+    let mut cluster = Cluster::of_three().await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    let leader = cluster.leader().await;
+    let (survivor, lagging) = ((leader + 1) % 3, (leader + 2) % 3);
+    let recover = format!("recover --config {}", text(&cluster.nodes[survivor].config));
+    shell.failure(&format!("{recover} --yes"), 1, &["another process is using"]).await;
+    cluster.converge().await;
+    cluster.nodes[survivor].kill();
+    shell.failure(&format!("{recover} --yes"), 1, &["has a quorum"]).await;
+    cluster.start_node(survivor);
+    cluster.converge().await;
+
+    // The survivor is the only follower that has the grant, and is killed before its disk knows it to be committed.
+    cluster.nodes[lagging].kill();
+    let hold = reserve(&shell, 16).await;
+    cluster.nodes[survivor].kill();
+    cluster.nodes[leader].kill();
+    shell.failure(&recover, 2, &["may be lost", "does not answer", "nothing was changed", "--yes"]).await;
+    let recovered = shell.run(&format!("{recover} --yes")).await;
+    assert!(recovered.stdout.contains("at revision 4") && recovered.code == Some(0), "{recovered:?}");
+    cluster.start_node(survivor);
+    settled(&cluster).await;
+    shell.failure("reserve acme:memory_gb=16", 3, &["held 16"]).await;
+    assert!(shell.answer("events list --kind epoch_started").await.contains("by a recovery"));
+
+    cluster.start_node(lagging);
+    eventually("the old member is told why it is refused", async || {
+        let nodes = cluster.nodes[lagging].client().status(false, false).await.ok()?.nodes;
+        nodes[survivor].problem.contains("restored or recovered without node").then_some(())
+    })
+    .await;
+    let old = cluster.nodes[lagging].member();
+    let refused = cluster.nodes[survivor].client().add_node(old).await.expect_err("it is of the old epoch");
+    assert!(refused.to_string().contains("empty data directory"), "{refused}");
+    cluster.nodes[lagging].kill();
+    shell.answer(&format!("release {hold}")).await;
+    audit(&shell).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn there_is_nothing_to_recover_where_no_member_has_been() {
+    let mut cluster = Cluster::start(alone()).await;
+    let shell = Shell::new(&cluster);
+    let recover = |node: &Node| format!("recover --yes --config {}", text(&node.config));
+    cluster.nodes[0].stop("TERM").await;
+    shell.failure(&recover(&cluster.nodes[0]), 1, &["never belonged to a cluster"]).await;
+    drop(renew(&mut cluster, &[2]));
+    shell.failure(&recover(&cluster.nodes[0]), 1, &["holds no node's data"]).await;
+    assert!(!cluster.nodes[0].data_dir.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_node_starts_on_an_interrupted_restore() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    let (backup, pipe) = (file(&shell, "backup"), file(&shell, "pipe"));
+    shell.answer(&format!("backup create -o {backup}")).await;
+    drop(renew(&mut cluster, &[2]));
+    let node = &mut cluster.nodes[0];
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().expect("mkfifo").success());
+    let said = shell.directory.path().join("said");
+    let line = [text(node.program()), "backup", "restore", &pipe, "--config", text(&node.config)];
+    let restoring = crate::harness::Process::start(&line, &said, &said);
+    // A first frame of 16 MiB: once a pipe has taken more than it holds, the restore is reading.
+    let begun = [&b"quorate-backup-1\n"[..], &[1, 0, 0, 0], &vec![0; 2 << 20]].concat();
+    let mut writer = std::fs::File::options().write(true).open(&pipe).expect("the pipe");
+    std::io::Write::write_all(&mut writer, &begun).expect("it is read");
+    drop(restoring);
+    let failed = node.fails().await;
+    assert!(failed.stderr.contains("`quorate backup restore` was interrupted"), "{failed:?}");
+    shell
+        .failure(&format!("recover --yes --config {}", text(&node.config)), 1, &["interrupted restore"])
+        .await;
+}

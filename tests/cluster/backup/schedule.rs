@@ -1,0 +1,137 @@
+//! Scheduled backups, in a folder and on a real S3 server.
+
+use std::fs;
+
+use super::*;
+use crate::harness::Port;
+use crate::harness::Process;
+
+/// Restarts a node with a backup every second, of which two are kept.
+async fn schedule(node: &mut Node, lines: &str) {
+    node.stop("TERM").await;
+    let config = fs::read_to_string(&node.config).expect("the configuration");
+    let before = config.split("[backup]").next().unwrap_or_default();
+    fs::write(&node.config, format!("{before}[backup]\ninterval_ms = 1000\nkeep = 2\n{lines}\n"))
+        .expect("written");
+    node.start();
+}
+
+/// Waits for so many backups that are due after now, and stops the node.
+async fn backs_up(node: &mut Node, count: usize) {
+    let mut last = node.told().await.clock_ms;
+    for _ in 0..count {
+        let before = last;
+        let newer = async || Some(node.status(false).await?.last_backup_ms).filter(|due| *due > before);
+        last = eventually("a backup is stored", newer).await;
+    }
+    assert_eq!(node.told().await.problem, "");
+    node.stop("TERM").await;
+}
+
+async fn fails_to_back_up(node: &Node) {
+    let reported =
+        async || node.status(false).await?.problem.contains("the scheduled backup to").then_some(());
+    eventually("the status shows the failure", reported).await;
+}
+
+/// The node may have stopped between storing one and deleting the oldest.
+fn assert_pruned(names: &[String]) {
+    assert!(matches!(names.len(), 2 | 3), "{names:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_folder_keeps_the_newest_backups_and_a_failure_shows_until_it_is_mended() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    let (node, folder) = (&mut cluster.nodes[0], file(&shell, "backups"));
+    fs::write(&folder, "a file is in the way").expect("written");
+    schedule(node, &format!("destination = {folder:?}")).await;
+    fails_to_back_up(node).await;
+    reserve(&shell, 1).await;
+    fs::remove_file(&folder).expect("removed");
+    backs_up(node, 4).await;
+    let entries = fs::read_dir(&folder).expect("the folder");
+    let mut names: Vec<_> = entries.map(|entry| text(&entry.expect("an entry").path()).to_owned()).collect();
+    names.retain(|name| name.ends_with(".backup"));
+    assert_pruned(&names);
+    for name in names {
+        assert_eq!(shell.json(&format!("backup verify {name}")).await["revision"], 4);
+    }
+}
+
+/// SeaweedFS on loopback, with the bucket `vault`.
+struct S3 {
+    _process: Process,
+    endpoint: String,
+}
+
+const IDENTITIES: &str = r#"{"identities": [{"name": "quorate", "actions": ["Admin", "Read", "Write", "List"],
+    "credentials": [{"accessKey": "access", "secretKey": "secret"}]}]}"#;
+
+impl S3 {
+    async fn start(folder: &Path) -> Self {
+        let tools = std::env::var("QUORATE_TOOLS").expect("run: source scripts/env.sh && scripts/tools.sh");
+        let (identities, log) = (folder.join("identities.json"), folder.join("weed.log"));
+        fs::write(&identities, IDENTITIES).expect("written");
+        let mut line: Vec<_> = "server -s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false \
+                                -master.volumeSizeLimitMB=16 -volume.max=40 -s3.port.iceberg=0"
+            .split(' ')
+            .map(str::to_owned)
+            .collect();
+        line.insert(0, format!("{tools}/weed"));
+        line.extend([format!("-dir={}", text(folder)), format!("-s3.config={}", text(&identities))]);
+        let mut endpoint = String::new();
+        for flag in ["master", "volume", "filer", "s3"]
+            .into_iter()
+            .flat_map(|part| ["port.grpc", "port"].map(|port| format!("-{part}.{port}")))
+        {
+            endpoint = Port::find().address();
+            line.push(format!("{flag}={}", endpoint.rsplit(':').next().expect("a port")));
+        }
+        let line: Vec<_> = line.iter().map(String::as_str).collect();
+        let s3 = Self { _process: Process::start(&line, &log, &log), endpoint: format!("http://{endpoint}") };
+        eventually("the bucket is made", async || s3.curl("PUT", "vault").await).await;
+        s3
+    }
+
+    /// A client that shares nothing with the node's.
+    async fn curl(&self, method: &str, path: &str) -> Option<Vec<u8>> {
+        let mut curl = tokio::process::Command::new("curl");
+        curl.args(["--fail", "--silent", "--noproxy", "*", "--max-time", "10", "--request", method]);
+        curl.args(["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", "access:secret"]);
+        let output = curl.arg(format!("{}/{path}", self.endpoint)).output().await.expect("curl runs");
+        output.status.success().then_some(output.stdout)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bucket_keeps_the_newest_backups() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    let s3 = S3::start(shell.directory.path()).await;
+    let section = format!("destination = \"s3://vault/ledgers/eu\"\ns3_endpoint = {:?}", s3.endpoint);
+    let with_secret = |secret| {
+        ["env".to_owned(), "AWS_ACCESS_KEY_ID=access".to_owned(), format!("AWS_SECRET_ACCESS_KEY={secret}")]
+    };
+    let node = &mut cluster.nodes[0];
+    node.under = with_secret("mistaken").to_vec();
+    schedule(node, &section).await;
+    fails_to_back_up(node).await;
+    assert!(!node.log().contains("mistaken"));
+    node.under = with_secret("secret").to_vec();
+    schedule(node, &section).await;
+    backs_up(node, 4).await;
+
+    let listing = String::from_utf8(s3.curl("GET", "vault").await.expect("a listing")).expect("XML");
+    let keys: Vec<_> =
+        listing.split("<Key>").skip(1).filter_map(|rest| Some(rest.split_once('<')?.0.to_owned())).collect();
+    assert_pruned(&keys);
+    assert!(keys.iter().all(|key| key.starts_with("ledgers/eu/test-")), "{keys:?}");
+    let backup = file(&shell, "fetched");
+    fs::write(&backup, s3.curl("GET", &format!("vault/{}", keys[1])).await.expect("a backup"))
+        .expect("written");
+    drop(renew(&mut cluster, &[2]));
+    assert_eq!(held(&restore_all(&mut cluster, &shell, &backup).await).await, "0");
+}
