@@ -70,6 +70,7 @@ async fn settled(cluster: &Cluster) -> Shell {
             (status.epoch > 0 && status.member?.verifier_key == status.verifier_key).then_some(())
         })
         .await;
+        assert!(!node.log().contains("other data") && !node.log().contains("has moved"), "{}", node.log());
     }
     Shell::new(cluster)
 }

@@ -11,6 +11,7 @@ use tonic::Status;
 use super::Addresses;
 use super::probe::Found;
 use super::probe::duplicate;
+use super::probe::keys_agree;
 use crate::proto::peer::v1 as peer;
 use crate::raft::Member;
 use crate::raft::NodeId;
@@ -110,7 +111,7 @@ impl Addresses {
             let problem = format!("node {me} says that node {id} is no longer a member");
             return if is_informed { Err(Objection::ForNow(problem)) } else { Ok(()) };
         };
-        if recorded.verifier_key != greeter.recorded.verifier_key {
+        if !keys_agree(&recorded.verifier_key, &greeter.recorded.verifier_key) {
             return Err(Objection::ForNow(format!("node {me} knows node {id} with other data than this")));
         }
         let mut route = self.book().route(id);

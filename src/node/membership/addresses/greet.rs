@@ -18,6 +18,7 @@ use super::clearance::is_cleared;
 use super::probe::Found;
 use super::probe::duplicate;
 use super::probe::explain;
+use super::probe::keys_agree;
 use super::probe::other_data;
 use crate::proto::peer::v1 as peer;
 use crate::raft::Member;
@@ -157,7 +158,7 @@ impl Addresses {
     ) -> Answer {
         let asked = async { self.dial(id, address)?.greet(request).await };
         let refusal = match timeout(GREET_TIMEOUT, asked).await {
-            Ok(Ok(reply)) if reply.get_ref().verifier_key == member.verifier_key => {
+            Ok(Ok(reply)) if keys_agree(&reply.get_ref().verifier_key, &member.verifier_key) => {
                 return Ok(Some(reply.into_inner()));
             }
             Ok(Ok(_)) => other_data(id),
@@ -254,7 +255,10 @@ impl Addresses {
         }
         let mut state = self.state();
         // `cluster move` may have brought another claim meanwhile.
-        if state.claim.take_if(|current| *current == claim).is_some() && own.as_ref() != Some(&claim) {
+        let is_there = |own: &Member| {
+            (&own.client_address, &own.peer_address) == (&claim.client_address, &claim.peer_address)
+        };
+        if state.claim.take_if(|current| *current == claim).is_some() && !own.as_ref().is_some_and(is_there) {
             tracing::info!(clients = claim.client_address, peers = claim.peer_address, "this node has moved");
             self.book().admit_at(claim);
             self.wake.notify_one();

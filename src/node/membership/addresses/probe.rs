@@ -47,7 +47,7 @@ impl Addresses {
     pub(super) async fn probe(&self, id: NodeId, key: &str, address: &str) -> Found {
         let asked = async { self.dial(id, address)?.identify(peer::IdentifyRequest {}).await };
         let problem = match timeout(PROBE_TIMEOUT, asked).await {
-            Ok(Ok(reply)) if reply.get_ref().verifier_key == key => {
+            Ok(Ok(reply)) if keys_agree(&reply.get_ref().verifier_key, key) => {
                 return Found::Process(reply.get_ref().incarnation);
             }
             Ok(Ok(_)) => other_data(id),
@@ -64,6 +64,11 @@ impl Addresses {
     pub(in crate::node) fn identify(&self) -> peer::IdentifyReply {
         peer::IdentifyReply { verifier_key: self.key.clone(), incarnation: self.book().incarnation() }
     }
+}
+
+/// A member of a restored cluster has no key until the first leader records it.
+pub(super) fn keys_agree(one: &str, other: &str) -> bool {
+    one == other || one.is_empty() || other.is_empty()
 }
 
 pub(super) fn other_data(id: NodeId) -> String {
