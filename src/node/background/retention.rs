@@ -13,6 +13,8 @@ use crate::codec::batch::Prepared;
 use crate::codec::block;
 use crate::codec::keys;
 use crate::ledger::Command;
+use crate::ledger::Outcome;
+use crate::ledger::Rejection;
 use crate::ledger::RequestId;
 use crate::node::context::Context;
 use crate::node::read::events::EventReader;
@@ -52,18 +54,47 @@ pub struct Retention {
     pub max_count: Option<u64>,
 }
 
+/// What came of earlier compactions.
+#[derive(Debug, Default)]
+struct Attempts {
+    last_granted: Option<Instant>,
+    is_stalled: bool,
+}
+
+impl Attempts {
+    fn is_long_ago(&self) -> bool {
+        self.last_granted.is_none_or(|last| last.elapsed() >= LONG)
+    }
+
+    /// Notes a verdict. Returns the rejection that begins a stall: one warning is enough.
+    fn note(&mut self, rejection: Option<Box<Rejection>>) -> Option<Box<Rejection>> {
+        if rejection.is_none() {
+            self.last_granted = Some(Instant::now());
+        }
+        let was_stalled = std::mem::replace(&mut self.is_stalled, rejection.is_some());
+        rejection.filter(|_| !was_stalled)
+    }
+}
+
 /// Looks until the node is gone.
 pub(in crate::node) async fn run(compactor: Weak<Compactor>) {
-    let mut last: Option<Instant> = None;
+    let mut attempts = Attempts::default();
     loop {
         sleep(LOOK).await;
         let Some(compactor) = compactor.upgrade() else {
             return;
         };
-        let is_long_ago = last.is_none_or(|last| last.elapsed() >= LONG);
-        match compactor.let_go(is_long_ago).await {
-            Ok(true) => last = Some(Instant::now()),
-            Ok(false) => {}
+        match compactor.let_go(attempts.is_long_ago()).await {
+            Ok(Some(outcome)) => {
+                if let Some(rejection) = attempts.note(outcome.verdict.err()) {
+                    tracing::warn!(
+                        ?rejection,
+                        "event retention is stalled: its compaction was rejected, and is retried; \
+                         see quorate cluster status"
+                    );
+                }
+            }
+            Ok(None) => {}
             // Another leader, or this one later, does it.
             Err(error) => tracing::debug!(%error, "old events were not let go"),
         }
@@ -96,14 +127,14 @@ impl Compactor {
         Self { context, retention, clock, writes, events, projections }
     }
 
-    /// As the leader: has events let go of that are too old or too many. Whether some were.
-    async fn let_go(&self, is_long_ago: bool) -> Result<bool, crate::node::Error> {
+    /// As the leader: has events let go of that are too old or too many. `None` if there is nothing to do.
+    async fn let_go(&self, is_long_ago: bool) -> Result<Option<Outcome>, crate::node::Error> {
         let Retention { max_age_ms, max_count } = self.retention;
         if !self.context.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
-            return Ok(false);
+            return Ok(None);
         }
         let Some(times) = self.clock.times().await else {
-            return Ok(false);
+            return Ok(None);
         };
         let (newest, horizon) = {
             let state = self.context.state();
@@ -117,15 +148,14 @@ impl Compactor {
         let through = by_count.max(by_age).min(newest);
         let many = through.saturating_sub(horizon);
         if many < SOME || many < MANY && !is_long_ago {
-            return Ok(false);
+            return Ok(None);
         }
         let command = Command::CompactEvents(through);
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let reason = Arc::from("the settings say how long events are kept");
         let id = RequestId::made_at(times.for_request_id(&self.context.state()), random);
         let request = Prepared::new(id, Arc::from(ACTOR), reason, command);
-        self.writes.decide(request, Instant::now() + PATIENCE).await?;
-        Ok(true)
+        self.writes.decide(request, Instant::now() + PATIENCE).await.map(Some)
     }
 
     /// Removes what was let go of from the disk, once rows and projections are past it.
@@ -181,5 +211,22 @@ impl Compactor {
             Written::Busy(_) | Written::Gone => {}
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_compaction_is_retried_and_reported_once_for_each_stall() {
+        let expired = || Some(Box::new(Rejection::RequestIdExpired { oldest_accepted_ms: 1 }));
+        let mut attempts = Attempts::default();
+        assert_eq!(attempts.note(expired()), expired());
+        assert_eq!(attempts.note(expired()), None);
+        assert!(attempts.is_long_ago(), "nothing was compacted");
+        assert_eq!(attempts.note(None), None);
+        assert!(!attempts.is_long_ago());
+        assert_eq!(attempts.note(expired()), expired());
     }
 }

@@ -138,14 +138,17 @@ impl LeaderClock {
         if !keeper.reigns(term, self.context.replica.log_time()) {
             return None;
         }
-        let (times, ..) = self.read_time(&mut keeper).await?;
+        let (times, _, moment) = self.read_time(&mut keeper).await?;
         let lead = times.log - times.day;
         let ahead_ms = if lead > keeper.bound().min(LARGEST_UNREPORTED_LEAD_MS) { lead } else { 0 };
-        Some(TimeReport { times, is_clock_refused: keeper.refuses(), ahead_ms })
+        let pulled_ago_ms = keeper.pulled_ago(moment).map(millis);
+        Some(TimeReport { times, is_clock_refused: keeper.refuses(), ahead_ms, pulled_ago_ms })
     }
 
     /// While the own clock is refused or log time is ahead, asks the voters again: clocks may have been corrected.
+    /// Followers only note the last log time.
     pub(super) async fn recheck(&self) {
+        self.keeper.lock().await.observe(self.moment(), self.context.replica.log_time());
         let Some(term) = self.context.leading_term() else { return };
         if !self.report().await.is_some_and(|report| report.is_clock_refused || report.ahead_ms > 0) {
             return;

@@ -45,12 +45,14 @@ pub(super) struct Slew {
     stamped: Line,
     /// While log time is ahead: where it would be at full speed.
     unslewed: Option<Line>,
+    /// The moment at which it last kept up with a request id.
+    pulled: Option<Duration>,
 }
 
 impl Slew {
     pub(super) fn new(time: LogTime, moment: Duration) -> Self {
         let line = Line::new(time, moment);
-        Self { latest: line, stamped: line, unslewed: None }
+        Self { latest: line, stamped: line, unslewed: None, pulled: None }
     }
 
     /// The log time that was last read.
@@ -61,6 +63,11 @@ impl Slew {
     /// Where log time would be had it not been slewed; `None` unless it is ahead.
     pub(super) fn unslewed(&self, moment: Duration) -> Option<LogTime> {
         Some(self.unslewed?.at(moment))
+    }
+
+    /// How long ago it last kept up with a request id.
+    pub(super) fn pulled_ago(&self, moment: Duration) -> Option<Duration> {
+        Some(moment.saturating_sub(self.pulled?))
     }
 
     /// Log time at a moment, given that of the last entry and the time of day.
@@ -76,11 +83,16 @@ impl Slew {
     ///
     /// Log time also seems ahead when the clocks of the nodes are behind. Slewing it would then leave the ids of clients
     /// with right clocks too far ahead within minutes. So it keeps up with ids, but from entry to entry never runs
-    /// faster than real time: no hold ends before its TTL has passed.
+    /// faster than real time: no hold ends before its TTL has passed. A client whose clock is as far ahead as log time
+    /// looks the same, and so can only be reported.
     pub(super) fn stamp(&mut self, moment: Duration, newest_id_ms: u64) -> LogTime {
         let most = self.stamped.after(moment, 1);
         if self.unslewed.is_some() && newest_id_ms <= millis(most).saturating_add(AHEAD_MS) {
-            self.latest.base = self.latest.base.max(most.min(Duration::from_millis(newest_id_ms)));
+            let wanted = most.min(Duration::from_millis(newest_id_ms));
+            if wanted > self.latest.base {
+                self.latest.base = wanted;
+                self.pulled = Some(moment);
+            }
         }
         self.stamped = self.latest;
         self.latest()

@@ -15,11 +15,22 @@ const CORRECTION: Duration = Duration::from_secs(60);
 /// and too little for a clock that was set to move the count.
 const LARGEST_DRIFT: u128 = 1_000;
 
+/// How far from the expected log time a clock is still plausible. It covers a restart, which no monotonic clock counts.
+const PLAUSIBLE_MS: u64 = 5 * 60_000;
+
+/// A quorum that is ahead of the count is followed once it has agreed for so long, …
+const SETTLED: Duration = Duration::from_secs(10);
+
+/// … in polls that are at most so far apart.
+const LONGEST_POLL_GAP: Duration = Duration::from_secs(3);
+
 /// Judges what time it is while this node leads.
 #[derive(Debug)]
 pub(super) struct Timekeeper {
     /// How far the own clock may be from the count, in milliseconds.
     bound: u64,
+    /// The last log time, counted on since this node first saw it, as a follower too.
+    observed: Option<(LogTime, Line)>,
     reign: Option<TermClock>,
 }
 
@@ -33,6 +44,15 @@ struct TermClock {
     earliest: Option<Line>,
     log: Slew,
     refusal: Refusal,
+    quorum_ahead: Option<Agreement>,
+}
+
+/// A time on which a quorum has agreed in consecutive polls.
+#[derive(Debug, Clone, Copy)]
+struct Agreement {
+    /// Since the first of them.
+    time: Line,
+    last_poll: Duration,
 }
 
 /// What is to be said of the own clock.
@@ -66,7 +86,7 @@ pub(super) enum News {
 
 impl Timekeeper {
     pub(super) fn new(bound: u64) -> Self {
-        Self { bound, reign: None }
+        Self { bound, observed: None, reign: None }
     }
 
     pub(super) fn bound(&self) -> u64 {
@@ -78,6 +98,12 @@ impl Timekeeper {
     pub(super) fn reigns(&self, term: u64, last: LogTime) -> bool {
         let knows = |reign: &TermClock| last <= reign.log.latest().saturating_add(self.bound);
         self.reign.as_ref().is_some_and(|reign| reign.term == term && knows(reign))
+    }
+
+    /// Notes the last log time, so that it is known later how long the log has been idle.
+    pub(super) fn observe(&mut self, moment: Duration, last: LogTime) -> Line {
+        self.observed.take_if(|(seen, _)| *seen != last);
+        self.observed.get_or_insert((last, Line::new(last, moment))).1
     }
 
     /// Begins a time of leading at a monotonic moment, given the last log time, the own clock and
@@ -95,9 +121,14 @@ impl Timekeeper {
         clocks.sort_unstable();
         let lower = clocks[(clocks.len() - 1) / 2];
         let higher = clocks[clocks.len() / 2];
-        // Of two that disagree one is wrong. One that lies behind what was true already is; otherwise
-        // the lower is the lesser evil: time that is behind catches up, time that is ahead stays so.
-        let middle = if lower.saturating_add(self.bound) < last { higher } else { lower };
+        // Of two that disagree the lower is the lesser evil: time that is behind catches up, what has expired stays so.
+        // That it is behind the log does not prove it wrong, since log time may be ahead. The log must also vouch for
+        // the higher.
+        let behind = last.saturating_sub(lower);
+        let slack = behind.min(PLAUSIBLE_MS.max(self.bound));
+        let expected = self.observe(moment, last).at(moment);
+        let plausible = last.saturating_sub(slack)..=expected.saturating_add(slack);
+        let middle = if behind > self.bound && plausible.contains(&higher) { higher } else { lower };
         let middle = if planted(Bug::OwnClockBelieved) { own } else { middle };
         self.reign = Some(TermClock {
             term,
@@ -105,12 +136,12 @@ impl Timekeeper {
             earliest: (last > 0).then(|| Line::new(last.min(middle), moment)),
             log: Slew::new(last.max(middle), moment),
             refusal: Refusal::None,
+            quorum_ahead: None,
         });
         middle
     }
 
-    /// Moves the count to where a quorum of the voters' clocks is, as far as that ends nothing before its time.
-    /// Returns the new time of day, if there is one.
+    /// Moves the count to where a quorum of the voters' clocks is. Returns the new time of day, if there is one.
     pub(super) fn reconsider(
         &mut self,
         moment: Duration,
@@ -118,6 +149,7 @@ impl Timekeeper {
         voters: usize,
     ) -> Option<LogTime> {
         let (bound, reign) = (self.bound, self.reign.as_mut()?);
+        let before = reign.quorum_ahead.take();
         clocks.sort_unstable();
         let quorum =
             clocks.windows(voters / 2 + 1).find(|quorum| quorum[quorum.len() - 1] - quorum[0] <= bound)?;
@@ -126,8 +158,19 @@ impl Timekeeper {
             return None;
         }
         let day = if agreed > count {
-            // A quorum can jump ahead together, with one time server: only what slewing has cost is made up.
-            agreed.min(reign.log.unslewed(moment)?)
+            let goes_on = |before: &Agreement| {
+                moment.saturating_sub(before.last_poll) <= LONGEST_POLL_GAP
+                    && before.time.at(moment).abs_diff(agreed) <= bound
+            };
+            let time = before.filter(goes_on).map_or(Line::new(agreed, moment), |before| before.time);
+            reign.quorum_ahead = Some(Agreement { time, last_poll: moment });
+            if voters > 1 && time.elapsed(moment) >= SETTLED {
+                // The next election would believe it too.
+                agreed
+            } else {
+                // It may be a glitch, or has no witness: making up for slewing ends nothing before its time.
+                agreed.min(reign.log.unslewed(moment)?)
+            }
         } else {
             // A sole voter has no witness but the log: the step back must undo a jump since its last entry.
             let undoes_a_jump =
@@ -166,6 +209,11 @@ impl Timekeeper {
     /// The time for an entry that is made at the moment of the last reading.
     pub(super) fn stamp(&mut self, moment: Duration, newest_id_ms: u64) -> LogTime {
         self.reign.as_mut().expect("a reign has begun").log.stamp(moment, newest_id_ms)
+    }
+
+    /// How long ago a request id last kept log time from being slewed.
+    pub(super) fn pulled_ago(&self, moment: Duration) -> Option<Duration> {
+        self.reign.as_ref()?.log.pulled_ago(moment)
     }
 
     /// Whether the own clock was refused at the last reading.

@@ -1,3 +1,5 @@
+use std::ops::Range;
+
 use super::*;
 
 const HOUR: u64 = 3_600_000;
@@ -45,6 +47,33 @@ fn of_two_clocks_the_earlier_is_believed_unless_the_ledger_knows_that_it_is_late
     // The same for the middle two of four.
     assert_eq!(base(NOW - 5, NOW - HOUR, &[NOW + HOUR, NOW + 1, NOW]), NOW);
     assert_eq!(base(NOW, NOW - HOUR, &[NOW - HOUR - 1, NOW + 1, NOW + 2]), NOW + 1);
+}
+
+#[test]
+fn while_log_time_is_ahead_the_later_of_two_clocks_does_not_win_by_that() {
+    let last = NOW + 8 * HOUR;
+    for wrong in [NOW + 30 * 24 * HOUR, last + HOUR, last + PLAUSIBLE_MS + 1, NOW + 4 * HOUR] {
+        for (own, other) in [(NOW, wrong), (wrong, NOW)] {
+            let mut keeper = Timekeeper::new(BOUND);
+            assert_eq!(keeper.begin(1, at(0), last, own, &[other]), NOW);
+            let news = (own == wrong).then_some(News::Refused);
+            assert_eq!(keeper.read(at(0), last, own), Reading { time: last, day: NOW, news });
+        }
+    }
+    assert_eq!(base(NOW + 20_000, NOW, &[NOW + 60_000]), NOW + 20_000, "the earlier is nearer to the log");
+}
+
+#[test]
+fn the_later_of_two_clocks_is_plausible_after_a_restart_or_an_idle_time_that_was_seen() {
+    assert_eq!(base(NOW - PLAUSIBLE_MS, NOW, &[NOW - HOUR]), NOW);
+    let day = |last| {
+        let mut keeper = Timekeeper::new(BOUND);
+        keeper.observe(at(0), NOW);
+        keeper.observe(at(4 * HOUR), last);
+        keeper.begin(1, at(5 * HOUR), last, NOW + 5 * HOUR, &[NOW - HOUR])
+    };
+    assert_eq!(day(NOW), NOW + 5 * HOUR);
+    assert_eq!(day(NOW + 1), NOW - HOUR, "idle for one hour only");
 }
 
 #[test]
@@ -202,7 +231,7 @@ fn a_sole_voter_follows_a_step_back_only_if_it_undoes_a_jump() {
 }
 
 #[test]
-fn a_quorum_that_steps_ahead_makes_up_for_slewing_and_no_more() {
+fn a_quorum_that_steps_ahead_at_first_makes_up_for_slewing_and_no_more() {
     assert_eq!(leader().reconsider(at(0), &mut [NOW + HOUR; 3], 3), None);
     for (clocks, day) in [(NOW + HOUR, NOW + HOUR), (NOW + 9 * HOUR, NOW + HOUR)] {
         let mut keeper = Timekeeper::new(BOUND);
@@ -210,6 +239,48 @@ fn a_quorum_that_steps_ahead_makes_up_for_slewing_and_no_more() {
         assert_eq!(keeper.read(at(HOUR), NOW, NOW - 7 * HOUR).time, NOW + HOUR / 2);
         assert_eq!(keeper.reconsider(at(HOUR), &mut [clocks; 2], 3), Some(day));
         assert_eq!(keeper.read(at(HOUR), NOW, clocks).time, day);
+    }
+}
+
+/// Polls in each of some seconds, with all clocks so far ahead of `NOW`. The second in which they are followed.
+fn follows_at(keeper: &mut Timekeeper, voters: usize, seconds: Range<u64>, ahead: u64) -> Option<u64> {
+    seconds.into_iter().find(|second| {
+        let mut clocks = vec![NOW + ahead + second * 1_000; voters];
+        keeper.reconsider(at(second * 1_000), &mut clocks, voters).is_some()
+    })
+}
+
+#[test]
+fn a_quorum_that_was_behind_is_followed_some_seconds_after_its_correction() {
+    let right = NOW + 5 * HOUR;
+    let mut keeper = Timekeeper::new(BOUND);
+    keeper.begin(1, at(0), 0, right, &[NOW, NOW]);
+    assert_eq!(keeper.read(at(0), 0, right).news, Some(News::Refused));
+    assert_eq!(follows_at(&mut keeper, 3, 1..60, 5 * HOUR), Some(11));
+    let time = right + 11_000;
+    assert_eq!(keeper.read(at(11_000), NOW, time), Reading { time, day: time, news: Some(News::Followed) });
+}
+
+#[test]
+fn a_step_ahead_is_not_followed_without_a_witness_or_unless_it_lasts() {
+    assert_eq!(follows_at(&mut leader(), 1, 0..60, HOUR), None);
+    let mut keeper = leader();
+    assert_eq!(follows_at(&mut keeper, 3, 0..9, HOUR), None);
+    assert_eq!(follows_at(&mut keeper, 3, 9..18, 2 * HOUR), None, "another time");
+    assert_eq!(follows_at(&mut keeper, 3, 30..39, 2 * HOUR), None, "nobody was polled between");
+    assert_eq!(keeper.reconsider(at(39_000), &mut [NOW, NOW + HOUR], 3), None);
+    assert_eq!(follows_at(&mut keeper, 3, 40..60, 2 * HOUR), Some(50), "no quorum agreed between");
+}
+
+#[test]
+fn it_is_known_when_a_request_id_last_kept_log_time_ahead() {
+    let last = NOW + 8 * HOUR;
+    let mut keeper = Timekeeper::new(BOUND);
+    keeper.begin(1, at(0), last, NOW, &[]);
+    for (elapsed, clock, ago) in [(1_000, NOW, None), (2_000, last, Some(0)), (5_000, NOW, Some(3_000))] {
+        keeper.read(at(elapsed), last, NOW + elapsed);
+        keeper.stamp(at(elapsed), clock + elapsed);
+        assert_eq!(keeper.pulled_ago(at(elapsed)).map(millis), ago);
     }
 }
 
