@@ -216,9 +216,9 @@ impl Replay {
         let first = self.state.revision() + 1;
         let (stamp, requests) =
             event::decode_entry(&mut recorded).map_err(|corrupt| AuditError::event(first, corrupt))?;
-        let cause = if requests.is_empty() { epoch_cause(&recorded) } else { Ok(None) };
-        let events = match cause.map_err(|corrupt| AuditError::event(first, corrupt))? {
-            Some(cause) => vec![self.state.start_epoch(stamp.time, cause)],
+        let epoch = if requests.is_empty() { epoch_of(&recorded) } else { Ok(None) };
+        let events = match epoch.map_err(|corrupt| AuditError::event(first, corrupt))? {
+            Some((id, cause)) => vec![self.state.start_epoch(stamp.time, id, cause)],
             None => ledger::apply(&mut self.state, stamp, &requests).events,
         };
         Ok(Some(Decided { recorded, requests, events, position }))
@@ -249,11 +249,13 @@ impl Replay {
     }
 }
 
-/// Why an epoch begins with an entry, if one does. That event stands alone at its place in the log.
-fn epoch_cause(entry: &[Recorded]) -> Result<Option<EpochCause>, Corrupt> {
+/// The id and the cause of the epoch that an entry begins, if any. That event stands alone at its place in the log.
+fn epoch_of(entry: &[Recorded]) -> Result<Option<(u64, EpochCause)>, Corrupt> {
     let [only] = entry else { return Ok(None) };
     match block::event(&only.bytes)?.body {
-        Some(v1::event::Body::EpochStarted(started)) => event::decode_epoch_cause(started.cause).map(Some),
+        Some(v1::event::Body::EpochStarted(started)) => {
+            Ok(Some((started.epoch_id, event::decode_epoch_cause(started.cause)?)))
+        }
         _ => Ok(None),
     }
 }

@@ -13,10 +13,13 @@ use object_store::ObjectStoreExt as _;
 use object_store::RetryConfig;
 use object_store::WriteMultipart;
 use object_store::aws::AmazonS3Builder;
+use object_store::aws::AmazonS3ConfigKey;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 
 use crate::config::BackupSettings;
+use crate::config::backup::is_endpoint;
+use crate::config::backup::is_label;
 use crate::describe::utc;
 use crate::ledger::LogTime;
 
@@ -61,6 +64,7 @@ impl Destination {
         if let Some(region) = &settings.s3_region {
             s3 = s3.with_region(region);
         }
+        check_environment(&s3)?;
         Ok(Self { store: Box::new(s3.build()?), prefix: Path::parse(prefix)?, cluster })
     }
 
@@ -123,6 +127,22 @@ impl Destination {
         }
         Ok(())
     }
+}
+
+/// The S3 client panics on a value that does not fit into a URL or a header, such as a secret with a line break.
+fn check_environment(s3: &AmazonS3Builder) -> Result<(), String> {
+    let is_token = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
+    let check = |key, variable: &str, is_valid: fn(&str) -> bool| match s3.get_config_value(&key) {
+        Some(value) if !is_valid(&value) => {
+            Err(format!("{variable} is malformed; does it end with a line break?"))
+        }
+        _ => Ok(()),
+    };
+    check(AmazonS3ConfigKey::AccessKeyId, "AWS_ACCESS_KEY_ID", is_token)?;
+    check(AmazonS3ConfigKey::Token, "AWS_SESSION_TOKEN", is_token)?;
+    check(AmazonS3ConfigKey::Region, "AWS_REGION", is_label)?;
+    check(AmazonS3ConfigKey::Endpoint, "AWS_ENDPOINT_URL", is_endpoint)?;
+    check(AmazonS3ConfigKey::S3Endpoint, "AWS_ENDPOINT_URL_S3", is_endpoint)
 }
 
 fn is_backup_of(cluster: &str, name: &str) -> bool {

@@ -44,7 +44,9 @@ pub(crate) enum BackupError {
     /// What was asked for cannot be done.
     #[error("{0}")]
     Refused(String),
-    /// A disk failed, or what is on it is damaged.
+    #[error(transparent)]
+    Store(StoreError),
+    /// A file cannot be read or written.
     #[error("{0}")]
     Failed(String),
 }
@@ -67,6 +69,6 @@ impl From<Corrupt> for BackupError {
 
 impl From<StoreError> for BackupError {
     fn from(error: StoreError) -> Self {
-        Self::failed(error)
+        Self::Store(error)
     }
 }

@@ -1,6 +1,7 @@
 //! From the data directory of a survivor to a cluster of that node alone.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::BackupError;
 use super::restore;
@@ -14,6 +15,7 @@ use crate::raft::NodeId;
 use crate::raft::bootstrap;
 use crate::raft::bootstrap::Bootstrap;
 use crate::raft::bootstrap::Stopped;
+use crate::raft::bootstrap::Survey;
 use crate::raft::identity::Identity;
 use crate::replica::Replica;
 use crate::store::Opened;
@@ -29,6 +31,7 @@ pub(crate) struct Survivor {
     stores: Opened,
     me: (NodeId, Member),
     others: BTreeMap<NodeId, Member>,
+    voters: BTreeSet<NodeId>,
     time: LogTime,
     /// What its own disk has lost of the log.
     pub damage: Option<String>,
@@ -41,7 +44,8 @@ pub(crate) struct Standing {
     /// Of the last entry of its log.
     pub time: LogTime,
     pub epoch: u64,
-    pub last_log_index: u64,
+    /// The term and the index of that entry.
+    pub last_log: (u64, u64),
     /// Log entries that it has received and not applied.
     pub unapplied: u64,
 }
@@ -65,7 +69,8 @@ impl Survivor {
             replica: Replica::open(stores.state.clone()).map_err(BackupError::failed)?,
             log: Log::open(stores.log.clone()).map_err(BackupError::failed)?,
         };
-        let (mut others, time) = node.survey().await.map_err(BackupError::failed)?;
+        let Survey { members: mut others, voters, time } =
+            node.survey().await.map_err(BackupError::failed)?;
         if others.is_empty() {
             return Err(refused("never belonged to a cluster: there is nothing to recover"));
         }
@@ -75,7 +80,7 @@ impl Survivor {
         let Some(me) = recorded.or_else(|| configured.map(super::member)) else {
             return Err(refused("does not record this node's addresses; name it in `members`"));
         };
-        Ok(Self { node, stores, me: (config.node_id, me), others, time, damage })
+        Ok(Self { node, stores, me: (config.node_id, me), others, voters, time, damage })
     }
 
     /// The other members, as far as it knows.
@@ -83,12 +88,17 @@ impl Survivor {
         self.others.iter().map(|(id, member)| (*id, member.client_address.as_str()))
     }
 
+    /// Whether these nodes can elect a leader by themselves.
+    pub(crate) fn is_quorum(&self, nodes: impl Iterator<Item = NodeId>) -> bool {
+        nodes.filter(|id| self.voters.contains(id)).count() * 2 > self.voters.len()
+    }
+
     pub(crate) fn standing(&self) -> Standing {
         let replica = &self.node.replica;
         let (time, unapplied) = (self.time.max(replica.log_time()), self.node.unapplied().count() as u64);
-        let last_log_index = self.node.log.last_index().unwrap_or(0);
+        let last_log = self.node.log.last_position();
         let state = replica.read();
-        Standing { revision: state.revision(), time, epoch: state.epoch_count(), last_log_index, unapplied }
+        Standing { revision: state.revision(), time, epoch: state.epoch_count(), last_log, unapplied }
     }
 
     /// Returns where the old epoch ends. If it is interrupted, the node does not start until it is run again.

@@ -69,7 +69,7 @@ pub(crate) async fn restore(
             Some(forward) => forward.run(&*stores.state, &backup, keys)?,
             None => Reached::of(&backup),
         };
-        let Reached { revision, time, position: after, epoch, root } = reached;
+        let Reached { revision, time, position: after, epoch, root, .. } = reached;
         let (cause, history) = (v1::EpochCause::Restore, root.0.to_vec());
         Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }.write(&stores).await?;
         Ok(Restored { backup, reached })

@@ -44,6 +44,8 @@ pub(crate) struct Reached {
     pub revision: Revision,
     pub time: LogTime,
     pub epoch: u64,
+    /// Whether no later event is known.
+    pub is_the_end: bool,
     pub(super) position: Position,
     pub(super) root: Hash,
 }
@@ -55,6 +57,7 @@ impl Reached {
             revision: backup.checkpoint.size,
             time: backup.applied.log_time_ms,
             epoch: backup.epoch,
+            is_the_end: true,
             position: Position { term: id.leader_id.unwrap_or_default().term, index: id.index },
             root: backup.checkpoint.root,
         }
@@ -82,15 +85,25 @@ impl RollForward {
                 AuditError::Checkpoint(String::new())
             })
         });
-        let last = report.map_err(|error| own.unwrap_or(error.into()))?.to;
+        let report = report.map_err(|error| own.unwrap_or(error.into()))?;
+        let (last, signed) = (report.to, report.checkpoint.size);
         let needed =
             if let Target::Revision(revision) = self.target { revision } else { backup.checkpoint.size };
         if last < needed {
             return Err(BackupError::Refused(format!("the export ends at event {last}, before {needed}")));
         }
+        if last < signed && !roller.is_done && !matches!(self.target, Target::Revision(_)) {
+            return Err(BackupError::Refused(format!(
+                "the export ends at event {last} of {signed} that were signed; to stop there, say --to-revision {last}"
+            )));
+        }
         roller.write_entry()?;
         store.raise_format(roller.replay.state().version())?;
-        Ok(Reached { epoch: roller.replay.state().epoch_count(), ..roller.reached })
+        Ok(Reached {
+            epoch: roller.replay.state().epoch_count(),
+            is_the_end: !roller.is_done,
+            ..roller.reached
+        })
     }
 }
 

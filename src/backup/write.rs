@@ -34,7 +34,7 @@ pub(crate) struct Source {
 
 impl Source {
     pub(crate) fn open(frozen: Frozen) -> Result<Self, StoreError> {
-        Ok(Self { store: frozen.snapshot.open()?, frozen })
+        Ok(Self { store: frozen.snapshot.clone()?.open()?, frozen })
     }
 
     pub(crate) fn revision(&self) -> Revision {

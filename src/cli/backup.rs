@@ -104,6 +104,11 @@ impl CreateArgs {
             }
             return copy(context.client.create_backup(self.local).await?, io::stdout()).await.map(drop);
         }
+        // Renaming would put a file in the place of a device or a pipe.
+        if fs::metadata(&self.out).is_ok_and(|metadata| !metadata.is_file()) {
+            let problem = format!("{} is no regular file; name one, or stream with -o -", self.out.display());
+            return Err(Failure::Usage(problem));
+        }
         // Under another name until it is whole, so that an older backup of this name survives a failure.
         let mut part = self.out.clone().into_os_string();
         part.push(".part");
@@ -111,7 +116,9 @@ impl CreateArgs {
         let verified = match self.write(context, file, Path::new(&part)).await {
             Ok(verified) => verified,
             Err(failure) => {
-                fs::remove_file(&part).map_err(|error| named(&part, &error))?;
+                if let Err(error) = fs::remove_file(&part) {
+                    context.output.note(&format!("{} stays behind: {error}", part.to_string_lossy()));
+                }
                 return Err(failure);
             }
         };
@@ -203,6 +210,12 @@ impl RestoreArgs {
             self.events.as_deref().map(open).transpose()?.map(|export| RollForward { export, target });
         let Restored { backup, reached } =
             restore(&config, open(&self.file)?, &self.key, forward, SystemRng.secret()).await?;
+        if let Target::Time(time) = target
+            && reached.is_the_end
+        {
+            output
+                .note(&format!("the export has no event after {}: it may have been made before", utc(time)));
+        }
         let (revision, epoch) = (reached.revision, reached.epoch + 1);
         let others = config.members.iter().map(|member| member.node_id).filter(|id| *id != config.node_id);
         let others: Vec<_> = others.collect();

@@ -178,8 +178,17 @@ impl TailEventsArgs {
         let filter = Some(self.filter.message(context.now_ms()));
         let request = v1::WatchRequest { start: Some(start), epoch_id, filter, ..Default::default() };
         let mut watcher = context.client.watch(request);
+        let mut is_unchecked = self.from.is_some() && epoch_id.is_none();
         while !context.output.is_closed() {
-            match watcher.next().await?.item {
+            let message = watcher.next().await?;
+            if std::mem::take(&mut is_unchecked) && message.epoch_id != 0 && !shows_an_epoch(&message) {
+                context.output.note(&format!(
+                    "the ledger has been restored or recovered: --from is taken to be of the epoch {}; give --epoch-id \
+                     to have that checked",
+                    message.epoch_id
+                ));
+            }
+            match message.item {
                 Some(Item::Events(v1::WatchedEvents { events })) => {
                     for event in &events {
                         context.output.show(event, line)?;
@@ -191,4 +200,10 @@ impl TailEventsArgs {
         }
         Ok(())
     }
+}
+
+/// Whether the reader sees for itself that an epoch begins.
+fn shows_an_epoch(message: &v1::WatchResponse) -> bool {
+    let begins = |event: &v1::Event| matches!(event.body, Some(v1::event::Body::EpochStarted(_)));
+    matches!(&message.item, Some(Item::Events(watched)) if watched.events.iter().any(begins))
 }

@@ -151,9 +151,10 @@ impl Failure {
             }
             Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
             Self::Untried { .. } => "NOT_TRIED",
-            Self::Output(_) | Self::Bench(_) | Self::Backup(BackupError::Failed(_)) | Self::Answered(_) => {
-                code_name(Code::Internal)
-            }
+            Self::Output(_)
+            | Self::Bench(_)
+            | Self::Backup(BackupError::Store(_) | BackupError::Failed(_))
+            | Self::Answered(_) => code_name(Code::Internal),
         }
     }
 }

@@ -25,9 +25,9 @@ use crate::config::StartArgs;
 const PROBE: Duration = Duration::from_secs(1);
 
 const HELP: &str = "\
-For when a majority of the nodes is gone for good. Stop the survivor with the highest `last log` in
-`quorate cluster status`, run this on it, start it, and add new nodes. Commands that only the lost
-nodes had received are lost, although they were acknowledged.";
+For when a majority of the nodes is gone for good. Stop one survivor and run this on it; it refuses if
+another that runs has more. Then stop the others, start this one, and add new nodes. Commands that
+only the lost nodes had received are lost, although they were acknowledged.";
 
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
@@ -63,40 +63,48 @@ impl RecoverArgs {
     }
 }
 
-/// What the node has, and what may be lost. Refuses while the old cluster still decides commands.
+/// What the node has, and what may be lost. Refuses while the others can go on, or one of them has more.
 async fn warning(config: &Config, survivor: &Survivor) -> Result<String, BackupError> {
     let own = survivor.standing();
     let mut text = format!(
-        "node {} of cluster {:?} has the log up to index {}, of {}\n\
+        "node {} of cluster {:?} has the log up to {}, of {}\n\
          all of it is kept: revision {}, and what {} entries that are not applied yet add to that\n",
         config.node_id,
         config.cluster,
-        own.last_log_index,
+        entry(own.last_log),
         utc(own.time),
         own.revision,
         own.unapplied
     );
     if let Some(damage) = &survivor.damage {
-        text.push_str(&format!("its own log is damaged, so prefer any other survivor: {damage}\n"));
+        text.push_str(&format!(
+            "its own log is damaged, so prefer any other survivor: {damage}\n\
+             that log is now cut at the damage, and log.damaged in the data directory is a copy from before\n"
+        ));
     }
     let probes = survivor.others().map(async |(id, address)| (id, address, probe(config, id, address).await));
-    for (id, address, status) in join_all(probes).await {
-        let seen = match status {
-            Ok(node) if node.has_quorum => {
-                return Err(BackupError::Refused(format!(
-                    "node {id} at {address} has a quorum, so a recovery would make two clusters that grant the same \
-                     quotas; replace this node instead (docs/operations.md), or stop the others first"
-                )));
-            }
-            Ok(node) if node.last_log_index > own.last_log_index => {
-                format!(
-                    "has a longer log, to index {}: recovering that node would lose less",
-                    node.last_log_index
-                )
-            }
-            Ok(node) => format!("runs, with a log to index {}: stop it", node.last_log_index),
-            Err(problem) => problem,
-        };
+    let probes = join_all(probes).await;
+    let running =
+        || probes.iter().filter_map(|(id, address, probed)| Some((*id, address, probed.as_ref().ok()?)));
+    if survivor.is_quorum(running().map(|(id, ..)| id)) || running().any(|(.., node)| node.has_quorum) {
+        return Err(BackupError::Refused(
+            "the other members that run are a quorum, so a recovery would make two clusters that grant the same \
+             quotas; replace this node instead: see docs/operations.md"
+                .to_owned(),
+        ));
+    }
+    if let Some((id, address, node)) = running().find(|(.., node)| node.last_log > own.last_log) {
+        return Err(BackupError::Refused(format!(
+            "node {id} at {address} has the log up to {}, and this node only up to {}; recover that one, or stop it \
+             to give up what it has",
+            entry(node.last_log),
+            entry(own.last_log)
+        )));
+    }
+    for (id, address, probed) in &probes {
+        let seen = probed
+            .as_ref()
+            .map_or_else(String::clone, |_| "runs, and has no more than this node: stop it".to_owned());
         text.push_str(&format!("node {id} at {address} {seen}\n"));
     }
     text.push_str(
@@ -107,8 +115,12 @@ async fn warning(config: &Config, survivor: &Survivor) -> Result<String, BackupE
     Ok(text)
 }
 
+fn entry((term, index): (u64, u64)) -> String {
+    format!("index {index} (term {term})")
+}
+
 struct Probed {
-    last_log_index: u64,
+    last_log: (u64, u64),
     has_quorum: bool,
 }
 
@@ -120,15 +132,15 @@ async fn probe(config: &Config, id: u64, address: &str) -> Result<Probed, String
     let is_it = |node: &&v1::NodeStatus| node.member.as_ref().is_some_and(|member| member.node_id == id);
     let node = status.nodes.iter().find(is_it).filter(|_| status.cluster == config.cluster);
     let node = node.ok_or("does not answer: another node has its address")?;
-    // A linearizable read, since a leader that has lost its quorum may not know yet.
-    Ok(Probed { last_log_index: node.last_log_index, has_quorum: client.list_events(0, 1).await.is_ok() })
+    // An older release does not say; its current term is not below it.
+    let term = if node.last_log_term == 0 { node.term } else { node.last_log_term };
+    // A linearizable read shows a quorum with members that this node has never heard of.
+    Ok(Probed { last_log: (term, node.last_log_index), has_quorum: client.list_events(0, 1).await.is_ok() })
 }
 
 fn confirm() -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
-        return Err(Failure::Usage(
-            "nothing was changed; to accept this loss, run it again with --yes".to_owned(),
-        ));
+        return Err(Failure::Usage("not recovered; to accept this loss, run it again with --yes".to_owned()));
     }
     io::stderr().write_all(b"Type yes to recover: ")?;
     let mut answer = String::new();
@@ -136,5 +148,5 @@ fn confirm() -> Result<(), Failure> {
     if answer.trim() == "yes" {
         return Ok(());
     }
-    Err(BackupError::Refused("not confirmed; nothing was changed".to_owned()).into())
+    Err(BackupError::Refused("not recovered: it was not confirmed".to_owned()).into())
 }

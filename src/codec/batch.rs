@@ -230,6 +230,7 @@ pub fn join<'a>(stamp: &Stamp, requests: impl Iterator<Item = &'a [u8]> + Clone)
     let head = storage::Batch {
         log_time_ms: stamp.time,
         requests: Vec::new(),
+        epoch_clock_ms: None,
         refused_clock_ms: stamp.refused.map(|refused| refused.clock),
         refused_node: stamp.refused.map_or(0, |refused| refused.node),
     };
@@ -242,6 +243,17 @@ pub fn join<'a>(stamp: &Stamp, requests: impl Iterator<Item = &'a [u8]> + Clone)
         payload.extend_from_slice(request);
     }
     payload
+}
+
+/// Adds the wall clock to a payload that may begin an epoch.
+pub(crate) fn add_epoch_clock(payload: &mut Vec<u8>, clock_ms: u64) {
+    storage::Batch { epoch_clock_ms: Some(clock_ms), ..Default::default() }.encode_raw(payload);
+}
+
+/// What [`add_epoch_clock`] has added.
+pub(crate) fn epoch_clock(payload: &[u8]) -> Result<Option<u64>, Corrupt> {
+    let batch = storage::Batch::decode(payload).map_err(|error| Corrupt::new("a log entry", error))?;
+    Ok(batch.epoch_clock_ms)
 }
 
 /// Requests as the payload of one log entry.

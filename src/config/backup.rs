@@ -48,9 +48,7 @@ impl BackupSettings {
         let mut problems = Vec::new();
         let mut add = |key: &str, problem: String| problems.push((format!("backup.{key}"), problem));
         let is_folder = self.bucket().is_none();
-        if destination.is_empty()
-            || self.bucket().map_or(destination.contains("://"), |(name, _)| name.is_empty())
-        {
+        if destination.is_empty() || (is_folder && destination.contains("://")) {
             add("destination", format!("is {destination:?}; use a folder, or s3://BUCKET/PREFIX"));
         } else if is_folder && data_dir != Path::new("") && Path::new(destination).starts_with(data_dir) {
             add("destination", "lies within data_dir and would be lost with it; use another disk".to_owned());
@@ -70,12 +68,38 @@ impl BackupSettings {
                 add(key, "is set, but the destination is no s3://BUCKET/PREFIX".to_owned());
             }
         }
-        let is_url = |url: &&String| ["http://", "https://"].iter().any(|scheme| url.starts_with(scheme));
-        if let Some(endpoint) = s3_endpoint.as_ref().filter(|url| !is_url(url)) {
-            add("s3_endpoint", format!("is {endpoint:?}; use a URL that begins with https:// or http://"));
+        if let Some((bucket, prefix)) = self.bucket() {
+            let is_bad = |part: &str| matches!(part, "" | "." | "..") || part.contains(char::is_control);
+            let prefix = prefix.strip_suffix('/').unwrap_or(prefix);
+            if !is_label(bucket) || (!prefix.is_empty() && prefix.split('/').any(is_bad)) {
+                add(
+                    "destination",
+                    format!("is {destination:?}; use a bucket's name, and a prefix without empty parts"),
+                );
+            }
+        }
+        if let Some(endpoint) = s3_endpoint.as_ref().filter(|url| !is_endpoint(url)) {
+            add("s3_endpoint", format!("is {endpoint:?}; use a URL like https://HOST or http://HOST:PORT"));
+        }
+        if let Some(region) = s3_region.as_ref().filter(|region| !is_label(region)) {
+            add("s3_region", format!("is {region:?}; use a name like eu-central-1"));
         }
         problems
     }
+}
+
+/// Whether it can stand in a host name and in a header. The S3 client panics on what cannot.
+pub(crate) fn is_label(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+}
+
+/// Whether both URL parsers of the S3 client take it.
+pub(crate) fn is_endpoint(url: &str) -> bool {
+    let is_base = |url: reqwest::Url| {
+        matches!(url.scheme(), "http" | "https") && url.query().is_none() && url.fragment().is_none()
+    };
+    url.parse::<tonic::transport::Uri>().is_ok_and(|uri| uri.scheme().is_some())
+        && url.parse().is_ok_and(is_base)
 }
 
 #[cfg(test)]
@@ -94,13 +118,18 @@ mod tests {
         {
             assert_eq!(faulted(good), [""; 0]);
         }
-        for bad in ["", "s3://", "s3:///x", "gs://bucket", "/data/backups"] {
+        for bad in ["", "s3://", "s3:///x", "s3://my vault/x", "s3://b//x", "gs://bucket", "/data/backups"] {
             assert_eq!(faulted(&format!("destination = '{bad}'")), ["backup.destination"], "{bad}");
         }
         assert_eq!(
             faulted("destination = 'b'; interval_ms = 60; keep = 0; s3_region = 'x'"),
             ["backup.interval_ms", "backup.keep", "backup.s3_region"]
         );
-        assert_eq!(faulted("destination = 's3://b/p'; s3_endpoint = 'host:9000'"), ["backup.s3_endpoint"]);
+        for bad in ["host:9000", "http://host:9000 ", "http://host:90000", "http://"] {
+            assert_eq!(
+                faulted(&format!("destination = 's3://b/p'; s3_endpoint = '{bad}'")),
+                ["backup.s3_endpoint"]
+            );
+        }
     }
 }

@@ -4,7 +4,7 @@
 //! stores or the runtime, and opens nothing but the file. Every key is described in
 //! `docs/configuration.md`.
 
-mod backup;
+pub(crate) mod backup;
 mod check;
 mod dev;
 

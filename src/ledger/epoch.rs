@@ -26,7 +26,7 @@ const QUARANTINE_MS: u64 = 24 * 60 * 60 * 1_000;
 /// A span of the history between two cuts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Epoch {
-    /// When it began, so that it differs from other restores of the same backup; 0 for the original epoch.
+    /// When it began by the wall clock, so that it differs from other restores of the same backup; 0 for the original epoch.
     pub id: u64,
     /// Of the event that began it.
     pub first: Revision,
@@ -106,10 +106,12 @@ impl State {
         cut.filter(|next| seen >= next.first).map_or(Ok(()), |next| Err(next.first))
     }
 
-    /// Begins the next epoch at a log time, and returns its event.
-    pub fn start_epoch(&mut self, time: LogTime, cause: EpochCause) -> Event {
-        let time = time.max(self.time);
-        let id = time.max(self.epoch().id + 1);
+    /// Begins the next epoch at a log time, and returns its event. Its id is `clock_ms`, the leader's wall clock: log
+    /// time that is ahead would be the same for every restore of a backup.
+    pub fn start_epoch(&mut self, time: LogTime, clock_ms: u64, cause: EpochCause) -> Event {
+        let (time, last) = (time.max(self.time), self.epoch().id);
+        // A clock behind the last id is mirrored at it, so that ids rise and still differ between restores.
+        let id = last.saturating_add(last.abs_diff(clock_ms).max(1));
         let event = Event {
             revision: self.revision + 1,
             time,
@@ -135,7 +137,7 @@ mod tests {
         let mut state = State::default();
         for (revision, time) in [(10, FIRST), (20, SECOND)] {
             state.revision = revision;
-            state.start_epoch(time, EpochCause::Restore);
+            state.start_epoch(time, time, EpochCause::Restore);
         }
         state.revision = 30;
         state
@@ -157,6 +159,16 @@ mod tests {
         assert_eq!([check(20, SECOND), check(21, SECOND + QUARANTINE_MS - 1)], [Ok(()), Err(21)]);
         assert_eq!(check(21, SECOND + QUARANTINE_MS), Ok(()));
         assert_eq!(State::default().check_position(5, None, 0), Ok(()));
+    }
+
+    #[test]
+    fn restores_at_one_log_time_get_different_and_rising_ids() {
+        let id = |clock_ms| {
+            let mut state = twice_cut();
+            state.start_epoch(SECOND, clock_ms, EpochCause::Restore);
+            state.epoch().id - SECOND
+        };
+        assert_eq!([id(SECOND - 9), id(SECOND - 7), id(SECOND), id(SECOND + 5)], [9, 7, 1, 5]);
     }
 
     #[test]

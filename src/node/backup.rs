@@ -18,6 +18,7 @@ use super::context::Context;
 use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
+use crate::backup::BackupError;
 use crate::backup::write::Source;
 use crate::backup::write::Witness;
 use crate::backup::write::Writer;
@@ -106,10 +107,11 @@ impl Backups {
         } else if self.context.progress.borrow().index.is_none() {
             return Err(Error::refused("this node has applied nothing: it has nothing to back up"));
         }
-        let broken = |error| self.context.broken(ACTION, &error);
-        let frozen = self.context.replica.freeze().await.map_err(broken)?;
-        let source = aside(|| Source::open(frozen)).map_err(broken)?;
-        let (revision, removed_through) = (source.revision(), source.removed_through().map_err(broken)?);
+        let frozen =
+            self.context.replica.freeze().await.map_err(|error| self.context.broken(ACTION, &error))?;
+        let failed = |error| failure(&self.context, &BackupError::Store(error));
+        let source = aside(|| Source::open(frozen)).map_err(failed)?;
+        let (revision, removed_through) = (source.revision(), source.removed_through().map_err(failed)?);
         self.projections.projected(proofs::ABOUT.name, revision, deadline).await?;
         let (removed, root) =
             self.tree.with_tree(|tree| Ok((tree.edge(removed_through)?, tree.root(revision)?)))?;
@@ -130,6 +132,17 @@ impl Backups {
     }
 }
 
+/// The copy shares its files with the live store, so corruption is a fault. A lack of space or descriptors for the copy
+/// is not: all nodes back up at about the same time, and must not stop together.
+fn failure(context: &Context, error: &BackupError) -> Error {
+    match error {
+        BackupError::Store(error) if !error.is_corruption() => {
+            Error::unavailable(format!("{ACTION}: {error}"))
+        }
+        _ => context.broken(ACTION, error),
+    }
+}
+
 /// `None` is the end. A channel that closes without it has lost its producer.
 type Piece = Result<Option<Bytes>, Error>;
 
@@ -142,7 +155,7 @@ async fn produce(
     while let Some(frame) = aside(|| writer.next()) {
         let mut frame = match frame {
             Ok(frame) => Bytes::from(frame),
-            Err(error) => return Some(Err(context.broken(ACTION, &error))),
+            Err(error) => return Some(Err(failure(context, &error))),
         };
         while !frame.is_empty() {
             let chunk = frame.split_to(frame.len().min(CHUNK_BYTES));

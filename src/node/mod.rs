@@ -456,10 +456,6 @@ impl Node {
         self.epochs().get().has_state
     }
 
-    pub(crate) fn is_leader(&self) -> bool {
-        self.context.raft.is_leader()
-    }
-
     /// The log time of the last entry that it has applied.
     pub(crate) fn log_time(&self) -> LogTime {
         self.context.progress.borrow().time

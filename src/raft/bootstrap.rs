@@ -4,6 +4,7 @@
 //! log, so a node that is added later gets a snapshot, and never replays the new log onto an empty state.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -112,9 +113,16 @@ pub(crate) struct Stopped {
     pub replica: Arc<Replica>,
 }
 
+/// The newest that a node knows.
+pub(crate) struct Survey {
+    pub members: BTreeMap<NodeId, Member>,
+    pub voters: BTreeSet<NodeId>,
+    pub time: LogTime,
+}
+
 impl Stopped {
-    /// The newest members and the latest log time, whether applied or only in the log.
-    pub(crate) async fn survey(&self) -> io::Result<(BTreeMap<NodeId, Member>, LogTime)> {
+    /// Reads the state and the entries that are not applied yet.
+    pub(crate) async fn survey(&self) -> io::Result<Survey> {
         let mut membership = decode_position(self.replica.position())?.last_membership.membership().clone();
         let mut last_batch = None;
         self.visit_unapplied(|entry| {
@@ -130,7 +138,8 @@ impl Stopped {
         if let Some(last) = last_batch {
             time = time.max(batch::Reader::open(&batch::unpack(&last.0)?, None)?.part().stamp.time);
         }
-        Ok((membership.nodes().map(|(id, member)| (*id, member.clone())).collect(), time))
+        let members = membership.nodes().map(|(id, member)| (*id, member.clone())).collect();
+        Ok(Survey { members, voters: membership.voter_ids().collect(), time })
     }
 
     /// The indexes of the log that are not applied.

@@ -28,10 +28,9 @@ pub(super) fn refusal(suffix: &str, epochs: &Epochs, me: u64, from: &str) -> Opt
     }
     let (ours, our_id) = (epochs.lineage.unwrap_or_default(), epoch_id(epochs));
     if epoch != ours.epoch {
-        let old = if epoch < ours.epoch { from.to_owned() } else { me.to_string() };
         return Some(format!(
-            "node {from} is in epoch {epoch} and node {me} in epoch {}: the cluster was restored or recovered without \
-             node {old}; stop it, and add it anew with an empty data directory",
+            "node {from} is in epoch {epoch} and node {me} in epoch {}: one of them is left over from before a restore \
+             or a recovery; stop that one, and add a node with a new id and an empty data directory",
             ours.epoch
         ));
     }
@@ -77,8 +76,8 @@ mod tests {
             assert_eq!(refused(caller, callee), None);
         }
         assert_eq!(refused(&begun, &Epochs::default()), None, "an empty node joins any");
-        assert!(refused(&original, &begun).is_some_and(|why| why.contains("without node 2")));
-        assert!(refused(&pending, &original).is_some_and(|why| why.contains("without node 1")));
+        assert!(refused(&original, &begun).is_some_and(|why| why.contains("node 2 is in epoch 0")));
+        assert!(refused(&pending, &original).is_some_and(|why| why.contains("node 1 in epoch 0")));
         for other in [restored(8, None), restored(7, Some(101))] {
             assert!(refused(&other, &begun).is_some_and(|why| why.contains("different restores")));
         }

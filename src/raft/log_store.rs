@@ -111,6 +111,11 @@ impl Log {
         self.shared().last.map(|last| last.index)
     }
 
+    /// The term and the index of its last entry.
+    pub(crate) fn last_position(&self) -> (u64, u64) {
+        self.shared().last.map_or((0, 0), |last| (last.leader_id.term, last.index))
+    }
+
     /// Fails unless the log takes over where a state that has `applied` so much ends. Entries are purged only after
     /// the state has them durably, so a gap is a state that went back, as after the loss of its manifest's tail.
     pub(super) fn check_follows(&self, applied: Option<u64>) -> Result<(), String> {

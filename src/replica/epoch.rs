@@ -15,6 +15,7 @@ use super::entry::EntryId;
 use super::recent_events::Fresh;
 use super::recovery::AppliedState;
 use crate::codec::Corrupt;
+use crate::codec::batch::epoch_clock;
 use crate::codec::event;
 use crate::codec::keys;
 use crate::ledger::Revision;
@@ -76,14 +77,21 @@ impl Replica {
     }
 }
 
-/// Begins the epoch if it is pending, at the log time of the state, and adds its event to `batch`.
-pub(super) fn start_pending(current: &mut AppliedState, batch: &mut Batch) -> Result<Option<Fresh>, Corrupt> {
+/// Begins the epoch if it is pending, with the entry whose payload this is, and adds its event to `batch`.
+pub(super) fn start_pending(
+    current: &mut AppliedState,
+    payload: &[u8],
+    batch: &mut Batch,
+) -> Result<Option<Fresh>, Corrupt> {
     let Some(lineage) = current.lineage.filter(|lineage| lineage.epoch > current.state.epoch_count()) else {
         return Ok(None);
     };
     let start = lineage.start.ok_or_else(|| Corrupt::new("the lineage", "it has no place in the log"))?;
     let EntryId { term, index, .. } = EntryId::decode(start)?;
-    let started = current.state.start_epoch(current.time, event::decode_epoch_cause(lineage.cause)?);
+    let clock_ms = epoch_clock(payload)?
+        .ok_or_else(|| Corrupt::new("the first entry of an epoch", "it has no clock"))?;
+    let started =
+        current.state.start_epoch(current.time, clock_ms, event::decode_epoch_cause(lineage.cause)?);
     let (first, no_commands) = (started.revision, [[0u8; 0]; 0]);
     let block =
         Bytes::from(event::write_entry(&[started], &[], &no_commands, event::Position { term, index }));

@@ -21,7 +21,8 @@ pub(crate) struct Frozen {
     pub version: Version,
     /// How many restores and recoveries led to it.
     pub epoch: u64,
-    pub snapshot: Arc<dyn Snapshot>,
+    /// A failure to copy leaves the live store whole.
+    pub snapshot: Result<Arc<dyn Snapshot>, StoreError>,
 }
 
 impl Replica {
@@ -50,6 +51,6 @@ impl Replica {
         let state = &current.state;
         let (revision, version, epoch) = (state.revision(), state.version(), state.epoch_count());
         drop(current);
-        Ok(Some(Frozen { revision, version, epoch, snapshot: self.store.snapshot()? }))
+        Ok(Some(Frozen { revision, version, epoch, snapshot: self.store.snapshot() }))
     }
 }

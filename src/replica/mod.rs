@@ -399,7 +399,7 @@ impl Replica {
         if let EntryBody::Membership(membership) = body {
             current.position.membership = Some(membership);
         }
-        if let Some(reader) = reader {
+        if let Some((reader, payload)) = reader.zip(payload.as_deref()) {
             let mut stamp = reader.part().stamp;
             #[cfg(feature = "planted-bugs")]
             if planted(Bug::ExpiryByLocalClock) {
@@ -408,7 +408,7 @@ impl Replica {
             // Also over entries that lead to no event.
             current.time = current.time.max(stamp.time);
             stamp.time = current.time;
-            started = epoch::start_pending(&mut current, &mut batch)?;
+            started = epoch::start_pending(&mut current, payload, &mut batch)?;
             let first = current.state.revision() + 1;
             let position = event::Position { term: id.term, index: id.index };
             // A part of it may have been decided then, of which no event is stored: no row of that must be.

@@ -22,8 +22,8 @@ const LOOK: Duration = Duration::from_secs(10);
 /// How long a node may wait for a quorum and for its event tree.
 const START: Duration = Duration::from_secs(60);
 
-/// The leader lets the followers go first, by a tenth of the interval and at most this.
-const LEADER_DELAY_MS: u64 = 60_000;
+/// The longest time between the turns of two nodes.
+const TURN_MS: u64 = 60_000;
 
 pub(super) async fn run(node: Arc<Node>, clock: Arc<dyn Clock>, settings: BackupSettings) {
     let interval = settings.interval_ms;
@@ -31,7 +31,7 @@ pub(super) async fn run(node: Arc<Node>, clock: Arc<dyn Clock>, settings: Backup
     loop {
         let now = clock.now_ms();
         let due = now - now % interval;
-        let delay = if node.is_leader() { (interval / 10).min(LEADER_DELAY_MS) } else { 0 };
+        let delay = turn(&node, interval);
         // There is nothing to back up before the cluster is formed.
         if done != Some(due) && now >= due + delay && node.has_state() {
             match back_up(&node, &settings, due).await {
@@ -49,6 +49,14 @@ pub(super) async fn run(node: Arc<Node>, clock: Arc<dyn Clock>, settings: Backup
         let next = if now < due + delay { due + delay } else { due + interval };
         sleep(LOOK.min(Duration::from_millis(next.saturating_sub(clock.now_ms())))).await;
     }
+}
+
+/// How long after the due time this node goes: by its id, the leader last, and all in the first half of the interval.
+fn turn(node: &Node, interval_ms: u64) -> u64 {
+    let listed = node.list_members();
+    let place = |id| (id == listed.leader_id, id);
+    let before = listed.members.iter().filter(|member| place(member.node_id) < place(node.id())).count();
+    before as u64 * (interval_ms / 2 / listed.members.len().max(1) as u64).min(TURN_MS)
 }
 
 async fn back_up(node: &Node, settings: &BackupSettings, due: LogTime) -> Result<(), DestinationError> {

@@ -130,7 +130,9 @@ pub async fn run_with(
 
     let Opened { log, state, medium } = parts.store.open()?;
     if let Some(verb) = raft::bootstrap::unfinished(&*log)? {
-        let problem = format!("`{verb}` was interrupted on it; run that again");
+        let problem = format!(
+            "`{verb}` was interrupted on it; repeat that (a restore needs the directory emptied first)"
+        );
         return Err(StoreError::new("open the data directory", problem).into());
     }
     let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };

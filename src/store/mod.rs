@@ -31,6 +31,9 @@ const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
 pub(crate) const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
     or `quorate backup restore`; see docs/operations.md";
 
+/// What every report of corruption says.
+const DAMAGED: &str = "is damaged";
+
 /// A future that a store completes when the disk is done.
 pub type StoreFuture<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;
 
@@ -55,6 +58,11 @@ impl StoreError {
     /// A failure of `action`, explained by `problem`.
     pub fn new(action: &'static str, problem: impl fmt::Display) -> Self {
         Self { action, problem: problem.to_string().into() }
+    }
+
+    /// Whether stored data is corrupt, as against the system lacking space or descriptors.
+    pub(crate) fn is_corruption(&self) -> bool {
+        self.problem.contains(DAMAGED)
     }
 }
 

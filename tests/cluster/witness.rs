@@ -66,8 +66,8 @@ impl Witness {
             }
         }
         let applied = match first.body {
-            Some(Body::EpochStarted(_)) => {
-                let events = vec![self.state.start_epoch(stamp.time, EpochCause::Recovery)];
+            Some(Body::EpochStarted(v1::EpochStarted { epoch_id, .. })) => {
+                let events = vec![self.state.start_epoch(stamp.time, epoch_id, EpochCause::Recovery)];
                 ledger::Applied { events, outcomes: Vec::new() }
             }
             _ => ledger::apply(&mut self.state, stamp, &requests),

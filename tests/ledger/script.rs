@@ -95,7 +95,7 @@ impl goldenscript::Runner for Script {
             }
             "restore" | "recover" => {
                 let cause = if name == "restore" { EpochCause::Restore } else { EpochCause::Recovery };
-                let events = vec![self.state.start_epoch(self.time, cause)];
+                let events = vec![self.state.start_epoch(self.time, self.time, cause)];
                 self.show(&[], apply::Applied { outcomes: Vec::new(), events })
             }
             "restart" => {

@@ -210,7 +210,7 @@ impl Pair {
         let stamp = Stamp { time: self.leader_ms, refused };
         if entry.restored {
             self.model.start_epoch(stamp.time);
-            let events = vec![self.ledger.start_epoch(stamp.time, EpochCause::Restore)];
+            let events = vec![self.ledger.start_epoch(stamp.time, stamp.time, EpochCause::Restore)];
             self.compare(&[], &[], Applied { outcomes: Vec::new(), events })?;
         }
         self.model.begin(stamp.time, entry.refused);

@@ -85,7 +85,8 @@ impl Model {
         if world.version < 13 {
             self.ids.upgrade(UpgradeCluster::to(13).expect("a version"), world);
         }
-        (world.epoch_id, world.version) = (world.now.max(world.epoch_id + 1), 13);
+        let mirrored = (2 * world.epoch_id).saturating_sub(time_ms);
+        (world.epoch_id, world.version) = (time_ms.max(mirrored).max(world.epoch_id + 1), 13);
         let before = world.counters();
         world.happen(Happened::new("EpochStarted"), &[], &before);
     }

@@ -29,6 +29,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
         revision: state.revision(),
         compacted_at: state.compacted_at(),
         version: state.version(),
+        epoch_id: state.epoch().id,
         time: state.time(),
         ..World::default()
     };

@@ -129,6 +129,7 @@ impl ClusterStatus {
             }
         }
         let id = self.context.id;
+        let last_log = self.context.raft.data_metrics().borrow_watched().last_log;
         let report = self.clock.report().await;
         let of_time = report.and_then(|report| report.problem(&self.context.state()));
         let (unsettled, link_problems) = (self.addresses.problem(), self.addresses.link_problems());
@@ -147,6 +148,7 @@ impl ClusterStatus {
             term: metrics.current_term,
             leader_id: metrics.current_leader.unwrap_or(0),
             last_log_index: metrics.last_log_index.unwrap_or(0),
+            last_log_term: last_log.map_or(0, |last| last.leader_id.term),
             applied_index: index(&metrics.last_applied),
             snapshot_index: index(&metrics.snapshot),
             purged_index: index(&metrics.purged),

@@ -276,7 +276,10 @@ impl WritePath {
         let newest_id_ms = requests.iter().map(|asked| asked.prepared.request.id.time_ms()).max();
         let stamp =
             self.clock.stamp(newest_id_ms.unwrap_or(0)).await.ok_or_else(|| self.context.no_leader())?;
-        let payload = batch::join(&stamp, requests.iter().map(|asked| asked.prepared.bytes.as_slice()));
+        let mut payload = batch::join(&stamp, requests.iter().map(|asked| asked.prepared.bytes.as_slice()));
+        if self.context.replica.epochs().get().is_pending() {
+            batch::add_epoch_clock(&mut payload, self.context.clock_ms());
+        }
         let payload = Payload(aside_if(payload.len() > LONG_TO_PACK, || batch::pack(payload)));
         // Whether an entry without an answer will be committed is not known: asking again will tell.
         let error = match timeout(ATTEMPT, self.context.raft.client_write(payload)).await {

@@ -9,6 +9,7 @@ use std::path::Path;
 use rocksdb::ErrorKind;
 
 use super::background::LOG;
+use crate::store::DAMAGED;
 use crate::store::StoreError;
 use crate::store::WITHOUT_QUORUM;
 
@@ -65,7 +66,7 @@ pub(super) fn background(path: &Path, count: u64, reason: Option<&str>) -> Strin
 
 /// What is at `path` is not what was written.
 pub(super) fn damaged(path: &Path, error: impl fmt::Display) -> String {
-    format!("{} is damaged: this node must be replaced ({error}); {WITHOUT_QUORUM}", path.display())
+    format!("{} {DAMAGED}: this node must be replaced ({error}); {WITHOUT_QUORUM}", path.display())
 }
 
 fn system(path: &Path, error: &str) -> String {

@@ -13,7 +13,7 @@ async fn a_survivor_keeps_all_that_it_received_and_the_old_members_are_refused()
     shell.failure(&format!("{recover} --yes"), 1, &["another process is using"]).await;
     cluster.converge().await;
     cluster.nodes[survivor].kill();
-    shell.failure(&format!("{recover} --yes"), 1, &["has a quorum"]).await;
+    shell.failure(&format!("{recover} --yes"), 1, &["are a quorum"]).await;
     cluster.start_node(survivor);
     cluster.converge().await;
 
@@ -22,7 +22,12 @@ async fn a_survivor_keeps_all_that_it_received_and_the_old_members_are_refused()
     let hold = reserve(&shell, 16).await;
     cluster.nodes[survivor].kill();
     cluster.nodes[leader].kill();
-    shell.failure(&recover, 2, &["may be lost", "does not answer", "nothing was changed", "--yes"]).await;
+    cluster.start_node(survivor);
+    cluster.nodes[survivor].told().await;
+    let worse = format!("recover --yes --config {}", text(&cluster.nodes[lagging].config));
+    shell.failure(&worse, 1, &["recover that one"]).await;
+    cluster.nodes[survivor].kill();
+    shell.failure(&recover, 2, &["may be lost", "does not answer", "not recovered", "--yes"]).await;
     let recovered = shell.run(&format!("{recover} --yes")).await;
     assert!(recovered.stdout.contains("at revision 4") && recovered.code == Some(0), "{recovered:?}");
     cluster.start_node(survivor);
@@ -33,7 +38,7 @@ async fn a_survivor_keeps_all_that_it_received_and_the_old_members_are_refused()
     cluster.start_node(lagging);
     eventually("the old member is told why it is refused", async || {
         let nodes = cluster.nodes[lagging].client().status(false, false).await.ok()?.nodes;
-        nodes[survivor].problem.contains("restored or recovered without node").then_some(())
+        nodes[survivor].problem.contains("left over from before a restore").then_some(())
     })
     .await;
     let old = cluster.nodes[lagging].member();
@@ -42,6 +47,22 @@ async fn a_survivor_keeps_all_that_it_received_and_the_old_members_are_refused()
     cluster.nodes[lagging].kill();
     shell.answer(&format!("release {hold}")).await;
     audit(&shell).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_majority_that_has_no_leader_yet_is_not_gone() {
+    let mut cluster = Cluster::of_three().await;
+    cluster.converge().await;
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    let members: Vec<_> = cluster.nodes.iter().map(Node::member).collect();
+    let raft = "election_timeout_min_ms = 50000\nelection_timeout_max_ms = 60000";
+    for node in &mut cluster.nodes[1..] {
+        node.write_config(&cluster.name, &members, &Settings { raft, ..Settings::default() });
+        node.start();
+        node.told().await;
+    }
+    let recover = format!("recover --yes --config {}", text(&cluster.nodes[0].config));
+    Shell::new(&cluster).failure(&recover, 1, &["are a quorum"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -129,6 +129,7 @@ async fn a_restore_rolls_forward_to_a_revision_or_a_time() {
     let time = listed.split_whitespace().find(|word| word.ends_with('Z')).expect("a time").to_owned();
     shell.answer(&format!("events export -o {all}")).await;
     shell.answer(&format!("events export --from 5 --form protobuf -o {late}")).await;
+    shell.answer(&format!("events export --to 4 -o {other}")).await;
 
     drop(renew(&mut cluster, &[11]));
     let restore = format!("backup restore {backup} --config {}", text(&cluster.nodes[0].config));
@@ -138,6 +139,7 @@ async fn a_restore_rolls_forward_to_a_revision_or_a_time() {
         (format!("{all} --to-time 2020-01-01T00:00:00Z"), "restore an older backup"),
         (format!("{all} --to-revision 8"), "ends at event 7"),
         (late.clone(), "needs it from 4"),
+        (format!("{other} --to-time {time}"), "say --to-revision 4"),
         (backup.clone(), "no export of events"),
     ] {
         shell.failure(&format!("{restore} --events {words}"), 1, &[says]).await;

@@ -7,6 +7,7 @@ use std::fs;
 use super::*;
 use crate::harness::Directory;
 use crate::harness::Process;
+use crate::wal::Image;
 
 struct Runbook {
     /// The blocks that were not run yet, by symptom.
@@ -81,7 +82,7 @@ async fn every_command_of_the_runbook_does_what_it_says() {
     cluster.nodes.truncate(1);
     assert!(book.run("There is no leader", &cluster, &[]).await.contains("unreachable"));
     let symptom = "A majority is gone for good";
-    book.run(symptom, &cluster, &[]).await;
+    book.run(symptom, &cluster, &[("SURVIVOR", &cluster.nodes[0].client_address())]).await;
     cluster.nodes[0].stop("TERM").await;
     book.run(symptom, &cluster, &[("CONFIG", text(&cluster.nodes[0].config))]).await;
     cluster.start_node(0);
@@ -108,6 +109,19 @@ async fn every_command_of_the_runbook_does_what_it_says() {
             .await
             .contains("began epoch 1")
     );
+
+    cluster.nodes[0].stop("TERM").await;
+    let copy = Image::of(&cluster.nodes[0].data_dir);
+    cluster.start_node(0);
+    let lost = reserve(&Shell::new(&cluster), 2).await;
+    cluster.nodes[0].kill();
+    copy.restore();
+    book.run("Data directories went back in time", &cluster, &[("CONFIG", text(&cluster.nodes[0].config))])
+        .await;
+    cluster.start_node(0);
+    let shell = Shell::new(&cluster);
+    reserve(&shell, 4).await;
+    shell.failure(&format!("release {lost}"), 1, &["no hold"]).await;
 
     book.blocks.retain(|_, blocks| !blocks.is_empty());
     assert!(book.blocks.is_empty(), "never run: {:?}", book.blocks);

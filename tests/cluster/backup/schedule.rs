@@ -121,6 +121,10 @@ async fn a_bucket_keeps_the_newest_backups() {
     fails_to_back_up(node).await;
     assert!(!node.log().contains("mistaken"));
     node.under = with_secret("secret").to_vec();
+    node.under[1].push('\n');
+    schedule(node, &section).await;
+    fails_to_back_up(node).await;
+    node.under = with_secret("secret").to_vec();
     schedule(node, &section).await;
     backs_up(node, 4).await;
 
