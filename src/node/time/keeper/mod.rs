@@ -18,12 +18,6 @@ const LARGEST_DRIFT: u128 = 1_000;
 /// How far from the expected log time a clock is still plausible. It covers a restart, which no monotonic clock counts.
 const PLAUSIBLE_MS: u64 = 5 * 60_000;
 
-/// A quorum that is ahead of the count is followed once it has agreed for so long, …
-const SETTLED: Duration = Duration::from_secs(10);
-
-/// … in polls that are at most so far apart.
-const LONGEST_POLL_GAP: Duration = Duration::from_secs(3);
-
 /// Judges what time it is while this node leads.
 #[derive(Debug)]
 pub(super) struct Timekeeper {
@@ -44,15 +38,8 @@ struct TermClock {
     earliest: Option<Line>,
     log: Slew,
     refusal: Refusal,
-    quorum_ahead: Option<Agreement>,
-}
-
-/// A time on which a quorum has agreed in consecutive polls.
-#[derive(Debug, Clone, Copy)]
-struct Agreement {
-    /// Since the first of them.
-    time: Line,
-    last_poll: Duration,
+    /// The own clock when the term began, counted on: no later step moves it.
+    unstepped: Line,
 }
 
 /// What is to be said of the own clock.
@@ -136,7 +123,7 @@ impl Timekeeper {
             earliest: (last > 0).then(|| Line::new(last.min(middle), moment)),
             log: Slew::new(last.max(middle), moment),
             refusal: Refusal::None,
-            quorum_ahead: None,
+            unstepped: Line::new(own, moment),
         });
         middle
     }
@@ -149,7 +136,6 @@ impl Timekeeper {
         voters: usize,
     ) -> Option<LogTime> {
         let (bound, reign) = (self.bound, self.reign.as_mut()?);
-        let before = reign.quorum_ahead.take();
         clocks.sort_unstable();
         let quorum =
             clocks.windows(voters / 2 + 1).find(|quorum| quorum[quorum.len() - 1] - quorum[0] <= bound)?;
@@ -158,14 +144,8 @@ impl Timekeeper {
             return None;
         }
         let day = if agreed > count {
-            let goes_on = |before: &Agreement| {
-                moment.saturating_sub(before.last_poll) <= LONGEST_POLL_GAP
-                    && before.time.at(moment).abs_diff(agreed) <= bound
-            };
-            let time = before.filter(goes_on).map_or(Line::new(agreed, moment), |before| before.time);
-            reign.quorum_ahead = Some(Agreement { time, last_poll: moment });
-            if voters > 1 && time.elapsed(moment) >= SETTLED {
-                // The next election would believe it too.
+            if voters > 1 && reign.unstepped.at(moment).abs_diff(agreed) <= bound {
+                // The others have come round to a clock that never stepped, so no faulty time server has moved all.
                 agreed
             } else {
                 // It may be a glitch, or has no witness: making up for slewing ends nothing before its time.

@@ -231,7 +231,7 @@ fn a_sole_voter_follows_a_step_back_only_if_it_undoes_a_jump() {
 }
 
 #[test]
-fn a_quorum_that_steps_ahead_at_first_makes_up_for_slewing_and_no_more() {
+fn a_quorum_that_steps_ahead_makes_up_for_slewing_and_no_more() {
     assert_eq!(leader().reconsider(at(0), &mut [NOW + HOUR; 3], 3), None);
     for (clocks, day) in [(NOW + HOUR, NOW + HOUR), (NOW + 9 * HOUR, NOW + HOUR)] {
         let mut keeper = Timekeeper::new(BOUND);
@@ -251,25 +251,21 @@ fn follows_at(keeper: &mut Timekeeper, voters: usize, seconds: Range<u64>, ahead
 }
 
 #[test]
-fn a_quorum_that_was_behind_is_followed_some_seconds_after_its_correction() {
+fn a_quorum_that_was_behind_is_followed_once_it_agrees_with_the_outvoted_clock() {
     let right = NOW + 5 * HOUR;
     let mut keeper = Timekeeper::new(BOUND);
     keeper.begin(1, at(0), 0, right, &[NOW, NOW]);
     assert_eq!(keeper.read(at(0), 0, right).news, Some(News::Refused));
-    assert_eq!(follows_at(&mut keeper, 3, 1..60, 5 * HOUR), Some(11));
-    let time = right + 11_000;
-    assert_eq!(keeper.read(at(11_000), NOW, time), Reading { time, day: time, news: Some(News::Followed) });
+    assert_eq!(follows_at(&mut keeper, 3, 1..60, 5 * HOUR), Some(1));
+    let time = right + 1_000;
+    assert_eq!(keeper.read(at(1_000), NOW, time), Reading { time, day: time, news: Some(News::Followed) });
 }
 
 #[test]
-fn a_step_ahead_is_not_followed_without_a_witness_or_unless_it_lasts() {
-    assert_eq!(follows_at(&mut leader(), 1, 0..60, HOUR), None);
-    let mut keeper = leader();
-    assert_eq!(follows_at(&mut keeper, 3, 0..9, HOUR), None);
-    assert_eq!(follows_at(&mut keeper, 3, 9..18, 2 * HOUR), None, "another time");
-    assert_eq!(follows_at(&mut keeper, 3, 30..39, 2 * HOUR), None, "nobody was polled between");
-    assert_eq!(keeper.reconsider(at(39_000), &mut [NOW, NOW + HOUR], 3), None);
-    assert_eq!(follows_at(&mut keeper, 3, 40..60, 2 * HOUR), Some(50), "no quorum agreed between");
+fn a_step_ahead_of_all_clocks_is_not_followed_however_long_it_lasts() {
+    for voters in [1, 3] {
+        assert_eq!(follows_at(&mut leader(), voters, 0..60, HOUR), None);
+    }
 }
 
 #[test]
