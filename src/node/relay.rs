@@ -105,9 +105,9 @@ impl relay_server::Relay for RelayService {
 
     async fn identify(
         &self,
-        _: Request<peer::IdentifyRequest>,
+        request: Request<peer::IdentifyRequest>,
     ) -> Result<Response<peer::IdentifyReply>, Status> {
-        Ok(Response::new(self.0.membership.addresses.identify()))
+        self.0.membership.addresses.identify(request.into_inner()).map(Response::new)
     }
 
     async fn greet(

@@ -4,6 +4,7 @@
 //! can: only one process answers there. `node::membership::addresses` decides; `peers` and `fence` enforce.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
 use std::sync::OnceLock;
@@ -42,6 +43,19 @@ pub(crate) struct Route {
     pub incarnation: Incarnation,
 }
 
+/// Keeps a process out of Raft wherever it is admitted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Hold {
+    #[default]
+    None,
+    /// It has not begun to greet.
+    Starting,
+    /// The others may yet tell it of moves that it has missed.
+    Until(Instant),
+    /// It has to stop.
+    ForGood,
+}
+
 pub(crate) struct AddressBook {
     me: NodeId,
     engine: OnceLock<(Incarnation, WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>)>,
@@ -51,7 +65,10 @@ pub(crate) struct AddressBook {
 #[derive(Default)]
 struct Entries {
     standing: Standing,
+    hold: Hold,
     was_home: bool,
+    /// Every peer address that this process has moved to.
+    moved_to: BTreeSet<String>,
     routes: BTreeMap<NodeId, Route>,
     /// The last Raft call that was accepted from each member.
     heard: BTreeMap<NodeId, (Incarnation, Instant)>,
@@ -66,7 +83,8 @@ impl AddressBook {
     /// Follows the membership of this engine. The process waits from now on, until it is admitted.
     pub(crate) fn attach(&self, raft: &Raft, incarnation: Incarnation) {
         self.engine.get_or_init(|| (incarnation, raft.server_metrics()));
-        self.entries().standing = Standing::Waiting;
+        let mut entries = self.entries();
+        (entries.standing, entries.hold) = (Standing::Waiting, Hold::Starting);
     }
 
     fn entries(&self) -> MutexGuard<'_, Entries> {
@@ -88,6 +106,40 @@ impl AddressBook {
 
     pub(crate) fn is_waiting(&self) -> bool {
         self.entries().standing == Standing::Waiting
+    }
+
+    /// Whether this process may send and answer Raft calls now.
+    pub(crate) fn may_act(&self) -> bool {
+        !self.is_waiting() && !self.is_held()
+    }
+
+    pub(crate) fn is_held(&self) -> bool {
+        match self.entries().hold {
+            Hold::None => false,
+            Hold::Until(end) => Instant::now() < end,
+            Hold::Starting | Hold::ForGood => true,
+        }
+    }
+
+    /// Sets when the hold that began with [`Self::attach`] ends; `None` ends it now.
+    pub(crate) fn hold_until(&self, end: Option<Instant>) {
+        let mut entries = self.entries();
+        if entries.hold != Hold::ForGood {
+            entries.hold = end.map_or(Hold::None, Hold::Until);
+        }
+    }
+
+    /// This process never acts as the member again.
+    pub(crate) fn retire(&self) {
+        self.entries().hold = Hold::ForGood;
+    }
+
+    pub(crate) fn is_retired(&self) -> bool {
+        self.entries().hold == Hold::ForGood
+    }
+
+    pub(crate) fn moved_to(&self) -> BTreeSet<String> {
+        self.entries().moved_to.clone()
     }
 
     /// Whether the address in the membership has ever reached this process.
@@ -112,7 +164,9 @@ impl AddressBook {
     }
 
     pub(crate) fn admit_at(&self, member: Member) {
-        self.entries().standing = Standing::Moved(member);
+        let mut entries = self.entries();
+        entries.moved_to.insert(member.peer_address.clone());
+        entries.standing = Standing::Moved(member);
     }
 
     /// A call to this address has arrived here. `None` is from a release that dials only what the membership says.
@@ -141,6 +195,16 @@ impl AddressBook {
             entries.routes.insert(id, route);
         }
         is_current
+    }
+
+    /// Follows a committed move that this node's log lacks, and so fences whatever runs at the old address. A route
+    /// to a third address stays: it may be a later move.
+    pub(crate) fn follow_move(&self, id: NodeId, from: &str, to: &str) {
+        let mut entries = self.entries();
+        if entries.routes.get(&id).is_none_or(|route| route.address == from) {
+            // No process has been seen there yet.
+            entries.routes.insert(id, Route { address: to.to_owned(), incarnation: 0 });
+        }
     }
 
     /// Accepts a Raft call from a process that says where it is, or returns the address at which the member is known.

@@ -60,7 +60,7 @@ impl Interceptor for Fence {
         if !self.is_raft {
             return Ok(request);
         }
-        if book.is_waiting() {
+        if !book.may_act() {
             return Err(waiting(me));
         }
         if let Some(text) = said(CALLER) {

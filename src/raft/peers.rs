@@ -120,7 +120,7 @@ impl Peers {
 
     /// The connection to a node for a purpose. It connects with the first call.
     pub fn channel(&self, to: NodeId, member: &Member, purpose: Purpose) -> Result<PeerChannel, Status> {
-        if purpose != Purpose::Relay && self.book.is_waiting() {
+        if purpose != Purpose::Relay && !self.book.may_act() {
             return Err(fence::waiting(self.me));
         }
         let address = &self.book.address_of(to, member);

@@ -199,9 +199,81 @@ async fn a_copy_never_acts_beside_the_member_nor_the_original_after_its_successo
     cluster.nodes[at].kill();
     let said = original.fails().await;
     assert!(said.code == Some(1) && said.stderr.contains("has moved to"), "{said:?}");
+    // It cannot know that it is not the only directory.
+    let advice = format!("start it at {}", cluster.nodes[at].member().peer_address);
+    assert!(said.stderr.contains(&advice) && !said.stderr.contains("delete"), "{said:?}");
     cluster.start_node(at);
     still_serves(&cluster, &history).await;
     recorded(&cluster, &members(&cluster)).await;
+}
+
+/// Nodes 1 and 3 move and grant 16 of 20 while node 2 is down. Then node 3's old directory is started, and node 2.
+async fn a_stale_directory_meets_a_node_that_missed_the_move(is_first_up: bool, knows_addresses: bool) {
+    let (mut cluster, history) = (Cluster::of_three().await, History::default());
+    for command in [create_scope("acme"), set_quota("acme", "memory_gb", 20)] {
+        history.granted(&cluster.client(0), command).await;
+    }
+    cluster.converge().await;
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    let directory = Directory::new();
+    let successor = copy_of(&cluster, 2, &directory);
+    let mut stale = std::mem::replace(&mut cluster.nodes[2], successor);
+    cluster.nodes[0].change_ports();
+    let members = members(&cluster);
+    for at in (0..3).filter(|at| *at != 1 || knows_addresses) {
+        cluster.nodes[at].write_config(&cluster.name, &members, &cluster.settings);
+    }
+    [0, 2].into_iter().for_each(|at| cluster.start_node(at));
+    recorded(&cluster, &members).await;
+    history.granted(&cluster.client(0), reserve(vec![line("acme", "memory_gb", 16)])).await;
+    let granted = cluster.converge().await;
+
+    stale.start();
+    stale.told().await;
+    if !is_first_up {
+        cluster.nodes[0].kill();
+    }
+    cluster.start_node(1);
+    let ended = eventually("one of the two stops", async || {
+        assert!(cluster.nodes[2].ended().is_none(), "the member stopped: {}", cluster.nodes[2].log());
+        stale.ended()
+    })
+    .await;
+    assert!(ended.code() == Some(1) && stale.log().contains(&members[2].peer_address), "{}", stale.log());
+    assert_eq!(cluster.converge().await, granted);
+    recorded(&cluster, &members).await;
+    still_serves(&cluster, &history).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stale_directory_stops_when_only_its_successor_knows_of_the_move() {
+    a_stale_directory_meets_a_node_that_missed_the_move(false, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stale_directory_stops_when_a_returning_node_hears_of_the_move() {
+    a_stale_directory_meets_a_node_that_missed_the_move(true, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_grpc_server_at_the_old_peer_address_is_not_taken_for_the_member() {
+    for nodes in [1, 3] {
+        let (mut cluster, history) =
+            (Cluster::form(Settings { nodes, ..Settings::default() }).await, History::default());
+        cluster.converge().await;
+        // All at once, so that each also has to search past the others' old addresses.
+        for node in &mut cluster.nodes {
+            node.kill();
+            node.shift_ports();
+        }
+        let members = members(&cluster);
+        for node in &mut cluster.nodes {
+            node.write_config(&cluster.name, &members, &cluster.settings);
+            node.start();
+        }
+        recorded(&cluster, &members).await;
+        still_serves(&cluster, &history).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -296,6 +296,11 @@ impl Node {
         (self.client, self.peer) = (Port::find(), Port::find());
     }
 
+    /// The same, but its peer port becomes its client port.
+    pub fn shift_ports(&mut self) {
+        self.client = std::mem::replace(&mut self.peer, Port::find());
+    }
+
     /// What it is started as.
     pub fn program(&self) -> &Path {
         &self.seat.program

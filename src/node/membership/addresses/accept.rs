@@ -12,10 +12,11 @@ use super::Addresses;
 use super::probe::Found;
 use super::probe::duplicate;
 use super::probe::keys_agree;
+use super::succession::Credentials;
+use super::succession::log_id;
 use crate::proto::peer::v1 as peer;
 use crate::raft::Member;
 use crate::raft::NodeId;
-use crate::raft::address_book::Incarnation;
 use crate::raft::address_book::Route;
 use crate::raft::types::LogId;
 use crate::raft::types::StoredMembership;
@@ -29,7 +30,7 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Greeter {
     id: NodeId,
-    incarnation: Incarnation,
+    process: Credentials,
     /// As its own log has it.
     recorded: Member,
     admitted: Option<Member>,
@@ -42,17 +43,18 @@ impl TryFrom<peer::GreetRequest> for Greeter {
 
     fn try_from(request: peer::GreetRequest) -> Result<Self, Status> {
         let recorded = request.recorded.ok_or_else(|| Status::invalid_argument("recorded is missing"))?;
+        let process =
+            request.credentials.ok_or_else(|| Status::invalid_argument("credentials is missing"))?;
         let (id, recorded) = wire::decode_member(recorded);
         let addresses =
             |member| Member { verifier_key: recorded.verifier_key.clone(), ..wire::decode_member(member).1 };
         Ok(Self {
             id,
-            incarnation: request.incarnation,
+            process: process.try_into()?,
             admitted: request.admitted.map(addresses),
             claim: request.claim.map(addresses),
             recorded,
-            last_log_id: wire::decode_log_id(request.last_log_id)
-                .map_err(|corrupt| Status::invalid_argument(corrupt.to_string()))?,
+            last_log_id: log_id(request.last_log_id)?,
         })
     }
 }
@@ -67,16 +69,18 @@ enum Objection {
 impl Addresses {
     pub(in crate::node) async fn answer(
         &self,
-        request: peer::GreetRequest,
+        mut request: peer::GreetRequest,
     ) -> Result<peer::GreetReply, Status> {
+        self.take_membership(request.committed.take());
         let greeter = Greeter::try_from(request)?;
         let membership = self.membership();
-        let (problem, must_stop) = match self.verify(&greeter, &membership).await {
+        let (problem, must_stop) = match self.verify(&greeter, &self.or_newer(self.membership())).await {
             Ok(()) => (String::new(), false),
             Err(Objection::ForNow(problem)) => (problem, false),
             Err(Objection::Fatal(problem)) => (problem, true),
         };
-        let route = self.book().route(greeter.id).filter(|route| route.incarnation == greeter.incarnation);
+        let route =
+            self.book().route(greeter.id).filter(|route| route.incarnation == greeter.process.incarnation);
         let accepted_at = route.map(|route| route.address).unwrap_or_default();
         // What it merely reads in its own log, which may lag, is no move.
         let moved = greeter.admitted.filter(|at| *at != greeter.recorded && at.peer_address == accepted_at);
@@ -89,7 +93,7 @@ impl Addresses {
             problem,
             must_stop,
             has_moved: self.has_moved(),
-            committed: Some(wire::encode_stored_membership(&self.committed_membership())),
+            committed: Some(wire::encode_stored_membership(&self.newest_committed())),
             hints: self.hints(),
         })
     }
@@ -104,7 +108,7 @@ impl Addresses {
 
     /// Routes to the greeter, at the first address that it names and answers at.
     async fn verify(&self, greeter: &Greeter, membership: &StoredMembership) -> Result<(), Objection> {
-        let (me, &Greeter { id, incarnation, .. }) = (self.context.id, greeter);
+        let (me, id, incarnation) = (self.context.id, greeter.id, greeter.process.incarnation);
         let Some(recorded) = membership.get_node(&id) else {
             // A node that is still catching up knows no better.
             let is_informed = *membership.log_id() > greeter.last_log_id;
@@ -114,22 +118,38 @@ impl Addresses {
         if !keys_agree(&recorded.verifier_key, &greeter.recorded.verifier_key) {
             return Err(Objection::ForNow(format!("node {me} knows node {id} with other data than this")));
         }
+        // A membership that is not committed may have been replaced in a log that goes further.
+        let committed = self.newest_committed();
+        let binding = if greeter.last_log_id < *membership.log_id() { membership } else { &committed };
+        if let Some(problem) = self.left_behind(id, &greeter.process, binding).await {
+            return Err(Objection::Fatal(problem));
+        }
         let mut route = self.book().route(id);
         let current = route.as_ref().map_or(&recorded.peer_address, |route| &route.address).clone();
         let mut lost = None;
         if route.as_ref().is_none_or(|route| route.incarnation != incarnation) {
-            match self.probe(id, &recorded.verifier_key, &current).await {
-                Found::Nobody(why) => {
-                    check_not_superseded(greeter, recorded, *membership.log_id())?;
-                    lost = Some(self.unreachable(id, &current, &why));
-                }
+            match self.challenge(id, &recorded.verifier_key, &current, Some(&greeter.process)).await {
+                Found::Nobody(why) => lost = Some(self.unreachable(id, &current, &why)),
                 found if found.is_other_than(incarnation) => {
-                    return Err(Objection::Fatal(duplicate(id, &current)));
+                    return Err(self.object_to_duplicate(greeter, &found, &current));
                 }
                 _ => route = Some(self.reroute(greeter, route.as_ref(), &current)?),
             }
         }
         self.follow(greeter, route.as_ref(), &current, lost).await
+    }
+
+    /// Another process answers as the greeter's member. An older membership never stops a newer one.
+    fn object_to_duplicate(&self, greeter: &Greeter, found: &Found, address: &str) -> Objection {
+        let (me, id, newer) = (self.context.id, greeter.id, greeter.process.membership);
+        // An older release does not say what it has, so this node's own membership stands in.
+        if found.is_older_than(newer) || *found == Found::OlderRelease && *self.membership().log_id() < newer
+        {
+            return Objection::ForNow(format!(
+                "node {me} finds another process of node {id} at {address}, which may have older data"
+            ));
+        }
+        Objection::Fatal(duplicate(id, address))
     }
 
     /// Leaves the `current` address for one that the greeter prefers. `lost` says why it does not answer there.
@@ -140,7 +160,7 @@ impl Addresses {
         current: &str,
         mut lost: Option<Objection>,
     ) -> Result<(), Objection> {
-        let (me, &Greeter { id, incarnation, .. }) = (self.context.id, greeter);
+        let (me, id, incarnation) = (self.context.id, greeter.id, greeter.process.incarnation);
         let mut refused = None;
         for wanted in greeter.claim.iter().chain(&greeter.admitted).map(|member| &member.peer_address) {
             match (wanted == current, lost.is_some()) {
@@ -177,7 +197,7 @@ impl Addresses {
         expected: Option<&Route>,
         address: &str,
     ) -> Result<Route, Objection> {
-        let route = Route { address: address.to_owned(), incarnation: greeter.incarnation };
+        let route = Route { address: address.to_owned(), incarnation: greeter.process.incarnation };
         if self.book().reroute(greeter.id, expected, route.clone()) {
             // A process that has just started may not know where this node is either.
             self.wake.notify_one();
@@ -209,18 +229,4 @@ impl Addresses {
             Err(_) => tracing::debug!(node = id, "a move is not recorded yet"),
         }
     }
-}
-
-/// The data directory that a move has left behind must not come back, even while its successor is down: it lacks
-/// what that has voted for and acknowledged since.
-fn check_not_superseded(greeter: &Greeter, recorded: &Member, since: Option<LogId>) -> Result<(), Objection> {
-    let mut named = [&greeter.recorded].into_iter().chain(&greeter.claim).chain(&greeter.admitted);
-    if greeter.last_log_id >= since || named.any(|member| member.peer_address == recorded.peer_address) {
-        return Ok(());
-    }
-    Err(Objection::Fatal(format!(
-        "node {} has moved to {}, and this data directory is from before that; start the node there, and delete \
-         what it left behind; see docs/operations.md",
-        greeter.id, recorded.peer_address
-    )))
 }

@@ -2,23 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
-use std::error::Error as _;
 use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
 
-use futures_util::future::join;
 use futures_util::future::join_all;
-use openraft::async_runtime::watch::WatchReceiver as _;
+use futures_util::future::join3;
+use tokio::time::Instant;
 use tokio::time::timeout;
 use tonic::Code;
+use tonic::Status;
 
 use super::Addresses;
 use super::clearance::is_cleared;
-use super::probe::Found;
 use super::probe::duplicate;
-use super::probe::explain;
-use super::probe::keys_agree;
+use super::probe::is_key_of;
 use super::probe::other_data;
 use crate::proto::peer::v1 as peer;
 use crate::raft::Member;
@@ -29,8 +27,12 @@ use crate::raft::wire;
 /// Between two rounds of greetings.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// The same while there is no leader, or this node's move is not recorded.
+/// The same while there is no leader, a link has a problem, or this node's move is not recorded.
 const URGENT_PERIOD: Duration = Duration::from_millis(200);
+
+/// How long a process stays out of Raft at its start, unless every member answers sooner. A member that has moved
+/// meanwhile greets it twice in this time, so that it fences the old address before it votes.
+const STARTUP_HOLD: Duration = Duration::from_millis(500);
 
 /// Covers the probes that the other node makes before it answers.
 const GREET_TIMEOUT: Duration = Duration::from_secs(4);
@@ -46,6 +48,9 @@ pub(in crate::node) async fn run(addresses: Weak<Addresses>) {
         return;
     }
     drop(raft);
+    if let Some(addresses) = addresses.upgrade() {
+        addresses.book().hold_until(Some(Instant::now() + STARTUP_HOLD));
+    }
     while let Some(addresses) = addresses.upgrade() {
         addresses.round().await;
         let period = if addresses.is_urgent() { URGENT_PERIOD } else { PERIOD };
@@ -61,13 +66,16 @@ type Answer = Result<Option<peer::GreetReply>, String>;
 impl Addresses {
     fn is_urgent(&self) -> bool {
         let Some(recorded) = self.book().recorded(self.context.id) else { return false };
-        self.context.leader().is_none() || self.book().own() != Some(recorded)
+        self.context.leader().is_none()
+            || self.book().own() != Some(recorded)
+            || !self.state().links.is_empty()
     }
 
     async fn round(&self) {
         let (me, membership) = (self.context.id, self.membership());
         let Some(recorded) = membership.get_node(&me) else {
             self.book().admit_at_home();
+            self.book().hold_until(None);
             self.state().links.clear();
             return;
         };
@@ -75,16 +83,27 @@ impl Addresses {
         let is_elsewhere = claim.as_ref().is_some_and(|claim| claim.peer_address != recorded.peer_address);
         if !is_elsewhere && membership.voter_ids().eq([me]) {
             self.book().admit_at_home();
+            self.book().hold_until(None);
         }
-        let newer = self.state().newer.clone().filter(|newer| newer.log_id() > membership.log_id());
-        let newest = newer.unwrap_or_else(|| Arc::clone(&membership));
+        let newest = self.or_newer(Arc::clone(&membership));
+        if let Some(problem) = self.left_behind(me, &self.credentials(), &newest).await {
+            return self.stop(problem);
+        }
         let request = self.greeting(recorded, claim.as_ref());
         let others = newest.nodes().filter(|(id, _)| **id != me);
         let greetings = others.map(async |(id, member)| (*id, self.greet(*id, member, &request).await));
-        let (is_alone, answers) = join(self.is_the_only_process(recorded), join_all(greetings)).await;
-        let Some(replies) = self.note(answers).filter(|_| is_alone) else { return };
-        let newest = self.learn(&replies, &membership, newest);
-        let problem = self.settle(claim, recorded, &newest, &replies).await;
+        let (is_alone, answers, ()) =
+            join3(self.is_the_only_process(recorded), join_all(greetings), self.look_for_moves(&newest))
+                .await;
+        let have_all_answered = answers.iter().all(|(_, answer)| answer.is_ok());
+        let outdated: BTreeSet<NodeId> =
+            answers.iter().filter(|(_, answer)| matches!(answer, Ok(None))).map(|(id, _)| *id).collect();
+        let Some(replies) = self.note(answers, is_elsewhere).filter(|_| is_alone) else { return };
+        if have_all_answered {
+            self.book().hold_until(None);
+        }
+        self.learn(&replies, &membership);
+        let problem = self.settle(claim, recorded, &replies, &outdated).await;
         let before = std::mem::replace(&mut self.state().problem, problem.clone());
         if let Some(problem) = problem.filter(|problem| Some(problem) != before.as_ref()) {
             tracing::warn!("{problem}");
@@ -98,10 +117,11 @@ impl Addresses {
         let encode = |member: &Member| wire::encode_member(self.context.id, member);
         peer::GreetRequest {
             recorded: Some(encode(recorded)),
-            incarnation: self.book().incarnation(),
+            credentials: Some(self.credentials().encode()),
             admitted: self.book().own().as_ref().map(encode),
             claim: claim.map(encode),
-            last_log_id: self.context.raft.data_metrics().borrow_watched().last_log.map(wire::encode_log_id),
+            last_log_id: self.last_log_id().map(wire::encode_log_id),
+            committed: Some(wire::encode_stored_membership(&self.newest_committed())),
         }
     }
 
@@ -111,11 +131,25 @@ impl Addresses {
             return true;
         }
         let (me, address) = (self.context.id, &recorded.peer_address);
-        let is_copy = self.probe(me, &self.key, address).await.is_other_than(self.book().incarnation());
-        if is_copy {
-            self.context.faults.report(duplicate(me, address));
+        let own = self.credentials();
+        let found = self.challenge(me, &self.key, address, Some(&own)).await;
+        let is_duplicate = found.is_other_than(own.incarnation);
+        if is_duplicate && !found.is_older_than(own.membership) {
+            self.stop(duplicate(me, address));
         }
-        !is_copy
+        !is_duplicate
+    }
+
+    /// At the start, asks where the configuration has a member too: a stale process may answer at its recorded address.
+    async fn look_for_moves(&self, membership: &StoredMembership) {
+        let others = self.context.configured_members.iter().filter(|(id, _)| *id != self.context.id);
+        let probes = others.filter_map(|(id, Member { peer_address, .. })| {
+            let recorded = membership.get_node(id).filter(|it| it.peer_address != *peer_address)?;
+            Some(self.probe(*id, &recorded.verifier_key, peer_address))
+        });
+        if self.book().is_held() {
+            join_all(probes).await;
+        }
     }
 
     /// Tries the address that this node calls, then those from the configuration and from other nodes.
@@ -156,33 +190,46 @@ impl Addresses {
         address: &str,
         request: peer::GreetRequest,
     ) -> Answer {
-        let asked = async { self.dial(id, address)?.greet(request).await };
-        let refusal = match timeout(GREET_TIMEOUT, asked).await {
-            Ok(Ok(reply)) if keys_agree(&reply.get_ref().verifier_key, &member.verifier_key) => {
-                return Ok(Some(reply.into_inner()));
+        let asked = async {
+            let reply = match self.dial(id, address)?.greet(request).await {
+                Err(status) if status.code() == Code::Unimplemented => {
+                    return self.check_older_release(id, &member.verifier_key, address).await.map(|()| None);
+                }
+                reply => reply?.into_inner(),
+            };
+            if !is_key_of(&reply.verifier_key, &member.verifier_key) {
+                return Err(Status::unavailable(other_data(id)));
             }
-            Ok(Ok(_)) => other_data(id),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => return Ok(None),
-            Ok(Err(status)) if status.source().is_some() => return Err(explain(&status)),
-            Ok(Err(status)) => explain(&status),
-            Err(_) => return Err(format!("no answer within {GREET_TIMEOUT:?}")),
+            // At once: another member may hold up the round.
+            self.take_membership(reply.committed.clone());
+            if reply.must_stop {
+                self.stop(reply.problem.clone());
+            }
+            Ok(Some(reply))
         };
-        // A connection to the wrong process never breaks by itself, so its name would not be resolved again.
-        self.context.peers.disconnect(address);
-        Err(refusal)
+        match timeout(GREET_TIMEOUT, asked).await {
+            Ok(answer) => answer.map_err(|status| self.failed(address, &status)),
+            Err(_) => Err(format!("no answer within {GREET_TIMEOUT:?}")),
+        }
     }
 
     /// Keeps what went wrong for `cluster status`, and logs each change. `None` when this process has to stop.
-    fn note(&self, answers: Vec<(NodeId, Answer)>) -> Option<BTreeMap<NodeId, peer::GreetReply>> {
+    fn note(
+        &self,
+        answers: Vec<(NodeId, Answer)>,
+        is_moving: bool,
+    ) -> Option<BTreeMap<NodeId, peer::GreetReply>> {
+        if self.book().is_retired() {
+            return None;
+        }
         let (mut replies, mut links) = (BTreeMap::new(), BTreeMap::new());
         let before = self.state().links.clone();
         for (id, answer) in answers {
             let problem = match answer {
-                Ok(Some(reply)) if reply.must_stop => {
-                    self.context.faults.report(reply.problem);
-                    return None;
-                }
                 Ok(Some(reply)) => replies.entry(id).or_insert(reply).problem.clone(),
+                Ok(None) if is_moving => {
+                    format!("node {id} must be upgraded: its release cannot accept a new address")
+                }
                 Ok(None) => String::new(),
                 Err(problem) => problem,
             };
@@ -202,13 +249,8 @@ impl Addresses {
         Some(replies)
     }
 
-    /// Takes in what the others know, and returns the newest membership.
-    fn learn(
-        &self,
-        replies: &BTreeMap<NodeId, peer::GreetReply>,
-        own: &StoredMembership,
-        mut newest: Arc<StoredMembership>,
-    ) -> Arc<StoredMembership> {
+    /// Takes in what the others know of addresses.
+    fn learn(&self, replies: &BTreeMap<NodeId, peer::GreetReply>, own: &StoredMembership) {
         for reply in replies.values() {
             self.take_hints(reply.hints.clone());
             let Ok(committed) = wire::decode_stored_membership(reply.committed.clone()) else { continue };
@@ -220,12 +262,7 @@ impl Addresses {
             {
                 self.book().admit_at(member.clone());
             }
-            if committed.log_id() > newest.log_id() {
-                newest = Arc::new(committed);
-                self.state().newer = Some(Arc::clone(&newest));
-            }
         }
-        newest
     }
 
     /// Admits this process at the addresses that it claims, or says why not.
@@ -233,8 +270,8 @@ impl Addresses {
         &self,
         claim: Option<Member>,
         recorded: &Member,
-        newest: &StoredMembership,
         replies: &BTreeMap<NodeId, peer::GreetReply>,
+        outdated: &BTreeSet<NodeId>,
     ) -> Option<String> {
         let (me, own) = (self.context.id, self.book().own());
         let Some(claim) =
@@ -249,7 +286,7 @@ impl Addresses {
             });
         };
         if own.as_ref().is_none_or(|own| own.peer_address != claim.peer_address)
-            && let Err(problem) = self.check_cleared(&claim, own.as_ref(), newest, replies).await
+            && let Err(problem) = self.check_cleared(&claim, own.as_ref(), replies, outdated).await
         {
             return Some(problem);
         }
@@ -270,8 +307,8 @@ impl Addresses {
         &self,
         claim: &Member,
         own: Option<&Member>,
-        newest: &StoredMembership,
         replies: &BTreeMap<NodeId, peer::GreetReply>,
+        outdated: &BTreeSet<NodeId>,
     ) -> Result<(), String> {
         let (me, address) = (self.context.id, &claim.peer_address);
         let those = |is: &dyn Fn(&peer::GreetReply) -> bool| -> BTreeSet<NodeId> {
@@ -281,22 +318,25 @@ impl Addresses {
             (those(&|reply| reply.accepted_at == *address), those(&|reply| reply.has_moved));
         // An address that works is not given up for one that nobody has tried: the configuration may be stale.
         if let Some(own) = own.filter(|_| accepted.is_empty())
-            && self.probe(me, &self.key, address).await != Found::Process(self.book().incarnation())
+            && !self.probe(me, &self.key, address).await.is(self.book().incarnation())
         {
             return Err(format!(
                 "node {me} stays at {}, because it does not answer at {address}; correct its own entry in members",
                 own.peer_address
             ));
         }
+        let newest = self.or_newer(self.membership());
         let mut configs = newest.membership().get_joint_config().iter();
         if self.state().is_forced || configs.all(|voters| is_cleared(me, voters, &accepted, &moved)) {
             return Ok(());
         }
         let missing = newest.voter_ids().filter(|id| *id != me && !accepted.contains(id));
+        let name =
+            |id| format!("node {id}{}", if outdated.contains(&id) { ", which must be upgraded" } else { "" });
         Err(format!(
             "node {me} waits for more voters to accept its new address {address} (missing: {}); see \"Changing \
              addresses\" in docs/operations.md",
-            missing.map(|id| format!("node {id}")).collect::<Vec<_>>().join(", ")
+            missing.map(name).collect::<Vec<_>>().join(", ")
         ))
     }
 }

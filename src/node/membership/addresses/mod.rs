@@ -18,6 +18,7 @@
 //! | `accept` | steps 2 and 4 |
 //! | `clearance` | how many voters are enough |
 //! | `probe` | who answers at an address |
+//! | `succession` | which of two data directories is the member, and moves that this node has missed |
 //! | `relocate` | `cluster move` |
 
 mod accept;
@@ -25,6 +26,7 @@ mod clearance;
 pub(in crate::node) mod greet;
 mod probe;
 mod relocate;
+mod succession;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,7 +64,7 @@ struct State {
     is_forced: bool,
     /// Where other nodes reach the members.
     hints: BTreeMap<NodeId, String>,
-    /// Another node's membership, if it is newer than this one's.
+    /// The newest committed membership that another node has shown.
     newer: Option<Arc<StoredMembership>>,
     /// What went wrong in the last greeting of each member.
     links: BTreeMap<NodeId, String>,

@@ -8,31 +8,45 @@ use tonic::Code;
 use tonic::Status;
 
 use super::Addresses;
+use super::succession::Credentials;
+use super::succession::log_id;
 use crate::proto::peer::v1 as peer;
 use crate::proto::peer::v1::relay_client::RelayClient;
+use crate::proto::v1;
 use crate::raft::Member;
 use crate::raft::NodeId;
 use crate::raft::address_book::Incarnation;
 use crate::raft::peers::PeerChannel;
 use crate::raft::peers::Purpose;
+use crate::raft::types::LogId;
+use crate::raft::wire;
 
 /// How long a process may take to say who it is.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Found {
-    /// A process with the member's key.
-    Process(Incarnation),
-    /// A process with the member's id, of a release that cannot say more.
+    /// A process with the member's key, and the newest membership in its log.
+    Process { incarnation: Incarnation, membership: Option<LogId> },
+    /// A process with the member's id and key, of a release that cannot say more.
     OlderRelease,
     /// Nobody, or somebody else; and why.
     Nobody(String),
 }
 
 impl Found {
+    pub(super) fn is(&self, process: Incarnation) -> bool {
+        matches!(self, Self::Process { incarnation, .. } if *incarnation == process)
+    }
+
+    /// Whether the process there has an older membership, and so proves nothing against one that has `newer`.
+    pub(super) fn is_older_than(&self, newer: Option<LogId>) -> bool {
+        matches!(self, Self::Process { membership, .. } if *membership < newer)
+    }
+
     /// Whether the member runs there as another process than this one.
     pub(super) fn is_other_than(&self, incarnation: Incarnation) -> bool {
-        !matches!(self, Self::Nobody(_)) && *self != Self::Process(incarnation)
+        !matches!(self, Self::Nobody(_)) && !self.is(incarnation)
     }
 }
 
@@ -45,25 +59,91 @@ impl Addresses {
     }
 
     pub(super) async fn probe(&self, id: NodeId, key: &str, address: &str) -> Found {
-        let asked = async { self.dial(id, address)?.identify(peer::IdentifyRequest {}).await };
-        let problem = match timeout(PROBE_TIMEOUT, asked).await {
-            Ok(Ok(reply)) if keys_agree(&reply.get_ref().verifier_key, key) => {
-                return Found::Process(reply.get_ref().incarnation);
-            }
-            Ok(Ok(_)) => other_data(id),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => return Found::OlderRelease,
-            Ok(Err(status)) if status.source().is_some() => return Found::Nobody(explain(&status)),
-            Ok(Err(status)) => explain(&status),
-            Err(_) => return Found::Nobody(format!("no answer within {PROBE_TIMEOUT:?}")),
-        };
-        // The name may lead elsewhere by now.
-        self.context.peers.disconnect(address);
-        Found::Nobody(problem)
+        self.challenge(id, key, address, None).await
     }
 
-    pub(in crate::node) fn identify(&self) -> peer::IdentifyReply {
-        peer::IdentifyReply { verifier_key: self.key.clone(), incarnation: self.book().incarnation() }
+    /// A probe on behalf of a `rival`. A process that the rival has superseded stops, and counts as nobody.
+    pub(super) async fn challenge(
+        &self,
+        id: NodeId,
+        key: &str,
+        address: &str,
+        rival: Option<&Credentials>,
+    ) -> Found {
+        let request = peer::IdentifyRequest { rival: rival.map(Credentials::encode) };
+        let asked = async {
+            let reply = match self.dial(id, address)?.identify(request).await {
+                Err(status) if status.code() == Code::Unimplemented => {
+                    return self.check_older_release(id, key, address).await.map(|()| Found::OlderRelease);
+                }
+                reply => reply?.into_inner(),
+            };
+            if !is_key_of(&reply.verifier_key, key) {
+                return Err(Status::unavailable(other_data(id)));
+            }
+            self.take_membership(reply.committed);
+            Ok(Found::Process {
+                incarnation: reply.incarnation,
+                membership: log_id(reply.membership_log_id)?,
+            })
+        };
+        match timeout(PROBE_TIMEOUT, asked).await {
+            Ok(Ok(found)) => found,
+            Ok(Err(status)) => Found::Nobody(self.failed(address, &status)),
+            Err(_) => Found::Nobody(format!("no answer within {PROBE_TIMEOUT:?}")),
+        }
     }
+
+    /// Any gRPC server answers `Unimplemented`, so an older release has to show the member's id and key.
+    pub(super) async fn check_older_release(
+        &self,
+        id: NodeId,
+        key: &str,
+        address: &str,
+    ) -> Result<(), Status> {
+        let request = v1::StatusRequest { digest: false, local: true };
+        let node = match self.dial(id, address)?.status(request).await {
+            Err(status) if status.code() == Code::Unimplemented => None,
+            reply => reply?.into_inner().nodes.pop(),
+        };
+        match node.filter(|node| node.member.as_ref().is_some_and(|member| member.node_id == id)) {
+            Some(node) if is_key_of(&node.verifier_key, key) => Ok(()),
+            Some(_) => Err(Status::unavailable(other_data(id))),
+            None => Err(Status::unavailable("a gRPC server answers there, but it is no node's peer port")),
+        }
+    }
+
+    /// Says why a call failed. A connection to the wrong process never breaks by itself, so it is dropped: the name
+    /// may lead elsewhere by now.
+    pub(super) fn failed(&self, address: &str, status: &Status) -> String {
+        if status.source().is_none() {
+            self.context.peers.disconnect(address);
+        }
+        explain(status)
+    }
+
+    pub(in crate::node) fn identify(
+        &self,
+        request: peer::IdentifyRequest,
+    ) -> Result<peer::IdentifyReply, Status> {
+        if let Some(rival) = request.rival {
+            self.yield_to(&rival.try_into()?);
+        }
+        if self.book().is_retired() {
+            return Err(Status::unavailable("the process there is superseded, and stops"));
+        }
+        Ok(peer::IdentifyReply {
+            verifier_key: self.key.clone(),
+            incarnation: self.book().incarnation(),
+            membership_log_id: self.membership().log_id().map(wire::encode_log_id),
+            committed: Some(wire::encode_stored_membership(&self.newest_committed())),
+        })
+    }
+}
+
+/// Whether the key that a process shows is the recorded one. Every node has a key to show.
+pub(super) fn is_key_of(shown: &str, recorded: &str) -> bool {
+    !shown.is_empty() && keys_agree(shown, recorded)
 }
 
 /// A member of a restored cluster has no key until the first leader records it.
