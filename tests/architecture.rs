@@ -23,6 +23,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("telemetry", &["config"]),
     ("proto", &[]),
     ("long_work", &[]),
+    ("values", &[]),
     ("replica", &["ledger", "codec", "store", "proto", "clock", "long_work"]),
     ("raft", &["replica", "ledger", "codec", "store", "net", "proto", "long_work"]),
     ("projection", &["ledger", "codec", "proof", "describe", "store", "proto"]),
@@ -46,7 +47,10 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "long_work",
         ],
     ),
-    ("service", &["node", "projection", "codec", "describe", "ledger", "store", "proto", "long_work"]),
+    (
+        "service",
+        &["values", "node", "projection", "codec", "describe", "ledger", "store", "proto", "long_work"],
+    ),
     ("api", &["service", "node", "codec", "describe", "ledger", "proto", "long_work"]),
     ("client", &["proto", "describe"]),
     ("audit", &["ledger", "codec", "proof", "proto"]),
@@ -56,7 +60,13 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ),
     // A client that asks for much; it also measures the rules by themselves.
     ("bench", &["client", "describe", "ledger"]),
-    ("cli", &["client", "audit", "backup", "rng", "bench", "codec", "proof", "describe", "proto", "config"]),
+    (
+        "cli",
+        &[
+            "values", "client", "audit", "backup", "rng", "bench", "codec", "proof", "describe", "proto",
+            "config",
+        ],
+    ),
     ("server", ALL),
 ];
 

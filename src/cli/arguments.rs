@@ -9,6 +9,8 @@ use uuid::Uuid;
 
 use super::times::span;
 use crate::client::v1;
+use crate::values::quantity;
+use crate::values::quantity::Quantity;
 
 const LINE_FORM: &str = "write SCOPE:RESOURCE=AMOUNT[@SEQUENCE], for example acme/ml:memory_gb=16; \
     with --partial the amount may be LEAST..MOST, for example 8..16";
@@ -24,6 +26,7 @@ pub(super) fn line(text: &str) -> Result<v1::Line, String> {
         None => (rest, None),
     };
     let (minimum, amount) = match amounts.split_once("..") {
+        Some(_) if amounts.contains("...") => return Err(wrong("a range has two dots".to_owned())),
         Some((minimum, amount)) => (amount_of(minimum).map_err(wrong)?, amount),
         None => (String::new(), amounts),
     };
@@ -62,11 +65,20 @@ fn quota_and_rest(text: &str) -> Result<(&str, &str, &str), String> {
     Ok((scope, resource, rest))
 }
 
+/// An amount as it is sent. One with a suffix stays as it is: only the server knows the unit of its resource.
+fn signed_amount(text: &str) -> Result<String, String> {
+    if quantity::is_plain(text) {
+        return Ok(text.to_owned());
+    }
+    let sent = Quantity::parse(text)
+        .and_then(|quantity| if quantity.has_suffix() { Ok(text.to_owned()) } else { quantity.number() });
+    sent.map_err(|problem| format!("the amount {text:?} {problem}"))
+}
+
 fn amount_of(text: &str) -> Result<String, String> {
-    if is_decimal(text) {
-        Ok(text.to_owned())
-    } else {
-        Err(format!("the amount {text:?} is not a decimal number such as 16 or 0.25"))
+    match signed_amount(text)? {
+        _ if text.starts_with('-') => Err(format!("the amount {text:?} is negative")),
+        amount => Ok(amount),
     }
 }
 
@@ -77,7 +89,7 @@ pub(super) fn amount(text: &str) -> Result<String, String> {
 
 /// An amount, or `none` for saying nothing: "" in the protocol.
 pub(super) fn amount_or_none(text: &str) -> Result<String, String> {
-    match text {
+    match text.to_ascii_lowercase().as_str() {
         "none" => Ok(String::new()),
         _ => amount_of(text).map_err(|problem| format!("{problem}; 'none' says nothing of it")),
     }
@@ -85,7 +97,7 @@ pub(super) fn amount_or_none(text: &str) -> Result<String, String> {
 
 /// A length of time in milliseconds, or `none` for saying nothing: 0 in the protocol.
 pub(super) fn span_or_none(text: &str) -> Result<u64, String> {
-    match text {
+    match text.to_ascii_lowercase().as_str() {
         "none" => Ok(0),
         _ => span(text).map_err(|problem| format!("{problem}; 'none' says nothing of it")),
     }
@@ -118,11 +130,12 @@ pub(super) fn labels(given: Vec<(String, String)>) -> Result<BTreeMap<String, St
 
 /// A limit: an amount, `unlimited` or `inherit`.
 pub(super) fn limit(text: &str) -> Result<v1::Limit, String> {
-    let limit = match text {
+    let limit = match text.to_ascii_lowercase().as_str() {
         "unlimited" => v1::limit::Limit::Unlimited(v1::Unlimited {}),
         "inherit" => v1::limit::Limit::Inherit(v1::Inherit {}),
-        amount if is_decimal(amount) => v1::limit::Limit::Amount(amount.to_owned()),
-        _ => return Err("write an amount such as 20 or 0.5, 'unlimited' or 'inherit'".to_owned()),
+        _ => v1::limit::Limit::Amount(amount_of(text).map_err(|problem| {
+            format!("{problem}; a limit is an amount such as 20 or 0.5, 'unlimited' or 'inherit'")
+        })?),
     };
     Ok(v1::Limit { limit: Some(limit) })
 }
@@ -139,11 +152,8 @@ pub(super) fn limit_meanwhile(text: &str) -> Result<v1::Limit, String> {
 
 /// A signed amount, `5`, `+5` or `-2.5`. Returned as the ledger reads it: without a plus.
 pub(super) fn delta(text: &str) -> Result<String, String> {
-    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
-    if !is_decimal(unsigned) {
-        return Err("write a decimal number, with a minus to take away: 5 or -2.5".to_owned());
-    }
-    Ok(text.strip_prefix('+').unwrap_or(text).to_owned())
+    let delta = signed_amount(text).map_err(|problem| format!("{problem}; a minus takes away: 5 or -2.5"))?;
+    Ok(delta.trim_start_matches('+').to_owned())
 }
 
 /// What a list is narrowed to. A script whose variable is not set would otherwise get, and perhaps release, everything.
@@ -160,15 +170,6 @@ pub(super) fn request_id(text: &str) -> Result<Uuid, String> {
             "a UUID of version {version}; a request id is of version 7 (it begins with its time): \
              give the id of the command to repeat, or leave the option out to have one made"
         )),
-    }
-}
-
-/// Digits, with a point and more digits if wanted. No sign, no exponent.
-fn is_decimal(text: &str) -> bool {
-    let digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    match text.split_once('.') {
-        Some((whole, fraction)) => digits(whole) && digits(fraction),
-        None => digits(text),
     }
 }
 
@@ -201,7 +202,7 @@ mod tests {
             ("acme:=16", "the resource is missing"),
             ("acme:gpu=", "the amount \"\""),
             ("acme:gpu=-1", "the amount \"-1\""),
-            ("acme:gpu=1e3", "the amount \"1e3\""),
+            ("acme:gpu=1,000", "the amount \"1,000\""),
             ("acme:gpu=1@", "the sequence \"\""),
             ("acme:gpu=1@x", "the sequence \"x\""),
         ];
@@ -258,8 +259,11 @@ mod tests {
         assert_eq!(of("0"), v1::limit::Limit::Amount("0".to_owned()));
         assert_eq!(of("2.50"), v1::limit::Limit::Amount("2.50".to_owned()));
         assert_eq!(of("unlimited"), v1::limit::Limit::Unlimited(v1::Unlimited {}));
+        assert_eq!(of("1_000"), v1::limit::Limit::Amount("1000".to_owned()));
+        assert_eq!(of("3Gi"), v1::limit::Limit::Amount("3Gi".to_owned()));
+        assert_eq!(of("Unlimited"), of("unlimited"));
         assert_eq!(of("inherit"), v1::limit::Limit::Inherit(v1::Inherit {}));
-        for bad in ["", "-1", "none", "1.", ".5", "1,5", "∞"] {
+        for bad in ["", "-1", "none", "1,5", "∞"] {
             assert!(limit(bad).is_err(), "{bad}");
         }
     }

@@ -9,6 +9,8 @@ use std::time::Duration;
 pub(super) use crate::describe::distance;
 pub(super) use crate::describe::span_text;
 pub(super) use crate::describe::utc;
+use crate::values::duration;
+use crate::values::time;
 
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;
@@ -20,7 +22,10 @@ const LONGEST_TIMEOUT_MS: u64 = DAY_MS;
 /// The longest time that a policy can say: 100 years.
 const LONGEST_SPAN_MS: u64 = 36_500 * DAY_MS;
 
-const MOMENT_FORM: &str = "write UTC like 2026-11-21T12:00:00Z, or a time from now like +2h";
+const MOMENT_FORM: &str =
+    "write a time like 2026-11-21T12:00:00Z, a date like 2026-11-21, or a time from now like +2h";
+const BOUND_FORM: &str =
+    "write a time like 2026-11-21T12:00:00Z, a date like 2026-11-21, or how long ago like 2h";
 
 /// How long to try: `500ms`, `10s`, `2m` or `1h`; never zero, at most a day.
 pub(super) fn timeout(text: &str) -> Result<Duration, String> {
@@ -30,24 +35,11 @@ pub(super) fn timeout(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// A length of time in milliseconds: `500ms`, `10s`, `90m`, `4h` or `30d`; never zero.
+/// A length of time in milliseconds; never zero.
 pub(super) fn span(text: &str) -> Result<u64, String> {
-    let form = "write a whole number with ms, s, m, h or d: 500ms, 10s, 90m, 4h, 30d";
-    let digits_end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (digits, unit) = text.split_at(digits_end);
-    let count: u64 = digits.parse().map_err(|_| format!("{digits:?} is not a number: {form}"))?;
-    let unit_ms: u64 = match unit {
-        "ms" => 1,
-        "s" => SECOND_MS,
-        "m" => MINUTE_MS,
-        "h" => HOUR_MS,
-        "d" => DAY_MS,
-        "" => return Err(format!("the unit is missing: {form}")),
-        _ => return Err(format!("{unit:?} is not a unit: {form}")),
-    };
-    match count.checked_mul(unit_ms) {
-        Some(0) => Err("that is no time at all: give at least 1ms".to_owned()),
-        Some(ms) if ms <= LONGEST_SPAN_MS => Ok(ms),
+    match duration::parse(text)? {
+        0 => Err("that is no time at all: give at least 1ms".to_owned()),
+        ms if ms <= LONGEST_SPAN_MS => Ok(ms),
         _ => Err("longer than 100 years: give at most 36500d".to_owned()),
     }
 }
@@ -83,7 +75,7 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Self, String> {
         match text.strip_prefix('+') {
             Some(rest) => span(rest).map(Self::In),
-            None => calendar(text).map(Self::At),
+            None => time::parse(text).map(Self::At).map_err(|problem| format!("{problem}: {MOMENT_FORM}")),
         }
     }
 }
@@ -109,75 +101,16 @@ impl FromStr for Bound {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Ok(ago) = span(text) {
-            return Ok(Self::Ago(ago));
+        let is_date = text.bytes().take_while(u8::is_ascii_digit).count() >= 4 && text.contains('-');
+        match (span(text), time::parse(text)) {
+            (Ok(ago), _) => Ok(Self::Ago(ago)),
+            (_, Ok(ms)) => Ok(Self::At(ms)),
+            (_, Err(problem)) if is_date => Err(format!("{problem}: {BOUND_FORM}")),
+            (Err(problem), _) => {
+                Err(format!("{}: {BOUND_FORM}", problem.split(": ").next().unwrap_or_default()))
+            }
         }
-        calendar(text).map(Self::At).map_err(|problem| {
-            let problem = problem.split(MOMENT_FORM).next().unwrap_or_default();
-            format!("{problem}write UTC like 2026-11-21T12:00:00Z, or how long ago like 2h")
-        })
     }
-}
-
-/// `YYYY-MM-DDTHH:MM:SS[.fff]Z`, from 1970 to 9999.
-fn calendar(text: &str) -> Result<u64, String> {
-    let wrong = |problem: &str| format!("{problem}: {MOMENT_FORM}");
-    let utc = text.strip_suffix(['Z', 'z']).ok_or_else(|| wrong("it does not end with Z, for UTC"))?;
-    let (date, time) =
-        utc.split_once(['T', 't']).ok_or_else(|| wrong("there is no T between date and time"))?;
-    let (time, millis) = match time.split_once('.') {
-        None => (time, 0),
-        Some((time, fraction)) if (1..=3).contains(&fraction.len()) => {
-            (time, number(&format!("{fraction:0<3}")).ok_or_else(|| wrong("the fraction is no number"))?)
-        }
-        Some(_) => return Err(wrong("a fraction of a second has 1 to 3 digits")),
-    };
-    let [year, month, day] =
-        numbers(date, '-', [4, 2, 2]).ok_or_else(|| wrong("the date is not YYYY-MM-DD"))?;
-    let [hour, minute, second] =
-        numbers(time, ':', [2, 2, 2]).ok_or_else(|| wrong("the time is not HH:MM:SS"))?;
-    if year < 1970 || !(1..=12).contains(&month) || day < 1 || day > days_of_month(year, month) {
-        return Err(wrong("there is no such day, or it is before 1970"));
-    }
-    if hour > 23 || minute > 59 || second > 59 {
-        return Err(wrong("there is no such time of day"));
-    }
-    let seconds = ((days_from_civil(year, month, day) * 24 + hour) * 60 + minute) * 60 + second;
-    Ok(seconds * SECOND_MS + millis)
-}
-
-fn number(text: &str) -> Option<u64> {
-    text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten()
-}
-
-fn numbers(text: &str, separator: char, digits: [usize; 3]) -> Option<[u64; 3]> {
-    let mut parts = text.split(separator);
-    let mut found = [0; 3];
-    for (found, digits) in found.iter_mut().zip(digits) {
-        *found = parts.next().filter(|part| part.len() == digits).and_then(number)?;
-    }
-    parts.next().is_none().then_some(found)
-}
-
-fn days_of_month(year: u64, month: u64) -> u64 {
-    let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    match month {
-        2 if leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Howard Hinnant's days_from_civil, for days since 1970: years begin in March, so that the leap
-/// day is the last of its year.
-fn days_from_civil(year: u64, month: u64, day: u64) -> u64 {
-    let year = year - u64::from(month <= 2);
-    let (era, year_of_era) = (year / 400, year % 400);
-    let shifted_month = if month > 2 { month - 3 } else { month + 9 };
-    let day_of_year = (153 * shifted_month + 2) / 5 + day - 1;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    era * 146_097 + day_of_era - 719_468
 }
 
 /// A point in time with how far away it is.
@@ -195,7 +128,7 @@ mod tests {
         assert_eq!(timeout("10s"), Ok(Duration::from_secs(10)));
         assert_eq!(timeout("2m"), Ok(Duration::from_secs(120)));
         assert_eq!(timeout("24h"), Ok(Duration::from_secs(86_400)));
-        for bad in ["", "10", "s", "0s", "1.5s", "-1s", "10y", "99999999999999999999s", "1441m", "2d"] {
+        for bad in ["", "10", "s", "0s", "-1s", "10y", "99999999999999999999s", "1441m", "2d"] {
             assert!(timeout(bad).is_err(), "{bad}");
         }
     }
@@ -233,7 +166,7 @@ mod tests {
         assert_eq!((Bound::Ago(400).ms(1_000), Bound::Ago(4_000).ms(1_000)), (600, 0));
         assert_eq!("2026-03-01T00:00:00Z".parse(), Ok(Bound::At(1_772_323_200_000)));
         let message = "+2h".parse::<Bound>().expect_err("not in the past");
-        assert!(message.ends_with(": write UTC like 2026-11-21T12:00:00Z, or how long ago like 2h"));
+        assert!(message.ends_with(BOUND_FORM));
     }
 
     #[test]
@@ -246,16 +179,14 @@ mod tests {
     #[test]
     fn a_malformed_moment_is_refused_with_the_form() {
         let cases = [
-            ("", "Z, for UTC"),
-            ("2h", "Z, for UTC"),
-            ("2026-11-21T12:00:00+01:00", "Z, for UTC"),
-            ("2026-11-21Z", "no T"),
-            ("2026-11-21T12:00Z", "HH:MM:SS"),
-            ("26-11-21T12:00:00Z", "YYYY-MM-DD"),
-            ("2026-02-29T12:00:00Z", "no such day"),
-            ("1969-12-31T23:59:59Z", "no such day"),
-            ("2026-11-21T24:00:00Z", "no such time"),
-            ("2026-11-21T12:00:00.1234Z", "1 to 3 digits"),
+            ("", "no date or time"),
+            ("2h", "no date or time"),
+            ("2026-11-21T12:00:00", "no UTC offset"),
+            ("2026-11-21Z", "no date or time"),
+            ("26-11-21T12:00:00Z", "no date or time"),
+            ("2026-02-29T12:00:00Z", "day"),
+            ("1969-12-31T23:59:59Z", "before 1970"),
+            ("2026-11-21T24:00:00Z", "hour"),
         ];
         for (text, problem) in cases {
             let message = text.parse::<Moment>().expect_err(text);

@@ -1,25 +1,21 @@
 //! Points in time and lengths of time as people read them.
 
+use jiff::Timestamp;
+use jiff::tz::Offset;
+
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
+const CYCLE_MS: u64 = 146_097 * DAY_MS;
 
 /// Milliseconds since the Unix epoch as a date and time in UTC, RFC 3339.
 pub fn utc(ms: u64) -> String {
-    let (seconds, millis) = (ms / 1_000, ms % 1_000);
-    let (days, second) = (seconds / 86_400, seconds % 86_400);
-    // The way back of days_from_civil.
-    let shifted = days + 719_468;
-    let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = era * 400 + year_of_era + u64::from(month <= 2);
-    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
+    // jiff's calendar ends with 9999, and the Gregorian one repeats every 400 years.
+    let (cycles, within) = (ms / CYCLE_MS, ms % CYCLE_MS);
+    let time = Timestamp::from_millisecond(within.cast_signed()).expect("it is before 2370");
+    let year = 400 * cycles + u64::from(Offset::UTC.to_datetime(time).year().cast_unsigned());
+    format!("{year}{}", time.strftime("-%m-%dT%H:%M:%S%.3fZ"))
 }
 
 /// A length of time for people, in its two largest units: "4 h 12 min", "35 s".
@@ -54,6 +50,7 @@ mod tests {
         assert_eq!(utc(0), "1970-01-01T00:00:00.000Z");
         assert_eq!(utc(951_782_400_000), "2000-02-29T00:00:00.000Z");
         assert_eq!(utc(4_102_444_799_000), "2099-12-31T23:59:59.000Z");
+        assert_eq!(utc(253_402_300_800_007), "10000-01-01T00:00:00.007Z");
     }
 
     #[test]

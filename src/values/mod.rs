@@ -1,0 +1,15 @@
+//! Values as people write them: one parser per kind, shared by the command line, files and the API.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `quantity` | amounts: `750m`, `3Gi`, `16GB`, `1e3`, and their exact conversion |
+//! | `unit` | what a suffix means for a resource's unit |
+//! | `time` | points in time: RFC 3339, or a date |
+//! | `duration` | lengths of time: `1h30m`, `PT1H` |
+//!
+//! Knows nothing of flags, messages or the ledger. An error states the cause; the caller names the field.
+
+pub(crate) mod duration;
+pub(crate) mod quantity;
+pub(crate) mod time;
+mod unit;
