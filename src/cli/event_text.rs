@@ -41,6 +41,9 @@ fn tree_event(body: &Body) -> Option<String> {
         Body::ScopeUpdated(updated) => {
             format!("updated scope {}{}", updated.path, about(&updated.labels, updated.rules.as_ref()))
         }
+        Body::ScopeMoved(moved) if !moved.from.contains('/') => {
+            format!("renamed root {} to {}", moved.from, moved.to)
+        }
         Body::ScopeMoved(moved) => {
             let over = overruns(&moved.overruns);
             let how = if moved.forced { " by force" } else { "" };
@@ -97,7 +100,12 @@ fn quota_event(event: &v1::Event, body: &Body) -> Option<String> {
             };
             let drain = drain(&set.drain);
             let name = quota(set.scope_id, set.resource_id);
-            format!("set {name} to {policy}{before}{by}{drain} (version {})", set.version)
+            let lasting = match (&set.lasting_limit, &set.previous_lasting_limit) {
+                (Some(now), Some(before)) => format!("; lasting limit {now}, before {before}"),
+                (Some(now), None) => format!("; lasting limit {now}"),
+                (None, _) => String::new(),
+            };
+            format!("set {name} to {policy}{before}{lasting}{by}{drain} (version {})", set.version)
         }
         Body::QuotaDeleted(deleted) => {
             let name = quota(deleted.scope_id, deleted.resource_id);
@@ -191,13 +199,20 @@ fn hold_event(event: &v1::Event, body: &Body) -> Option<String> {
             format!("renewed {hold} until {}", utc(renewed.expires_at_ms))
         }
         Body::Resized(resized) => format!(
-            "resized {}{}{}",
+            "resized {}{}{}{}",
             changed(event, resized.hold_id, &resized.origin),
+            correction(event),
             changes(event),
             overruns(&resized.overruns)
         ),
         _ => return None,
     })
+}
+
+/// Says so if a resize took back committed usage.
+fn correction(event: &v1::Event) -> &'static str {
+    let corrects = event.touched.iter().any(|touched| touched.used_change.starts_with('-'));
+    if corrects { ", correcting its usage" } else { "" }
 }
 
 /// A hold, and whose it is unless whoever asked reserved it for himself.

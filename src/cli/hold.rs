@@ -69,7 +69,7 @@ pub struct RenewArgs {
 pub struct ResizeArgs {
     #[command(flatten)]
     name: HoldName,
-    /// SCOPE:RESOURCE=AMOUNT: what the line takes afterwards, held and committed together
+    /// SCOPE:RESOURCE=AMOUNT: what the line takes afterwards, held and committed together; 0 removes it
     #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]
     lines: Vec<v1::HoldAmount>,
     #[command(flatten)]
@@ -174,7 +174,7 @@ impl ResizeArgs {
             context.send(lines, async |client, id, lines| client.resize(id, hold, lines).await).await?
         };
         context.output.show(&response, |response| {
-            let told = Told::from(response);
+            let told = Told { unchanged: response.unchanged, ..Told::from(response) };
             let over = warnings(&response.warnings, response.warnings_omitted);
             format!("{}{over}", preview.sentence(&format!("resized: hold {hold}"), &told).trim_end())
         })?;

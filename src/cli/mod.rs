@@ -158,7 +158,7 @@ pub enum Command {
     Release(hold::ReleaseArgs),
     /// Let a hold live longer, or shorter, from now on
     Renew(hold::RenewArgs),
-    /// Change how much a hold takes
+    /// Change how much a hold takes, or correct what it has spent
     Resize(hold::ResizeArgs),
     /// Show holds
     #[command(subcommand)]

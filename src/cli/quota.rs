@@ -23,7 +23,7 @@ use crate::client::v1;
 
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {
-    /// Make a quota, or change its policy
+    /// Make a quota, or change its policy; during a loan this sets the limit that holds now
     Set(Box<SetArgs>),
     /// Add to or take from a limit that is an amount
     Adjust(AdjustArgs),

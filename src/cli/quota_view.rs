@@ -109,6 +109,10 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
     for item in &quota.schedule {
         said("scheduled", Some(scheduled_text(item, now_ms)));
     }
+    said(
+        "lasting limit",
+        quota.lasting_limit.as_ref().map(|limit| format!("{limit}, once its loans have returned")),
+    );
     for loan in &quota.loans {
         said("loan", Some(loan_text(loan, now_ms)));
     }
@@ -233,6 +237,7 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     if !quota.loans.is_empty() {
         notes.push(format!("{} on loan", quota.loans.len()));
     }
+    notes.extend(quota.lasting_limit.as_ref().map(|limit| format!("lasting limit {limit}")));
     notes.join("; ")
 }
 

@@ -28,8 +28,10 @@ pub enum ScopeCommand {
     Create(CreateScopeArgs),
     /// Change the labels of a scope, or at a root what holds for its tree
     Update(UpdateScopeArgs),
-    /// Move a scope with everything below it, within its tree
+    /// Move a scope with everything below it, within its tree; or rename a root
     Move(MoveScopeArgs),
+    /// Give a scope or a root another name; its holds and history follow
+    Rename(RenameScopeArgs),
     /// Remove a scope on which nothing is taken
     Delete(DeleteScopeArgs),
     /// Show one scope
@@ -102,13 +104,32 @@ pub struct UpdateScopeArgs {
 pub struct MoveScopeArgs {
     /// Where it is now, such as acme/ml/alice
     from: String,
-    /// Where it shall be, in the same tree, such as acme/web/alice
+    /// Where it shall be, in the same tree, such as acme/web/alice; for a root, its new name
     to: String,
     /// Move although there is no room above; it is recorded
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     preview: Preview,
+}
+
+#[derive(Debug, Args)]
+pub struct RenameScopeArgs {
+    /// Such as acme, or acme/ml
+    path: String,
+    /// Its new last segment, such as research
+    #[arg(value_parser = segment)]
+    name: String,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+fn segment(text: &str) -> Result<String, &'static str> {
+    match text.strip_suffix('/').unwrap_or(text) {
+        "" => Err("it is empty"),
+        name if name.contains('/') => Err("a name has no '/'; for another place, use: quorate scope move"),
+        name => Ok(name.to_owned()),
+    }
 }
 
 #[derive(Debug, Args)]
@@ -160,6 +181,7 @@ impl ScopeCommand {
             Self::Create(CreateScopeArgs { preview, .. })
             | Self::Update(UpdateScopeArgs { preview, .. })
             | Self::Move(MoveScopeArgs { preview, .. })
+            | Self::Rename(RenameScopeArgs { preview, .. })
             | Self::Delete(DeleteScopeArgs { preview, .. }) => !preview.is_wanted(),
         }
     }
@@ -168,7 +190,8 @@ impl ScopeCommand {
         match self {
             Self::Create(arguments) => arguments.run(context).await,
             Self::Update(arguments) => arguments.run(context).await,
-            Self::Move(arguments) => arguments.run(context).await,
+            Self::Move(arguments) => arguments.run(context, "moved").await,
+            Self::Rename(arguments) => arguments.into_move().run(context, "renamed").await,
             Self::Delete(arguments) => arguments.run(context).await,
             Self::Get { path, read } => {
                 let response = read.client(context).get_scope(&path).await?;
@@ -225,10 +248,21 @@ impl UpdateScopeArgs {
     }
 }
 
+impl RenameScopeArgs {
+    fn into_move(self) -> MoveScopeArgs {
+        let Self { path, name, preview } = self;
+        let to = match path.trim_end_matches('/').rsplit_once('/') {
+            Some((parent, _)) => format!("{parent}/{name}"),
+            None => name,
+        };
+        MoveScopeArgs { from: path, to, force: false, preview }
+    }
+}
+
 impl MoveScopeArgs {
-    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+    async fn run(self, context: &mut Context<'_>, verb: &str) -> Result<(), Failure> {
         let Self { from, to, force, preview } = self;
-        let done = format!("moved: scope {from} to {to}");
+        let done = format!("{verb}: scope {from} to {to}");
         let message = v1::MoveScopeRequest {
             path: from,
             to,

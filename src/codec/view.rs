@@ -9,6 +9,8 @@ use super::hold;
 use super::policy;
 use super::rejection;
 use crate::ledger::Hold;
+use crate::ledger::Limit;
+use crate::ledger::Policy;
 use crate::ledger::Resource;
 use crate::ledger::ResourceId;
 use crate::ledger::Scope;
@@ -64,7 +66,21 @@ pub fn quota(state: &State, scope: &Scope, resource: ResourceId) -> Option<v1::Q
         schedule: quota.schedule().iter().map(policy::encode_scheduled).collect(),
         would_deny: quota.would_deny(),
         loans: loans(state, scope, resource),
+        lasting_limit: lasting_limit(state, scope, resource, &quota.policy),
     })
+}
+
+/// The limit of a policy once the loans of its quota have returned; `None` when it is the same.
+pub(crate) fn lasting_limit(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    policy: &Policy,
+) -> Option<String> {
+    match state.lasting_policy(scope, resource, policy)?.limit {
+        Limit::Amount(amount) => Some(amount.to_string()),
+        Limit::Unlimited | Limit::Inherit => None,
+    }
 }
 
 fn counters(state: &State, account: &Account) -> v1::Counters {

@@ -7,6 +7,7 @@ use super::LogTime;
 use super::apply::happened;
 use super::command::ApplyTemplate;
 use super::command::Batch;
+use super::command::CancelSchedule;
 use super::command::Command;
 use super::command::CreateScope;
 use super::command::MAX_BATCH;
@@ -27,6 +28,7 @@ use super::event::Body;
 use super::event::Cause;
 use super::event::Event;
 use super::event::Part;
+use super::floors;
 use super::name::Name;
 use super::name::Path;
 use super::quota::Limit;
@@ -35,8 +37,10 @@ use super::rejection::Malformed;
 use super::rejection::Rejection;
 use super::request::Request;
 use super::resource::ResourceId;
+use super::scope::Scope;
 use super::scope::ScopeId;
 use super::state::State;
+use super::transfer::Transfer;
 use super::tree::ChildPolicy;
 use crate::planted::Bug;
 use crate::planted::planted;
@@ -151,7 +155,10 @@ impl Parts<'_> {
         }
         self.touched += decision.touched.len();
         if let Body::ScopeMoved { scope, .. } = &decision.body {
-            self.touched += self.state.subtree(*scope).skip(1).count();
+            // The accounts that go along may be renumbered.
+            let renumbered =
+                |scope: &Scope| if self.state.version() < floors::SINCE { 0 } else { scope.accounts().len() };
+            self.touched += self.state.subtree(*scope).map(|scope| 1 + renumbered(scope)).sum::<usize>() - 1;
         }
         if let Cost::Ledger = command.cost() {
             self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
@@ -170,6 +177,9 @@ impl Parts<'_> {
     fn fold(&mut self, decision: Decision) {
         match &decision.body {
             Body::QuotaSet { scope, resource, .. } => self.places.push(Place::Quota(*scope, *resource)),
+            Body::TransferReturned { from, to, resource, .. } => {
+                self.places.extend(from.iter().chain(to).map(|side| Place::Quota(side.scope, *resource)));
+            }
             Body::ScopeUpdated { scope, rules: Some(rules), .. }
                 if rules.child_policy != self.state.rules(*scope).child_policy =>
             {
@@ -235,21 +245,42 @@ impl Parts<'_> {
         Ok(scope.id)
     }
 
-    /// Sets a quota, unless it is so already.
+    /// Sets a quota, unless it is so already. Its loans stay on top of the limit.
     fn set(&mut self, scope: ScopeId, resource: ResourceId, policy: &Policy) -> Done {
         let found = self.state.scope(scope);
-        if found.quota(resource).is_some_and(|quota| quota.policy == *policy) {
+        if self.state.declared_policy(found, resource).is_some_and(|declared| *declared == *policy) {
             return Ok(());
         }
+        let now = match self.state.with_loans(found, resource, policy) {
+            Ok(now) => now,
+            Err(loan) => {
+                self.recall(scope, &loan)?;
+                return self.set(scope, resource, policy);
+            }
+        };
         let command = SetQuota {
             scope: found.path.clone(),
             resource: self.state.resource(resource).name.clone(),
-            policy: as_said(policy),
+            policy: as_said(&now),
             fields: None,
             effective_at: None,
             if_version: None,
         };
         self.run(&Command::SetQuota(Box::new(command)))
+    }
+
+    /// Ends a loan that the new policy of one side cannot carry. The other side keeps its lasting limit.
+    fn recall(&mut self, side: ScopeId, loan: &Transfer) -> Done {
+        let other = if loan.from == side { loan.to } else { loan.from };
+        let declared = self.state.declared_policy(self.state.scope(other), loan.resource);
+        let declared = declared.expect("a loan keeps the quotas of its sides").into_owned();
+        self.run(&Command::CancelSchedule(CancelSchedule {
+            scope: self.state.scope(side).path.clone(),
+            resource: self.state.resource(loan.resource).name.clone(),
+            id: loan.id,
+            if_version: None,
+        }))?;
+        self.set(other, loan.resource, &declared)
     }
 
     fn plan(&mut self, plan: &Plan) -> Done {

@@ -48,7 +48,8 @@ pub fn drift(state: &State, scope: ScopeId) -> Option<Drift> {
         .into_iter()
         .filter_map(|resource| {
             let template = current.policy(resource);
-            let actual = scope.quota(resource).map(|quota| &quota.policy);
+            let declared = state.declared_policy(scope, resource);
+            let actual = declared.as_deref();
             let version = scope.account(resource).map_or(0, |account| account.version);
             let then = applied.quotas.iter().find(|(id, _)| *id == resource).map(|(_, version)| *version);
             (template != actual).then(|| QuotaDrift {

@@ -6,6 +6,7 @@
 //! Whoever changes a row says so *before* the change ([`State::mark`], [`State::touch`]): while a change may have to
 //! be taken back, that keeps what the row was.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::LogTime;
@@ -21,6 +22,7 @@ use super::event::OverrunReason;
 use super::event::Reserved;
 use super::event::Touched;
 use super::event::TransferSide;
+use super::floors::Floors;
 use super::hold::Closing;
 use super::hold::Hold;
 use super::hold::HoldId;
@@ -94,10 +96,12 @@ impl State {
         self.mark(RowKey::Ledger);
         self.revision = event.revision;
         self.time = event.time;
+        // As they were for the decision: a move raises them.
+        let floors = self.floors();
         // The policy first: the clocks of what was touched are those of the new policy.
         self.fold_body(event);
         for touched in &event.touched {
-            self.touch(touched);
+            self.touch(touched, floors);
         }
         self.note_minute();
     }
@@ -119,10 +123,10 @@ impl State {
         }
     }
 
-    fn touch(&mut self, touched: &Touched) {
+    fn touch(&mut self, touched: &Touched, floors: Floors) {
         let (scope, resource) = (touched.scope, touched.resource);
         let count = |account: &mut Account| {
-            assert_eq!(touched.sequence, account.sequence + 1, "a sequence rises by one per event");
+            assert_eq!(touched.sequence, floors.next_sequence(account.sequence), "a sequence is the next");
             account.used = touched.used;
             account.held = touched.held;
             account.sequence = touched.sequence;
@@ -202,6 +206,7 @@ impl State {
             Body::ScopeMoved { scope, to, overruns, .. } => {
                 self.mark(RowKey::Scope(*scope));
                 self.place_scope(*scope, to);
+                self.renumber_subtree(*scope);
                 self.count_overruns(overruns);
             }
             Body::ScopeDeleted { scope, below, .. } => {
@@ -245,6 +250,7 @@ impl State {
             Body::ClusterUpgraded { version, reopened_from_ms, .. } => {
                 self.mark(RowKey::Globals);
                 self.upgrade_request_floor(*reopened_from_ms);
+                self.begin_floors();
                 self.globals.version = *version;
             }
             Body::EpochStarted { id, .. } => {
@@ -254,6 +260,8 @@ impl State {
                     self.globals.version = epoch::SINCE;
                 }
                 self.globals.epochs.push(Epoch { id: *id, first: event.revision });
+                // As for hold ids, the range of the epoch lies above all numbers of the lost future.
+                self.skip_numbers_through(self.epoch().hold_offset().saturating_add(event.revision));
             }
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
             _ => self.fold_policy(event),
@@ -345,11 +353,7 @@ impl State {
         let parent = path
             .parent()
             .map(|parent| self.scope_at(&parent).expect("the parent of a new scope is there").id);
-        let siblings = match parent {
-            Some(parent) => &mut self.scope_mut(parent).children,
-            None => &mut self.trees,
-        };
-        siblings.insert(path.name().into(), id);
+        self.children_mut(parent).insert(path.name().into(), id);
         self.paths.insert(path, id);
         self.scopes.push(Some(Box::new(Scope {
             id,
@@ -364,17 +368,17 @@ impl State {
         })));
     }
 
-    /// Hangs a scope, which has a parent, where a path says, with everything below it.
+    /// Hangs a scope where a path says, with everything below it. A root stays a root.
     pub(super) fn place_scope(&mut self, id: ScopeId, path: &Path) {
         let scope = self.scope(id);
-        let (name, parent) = (scope.path.name().to_owned(), scope.parent.expect("a root stays where it is"));
-        self.promise_all(id, Some(parent), -1);
-        self.scope_mut(parent).children.remove(name.as_str());
-        let above = path.parent().expect("a root stays where it is");
-        let above = self.scope_at(&above).expect("the new parent of a scope is there").id;
-        self.scope_mut(above).children.insert(path.name().into(), id);
-        self.scope_mut(id).parent = Some(above);
-        self.promise_all(id, Some(above), 1);
+        let (name, parent) = (scope.path.name().to_owned(), scope.parent);
+        let above = path.parent().map(|above| self.scope_at(&above).expect("the new parent is there").id);
+        assert_eq!(parent.is_some(), above.is_some(), "a root stays a root, and nothing else becomes one");
+        self.promise_all(id, parent, -1);
+        self.children_mut(parent).remove(name.as_str());
+        self.children_mut(above).insert(path.name().into(), id);
+        self.scope_mut(id).parent = above;
+        self.promise_all(id, above, 1);
         self.change_path(id, path.clone());
         let below: Vec<ScopeId> = self.subtree(id).skip(1).map(|scope| scope.id).collect();
         // Parents come before their children.
@@ -383,6 +387,14 @@ impl State {
             let parent = self.scope(scope.parent.expect("what lies below has a parent"));
             let path = parent.path.child(scope.path.name());
             self.change_path(id, path);
+        }
+    }
+
+    /// The children of a scope, or the roots.
+    fn children_mut(&mut self, parent: Option<ScopeId>) -> &mut BTreeMap<Box<str>, ScopeId> {
+        match parent {
+            Some(parent) => &mut self.scope_mut(parent).children,
+            None => &mut self.trees,
         }
     }
 
@@ -398,6 +410,7 @@ impl State {
         let resources: Vec<ResourceId> =
             self.scope(id).accounts.iter().map(|account| account.resource).collect();
         for resource in resources {
+            self.retire_numbers(id, resource);
             self.mark(RowKey::Account(id, resource));
         }
         self.mark(RowKey::Scope(id));
@@ -411,17 +424,14 @@ impl State {
         for account in &scope.accounts {
             self.move_policy_deadline(Due::Quota(id, account.resource), deadline_of(account), None);
         }
-        let siblings = match scope.parent {
-            Some(parent) => &mut self.scope_mut(parent).children,
-            None => &mut self.trees,
-        };
-        siblings.remove(scope.path.name());
+        self.children_mut(scope.parent).remove(scope.path.name());
         self.paths.remove(&scope.path, id);
     }
 
     fn delete_resource(&mut self, resource: ResourceId) {
         let counted = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in counted.map(|scope| scope.id).collect::<Vec<_>>() {
+            self.retire_numbers(scope, resource);
             self.mark(RowKey::Account(scope, resource));
             self.scope_mut(scope).accounts.retain(|account| account.resource != resource);
         }

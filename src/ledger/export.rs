@@ -66,10 +66,10 @@ fn planned_template(state: &State, template: &Template) -> PutTemplate {
 fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
     let rules = scope.rules.as_deref();
     let quotas = scope.accounts().iter().filter_map(|account| {
-        let quota = account.quota.as_ref()?;
+        let policy = state.declared_policy(scope, account.resource)?;
         Some(PlannedQuota {
             resource: state.resource(account.resource).name.clone(),
-            policy: as_said(&quota.policy),
+            policy: as_said(&policy),
         })
     });
     PlannedScope {

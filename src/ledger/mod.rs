@@ -16,6 +16,7 @@
 //! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
 //! | `version` | the cluster version, which selects the rules |
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
+//! | `floors` | versions and sequences never come twice for one path |
 //! | `decide/` | one file per command family |
 //! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
@@ -39,6 +40,7 @@ pub mod epoch;
 pub mod event;
 mod evolve;
 pub mod export;
+pub mod floors;
 pub mod hold;
 pub mod holders;
 mod index;

@@ -13,6 +13,7 @@ use super::LogTime;
 use super::Revision;
 use super::changed::Changed;
 use super::epoch::Epoch;
+use super::floors::Floors;
 use super::hold::ClosedHolds;
 use super::hold::Closing;
 use super::hold::Hold;
@@ -93,6 +94,8 @@ pub struct Globals {
     pub recent_minutes: BTreeMap<u64, Revision>,
     /// Those after the original one, oldest first.
     pub epochs: Vec<Epoch>,
+    /// What new versions and sequences of quotas must exceed.
+    pub floors: Floors,
 }
 
 impl Default for Globals {
@@ -102,6 +105,7 @@ impl Default for Globals {
             deleted_resources: BTreeSet::new(),
             recent_minutes: BTreeMap::new(),
             epochs: Vec::new(),
+            floors: Floors::default(),
         }
     }
 }

@@ -88,6 +88,10 @@ impl Command {
                 let (index, part) = newer.expect("a batch is as new as its newest command");
                 (format!("command {index} ({})", part.name()), part.since())
             }
+            Self::MoveScope(command) if command.from.parent().is_none() => {
+                ("renaming a root".to_owned(), self.since())
+            }
+            Self::Resize(command) if command.has_zero() => ("resizing a line to 0".to_owned(), self.since()),
             command => (command.name().to_owned(), command.since()),
         };
         let violation = format!(

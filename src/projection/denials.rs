@@ -4,9 +4,10 @@
 //! |---|---|
 //! | hour, 8 bytes; path; 0; resource; 0; reason; 0; rule, 1 byte | `DenialCount` |
 //!
-//! Path and resource are empty when the reason names no quota.
+//! Path and resource are empty when the reason names no quota. A root that is renamed takes its keys along.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::About;
 use super::Folded;
@@ -128,6 +129,46 @@ fn kinds(rejection: &v1::Rejection) -> Vec<Kind> {
 #[derive(Debug, Default)]
 pub struct Denials {
     counts: BTreeMap<(u64, Kind), Count>,
+    /// Written records whose counts were taken into `counts`, under another path.
+    renamed: BTreeSet<Vec<u8>>,
+}
+
+impl Denials {
+    /// Gives what was counted in a tree the new name of its root.
+    fn rename(&mut self, views: &Views<'_>, from: &str, to: &str) -> Result<(), ProjectionError> {
+        let is_in_tree = |kind: &Kind| kind.scope.split('/').next() == Some(from);
+        let (mut taken, others): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.counts).into_iter().partition(|((_, kind), _)| is_in_tree(kind));
+        self.counts.extend(others);
+        let mut next = first_hour(views, 0)?;
+        while let Some(hour) = next {
+            let prefix = [hour_key(hour).as_slice(), from.as_bytes()].concat();
+            // The path ends with 0 or goes on with '/'; '0' is the byte after that.
+            views.try_scan(&prefix, &[prefix.as_slice(), b"0"].concat(), |key, value| {
+                let kind = kind_of(key).ok_or_else(|| Corrupt::new(WHAT, "its key makes no sense"))?;
+                if is_in_tree(&kind) && self.renamed.insert(key.to_vec()) {
+                    taken.push(((hour, kind), decode(&local::message(WHAT, value)?)));
+                }
+                Ok(true)
+            })?;
+            next = first_hour(views, hour + 1)?;
+        }
+        for ((hour, mut kind), count) in taken {
+            kind.scope.replace_range(..from.len(), to);
+            self.counts.entry((hour, kind)).or_default().add(count);
+        }
+        Ok(())
+    }
+}
+
+/// The first hour with a record, from one on.
+fn first_hour(views: &Views<'_>, from: u64) -> Result<Option<u64>, ProjectionError> {
+    let mut found = None;
+    views.scan(&hour_key(from), &hour_key(u64::MAX), &mut |key, _| {
+        found = key.first_chunk().copied().map(u64::from_be_bytes);
+        false
+    })?;
+    Ok(found)
 }
 
 impl Projection for Denials {
@@ -141,12 +182,16 @@ impl Projection for Denials {
     }
 
     fn records(&self) -> usize {
-        self.counts.len()
+        self.counts.len() + self.renamed.len()
     }
 
-    fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
-        let Happened::Rejected(rejected) = &event.happened else {
-            return Ok(());
+    fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+        let rejected = match &event.happened {
+            Happened::Rejected(rejected) => rejected,
+            Happened::ScopeMoved(moved) if !moved.from.contains('/') => {
+                return self.rename(views, &moved.from, &moved.to);
+            }
+            _ => return Ok(()),
         };
         let (last, time) = (event.revision, event.time);
         for kind in rejected.rejection.iter().flat_map(kinds) {
@@ -159,14 +204,15 @@ impl Projection for Denials {
         for ((hour, kind), count) in std::mem::take(&mut self.counts) {
             let key = key(hour, &kind);
             let mut sum = match views.message::<storage::DenialCount>(&key)? {
-                Some(before) => decode(&before),
-                None => Count::default(),
+                Some(before) if !self.renamed.remove(&key) => decode(&before),
+                _ => Count::default(),
             };
             sum.add(count);
             let message =
                 storage::DenialCount { count: sum.count, last_revision: sum.last, last_ms: sum.time };
             batch.put_message(&key, &message);
         }
+        std::mem::take(&mut self.renamed).iter().for_each(|key| batch.delete(key));
         Ok(())
     }
 }

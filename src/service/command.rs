@@ -166,6 +166,20 @@ fn take_dry_run(message: &mut Message) -> bool {
     }
 }
 
+/// A plan declares lasting limits, so its dry run shows them beside those that would hold now.
+fn add_lasting_limits(state: &State, event: &ledger::Event, message: &mut v1::Event) {
+    if let ledger::Body::QuotaSet { scope, resource, policy, version, previous, .. } = &event.body
+        && let Some(v1::event::Body::QuotaSet(set)) = &mut message.body
+        // Later parts of a batch may have changed its loans.
+        && state.account(*scope, *resource).is_some_and(|account| account.version == *version)
+    {
+        let scope = state.scope(*scope);
+        set.lasting_limit = view::lasting_limit(state, scope, *resource, policy);
+        set.previous_lasting_limit =
+            previous.as_ref().and_then(|previous| view::lasting_limit(state, scope, *resource, previous));
+    }
+}
+
 fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Option<RequestId>) -> Preview {
     let events = applied.events.iter().map(|happened| {
         let mut message = event::encode(happened, event::Position::default());
@@ -174,6 +188,7 @@ fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Opti
         }
         // No command was fingerprinted, since none is kept.
         message.fingerprint.clear();
+        add_lasting_limits(state, happened, &mut message);
         message
     });
     let quota = match command.subject() {

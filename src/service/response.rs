@@ -140,6 +140,8 @@ impl From<CommandResult> for v1::ResizeResponse {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            // Of the outcomes of a resize, only that of an `Unchanged` event is a version.
+            unchanged: matches!(done.grant.what, Granted::Version(_)),
             revision: done.revision,
             replayed: done.replayed,
             warnings,

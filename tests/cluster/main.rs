@@ -45,6 +45,7 @@ mod process;
 mod proofs;
 mod race;
 mod reads;
+mod rules;
 mod snapshots;
 mod standard_clients;
 mod upgrade;

@@ -92,7 +92,7 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_resource_is_gone_from_every_listing_and_its_name_begins_anew() {
+async fn a_deleted_resource_is_gone_from_every_listing_and_its_name_is_free() {
     let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
     let shell = Shell::new(&cluster);
     for words in ["resource register seats --unit seat", "scope create acme", "quota set acme seats 5"] {
@@ -115,7 +115,7 @@ async fn a_deleted_resource_is_gone_from_every_listing_and_its_name_begins_anew(
     shell.failure("resource delete seats", 1, &["there is no resource seats"]).await;
 
     shell.answer("resource register seats --unit chair --decimals 1").await;
-    assert_eq!(shell.json("quota set acme seats 2.5").await["version"], 1);
+    assert_eq!(shell.json("quota set acme seats 2.5").await["version"], 3);
     assert_eq!(shell.json("history quota acme seats").await["revision"], deleted + 3);
 }
 

@@ -168,6 +168,11 @@ scripts! {
     the_cluster_version_only_rises: "upgrade",
     a_hold_id_of_a_lost_future_is_never_used_again: "epochs",
     a_resource_that_nothing_refers_to_is_deleted: "delete_resource",
+    a_version_or_sequence_never_comes_twice_for_one_path: "floors",
+    numbers_from_before_the_upgrade_or_of_a_lost_future_never_come_again: "floors_unknown",
+    plans_and_templates_declare_the_lasting_limit: "lasting_limit",
+    a_resize_corrects_committed_budget: "correction",
+    a_root_is_renamed_with_its_holds: "rename_root",
 }
 
 #[test]

@@ -177,6 +177,9 @@ impl World {
                 let to = Path::parse(&format!("{below}/{}", name.unwrap_or(last))).ok()?;
                 Command::MoveScope(MoveScope::new(path(&from), to, *force).ok()?)
             }
+            Wish::Rename(at, to) => {
+                Command::MoveScope(MoveScope::new(path(&lineage(&self.at(*at))[0]), path(to), false).ok()?)
+            }
             Wish::Delete { at, recursive } => {
                 let is_lent = |path: &str| *recursive && !self.loans(path).is_empty();
                 let path = path(&self.at_of(*at, is_lent));

@@ -128,6 +128,7 @@ pub struct Pair {
     model: Model,
     ledger: State,
     folded: State,
+    numbers: rules::Numbers,
     rows: BTreeMap<RowKey, Row>,
     /// The time of the leader; the log time is never below its last one.
     leader_ms: u64,
@@ -148,6 +149,7 @@ impl Pair {
         let mut pair = Self {
             model,
             folded: ledger.clone(),
+            numbers: rules::Numbers::default(),
             ledger,
             rows,
             leader_ms: begin_ms,
@@ -269,8 +271,13 @@ impl Pair {
             rules::check_changes(&self.folded, event)?;
             rules::check_nobody_went_further_over(&self.folded, event)?;
             rules::check_what_went_back(&self.folded, event)?;
-            rules::check_split(&self.folded, event)?;
+            rules::check_split(
+                &self.folded,
+                event,
+                requests.iter().any(|request| resizes(&request.command)),
+            )?;
             self.folded.evolve(event);
+            self.numbers.check(&self.folded)?;
             happened.push(happened_of(event));
         }
         let of_model =
@@ -455,6 +462,13 @@ impl Pair {
         prop_assert!(self.rows.values().eq(rows), "a change was not told");
         prop_assert_eq!(self.ledger.changed_count(), 0);
         Ok(())
+    }
+}
+
+fn resizes(command: &Command) -> bool {
+    match command {
+        Command::Batch(batch) => batch.commands().iter().any(resizes),
+        command => matches!(command, Command::Resize(_)),
     }
 }
 

@@ -187,6 +187,7 @@ fn hold_lines() -> impl Strategy<Value = HoldLines> {
         3 => Just(Share::Held),
         1 => Just(Share::Live),
         1 => Just(Share::More),
+        1 => Just(Share::Amount("0")),
         8 => amount().prop_map(Share::Amount),
     ];
     prop::collection::vec((which, share), 1..3)
@@ -239,6 +240,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         ),
         10 => (at(), prop_oneof![4 => at(), 1 => Just(At::Deepest)], some(0.7, select(&SEGMENTS[..])), any::<bool>())
             .prop_map(|(from, below, name, force)| Wish::Move { from, below, name, force }),
+        1 => (at(), select(&["a", "a", "y", "z"][..])).prop_map(|(at, name)| Wish::Rename(at, name)),
         2 => (at(), any::<bool>()).prop_map(|(at, recursive)| Wish::Delete { at, recursive }),
         1 => (select(&RESOURCES[..5]), any::<bool>()).prop_map(|(name, other)| Wish::Register(name, other)),
         1 => (-2..30i64).prop_map(Wish::Compact),

@@ -31,6 +31,38 @@ fn scopes(state: &State) -> impl Iterator<Item = &Scope> {
     state.trees().flat_map(|tree| state.subtree(tree.id))
 }
 
+/// The versions and sequences that each path has had.
+#[derive(Default)]
+pub struct Numbers {
+    greatest: BTreeMap<(String, String), [u64; 2]>,
+    last: BTreeMap<(String, String), (ScopeId, ResourceId, [u64; 2])>,
+}
+
+impl Numbers {
+    /// From version 13 on, a number that is new at a path is greater than all that were there before.
+    pub fn check(&mut self, state: &State) -> Result<(), TestCaseError> {
+        let last = std::mem::take(&mut self.last);
+        for (scope, account) in
+            scopes(state).flat_map(|scope| scope.accounts().iter().map(move |it| (scope, it)))
+        {
+            let place = (scope.path.to_string(), state.resource(account.resource).name.to_string());
+            let numbers = [account.version, account.sequence];
+            let before = last.get(&place).filter(|last| (last.0, last.1) == (scope.id, account.resource));
+            let before = before.map_or([0; 2], |last| last.2);
+            let greatest = self.greatest.entry(place.clone()).or_default();
+            for ((now, before), greatest) in numbers.into_iter().zip(before).zip(greatest) {
+                prop_assert!(
+                    now == before || now > *greatest || state.version() < 13,
+                    "{now} again at {place:?}"
+                );
+                *greatest = now.max(*greatest);
+            }
+            self.last.insert(place, (scope.id, account.resource, numbers));
+        }
+        Ok(())
+    }
+}
+
 /// The counters of an event are those before it and the changes that it names.
 pub fn check_changes(before: &State, event: &Event) -> Result<(), TestCaseError> {
     for touched in &event.touched {
@@ -54,8 +86,9 @@ pub fn check_changes(before: &State, event: &Event) -> Result<(), TestCaseError>
 }
 
 /// What a hold takes at most changes where it goes, not how much of it there is: what its lines win
-/// and lose is what is counted at the root, but for budgets, which keep what was used.
-pub fn check_split(before: &State, event: &Event) -> Result<(), TestCaseError> {
+/// and lose is what is counted at the root, but for budgets, which keep what was used unless a resize
+/// corrects it. One that leaves nothing is a release: `may_correct` says that one such was asked for.
+pub fn check_split(before: &State, event: &Event, may_correct: bool) -> Result<(), TestCaseError> {
     let (hold, after) = match &event.body {
         Body::Reserved(Reserved { hold, lines, .. }) => (*hold, Some(lines.as_slice())),
         Body::Committed { hold, after, .. } => (*hold, after.as_ref().map(|after| after.lines.as_slice())),
@@ -65,6 +98,14 @@ pub fn check_split(before: &State, event: &Event) -> Result<(), TestCaseError> {
         Body::Resized { hold, after, .. } => (*hold, Some(after.lines.as_slice())),
         _ => return Ok(()),
     };
+    let gives_back = event.touched.iter().any(|touched| {
+        touched.used_change < Decimal::ZERO && before.resource(touched.resource).kind == ResourceKind::Budget
+    });
+    let corrects = match event.body {
+        Body::Resized { .. } => before.version() >= 13,
+        Body::Released { after: None, .. } => may_correct && gives_back,
+        _ => false,
+    };
     let (was, is) = (lines_before(before, hold), after.map(lines_of));
     // Without lines, everything that was held is used.
     let is = is.unwrap_or_else(|| was.iter().map(|(at, (held, used))| (*at, (0, held + used))).collect());
@@ -72,7 +113,7 @@ pub fn check_split(before: &State, event: &Event) -> Result<(), TestCaseError> {
     for at in was.keys().chain(is.keys().filter(|at| !was.contains_key(at))) {
         let of = |lines: &Lines| lines.get(at).copied().unwrap_or_default();
         let ((held, used), (held_now, used_now)) = (of(&was), of(&is));
-        let is_budget = before.resource(at.1).kind == ResourceKind::Budget;
+        let is_budget = before.resource(at.1).kind == ResourceKind::Budget && !corrects;
         let change = changes.entry(at.1).or_default();
         change.0 += held_now - held;
         change.1 += if is_budget { (used_now - used).max(0) } else { used_now - used };

@@ -126,6 +126,8 @@ pub enum Wish {
         name: Option<&'static str>,
         force: bool,
     },
+    /// The root of a scope gets a name.
+    Rename(At, &'static str),
     Delete {
         at: At,
         recursive: bool,

@@ -18,6 +18,7 @@ use super::tree::kind_of;
 use super::tree::labels_of;
 use super::tree::levels_of;
 use super::tree::schema_conflict;
+use super::world::Cap;
 use super::world::Happened;
 use super::world::Place;
 use super::world::Policy;
@@ -141,9 +142,16 @@ impl World {
 
     /// Sets a policy without a look at its place, which comes at the end.
     fn put_if_other(&mut self, place: Place, policy: &Policy, work: &mut Work) -> Result<(), Rejection> {
-        if self.quotas.get(&place).is_some_and(|quota| quota.policy == *policy) {
+        if self.quotas.get(&place).is_some_and(|quota| self.lasting(&place, &quota.policy) == *policy) {
             return Ok(());
         }
+        let policy = &match self.with_loans(&place, policy) {
+            Ok(policy) => policy,
+            Err(loan) => {
+                self.end_loan(&place, loan, work)?;
+                return self.put_if_other(place, policy, work);
+            }
+        };
         let before = self.counters();
         let was = self.effective(&place);
         let quota = self.quotas.entry(place.clone()).or_default();
@@ -156,6 +164,20 @@ impl World {
         work.checks.push(Check::Place(place));
         work.parts.push(Grant::plain(Granted::Version(version)));
         Ok(())
+    }
+
+    /// Ends a loan that is in the way at a place. Its other side keeps its lasting limit.
+    fn end_loan(&mut self, place: &Place, id: u64, work: &mut Work) -> Result<(), Rejection> {
+        let loan = self.transfers[&id].clone();
+        let sides = [loan.from, loan.to].map(|path| (path, place.1.clone()));
+        let other = sides.iter().find(|side| *side != place).expect("it has two").clone();
+        let lasting = self.lasting(&other, &self.quotas[&other].policy);
+        self.recall(id)?;
+        let is_limited = |side: &Place| matches!(self.quotas[side].policy.cap, Cap::Amount(_));
+        let version = if is_limited(place) { self.version(place) } else { 0 };
+        work.checks.extend(sides.into_iter().filter(is_limited).map(Check::Place));
+        work.add(self.log.len(), Ok(Grant::plain(Granted::Version(version))))?;
+        self.put_if_other(other, &lasting, work)
     }
 
     /// Now that all limits are there, they must fit.

@@ -219,8 +219,8 @@ impl World {
             .filter(|(position, amount)| *amount > hold.parts[*position].held)
             .map(|(position, _)| position)
             .collect();
-        let overruns = self.check_growth(id, &parts, grown)?;
-        Ok(self.alter(id, parts, "Committed", overruns, None))
+        let overruns = self.check_growth(id, &parts, grown, false)?;
+        Ok(self.alter(id, parts, "Committed", overruns, None, false))
     }
 
     pub fn release(&mut self, command: &Release) -> Result<Grant, Rejection> {
@@ -235,7 +235,7 @@ impl World {
         for (position, amount) in self.named(hold, command.hold, &command.lines, false)? {
             shrink(&mut parts[position], amount);
         }
-        Ok(self.alter(command.hold, parts, "Released", Vec::new(), Some(HoldState::Released)))
+        Ok(self.alter(command.hold, parts, "Released", Vec::new(), Some(HoldState::Released), false))
     }
 
     pub fn renew(&mut self, command: &Renew) -> Result<Grant, Rejection> {
@@ -279,20 +279,28 @@ impl World {
         if parts == hold.parts {
             return Ok(self.unchanged(0));
         }
-        let overruns = self.check_growth(id, &parts, grown)?;
-        Ok(self.alter(id, parts, "Resized", overruns, None))
+        let corrects = self.version >= 13;
+        let overruns = self.check_growth(id, &parts, grown, corrects)?;
+        let kind = if parts.iter().any(|part| part.live() > 0) { "Resized" } else { "Released" };
+        Ok(self.alter(id, parts, kind, overruns, Some(HoldState::Released), corrects))
     }
 
     /// Whether some parts may grow: limits and locks above them, and room for what all parts
     /// together grow by.
-    fn check_growth(&self, id: u64, after: &[Part], mut grown: Vec<usize>) -> Result<Overruns, Rejection> {
+    fn check_growth(
+        &self,
+        id: u64,
+        after: &[Part],
+        mut grown: Vec<usize>,
+        corrects: bool,
+    ) -> Result<Overruns, Rejection> {
         grown.sort_unstable();
         let grown: Vec<Place> = grown.iter().map(|position| after[*position].place.clone()).collect();
         self.check_limited(&grown)?;
         let mut growth: BTreeMap<Place, i128> = BTreeMap::new();
         for (before, after) in self.holds[&id].parts.iter().zip(after) {
             let less = before.used - after.used;
-            let consumed = if self.is_budget(&after.place.1) { less.max(0) } else { 0 };
+            let consumed = if self.is_budget(&after.place.1) && !corrects { less.max(0) } else { 0 };
             for place in places_up(&after.place) {
                 *growth.entry(place).or_default() += after.live() - before.live() + consumed;
             }
@@ -302,7 +310,7 @@ impl World {
         self.judge(&growth, false, Some(id))
     }
 
-    /// A hold has other parts now. What is no longer used of a budget has been consumed.
+    /// A hold has other parts now. What is no longer used of a budget has been consumed, unless this `corrects` it.
     fn alter(
         &mut self,
         id: u64,
@@ -310,13 +318,14 @@ impl World {
         kind: &'static str,
         overruns: Overruns,
         closing: Option<HoldState>,
+        corrects: bool,
     ) -> Grant {
         let before = self.counters();
         self.count(&overruns);
         let revision = self.revision + 1;
         let mut hold = self.holds.remove(&id).expect("it lives");
         for (before, after) in hold.parts.iter().zip(&after) {
-            if before.used > after.used && self.is_budget(&after.place.1) {
+            if before.used > after.used && self.is_budget(&after.place.1) && !corrects {
                 *self.consumed.entry(after.place.clone()).or_default() += before.used - after.used;
             }
         }

@@ -89,6 +89,7 @@ impl Model {
         (world.epoch_id, world.version) = (time_ms.max(mirrored).max(world.epoch_id + 1), 13);
         let before = world.counters();
         world.happen(Happened::new("EpochStarted"), &[], &before);
+        world.skip(world.epoch_id * 1_000 + world.revision);
     }
 
     /// One request of the entry.
@@ -137,6 +138,9 @@ impl Model {
         let world = &mut self.world;
         if !self.ids.upgrade(command, world) {
             return world.unchanged(0);
+        }
+        if world.version < 13 && world.next_scope > 0 {
+            world.skip(world.revision + 1);
         }
         world.version = command.version();
         let before = world.counters();
@@ -217,6 +221,8 @@ impl World {
 fn needs_version_13(command: &Command) -> bool {
     match command {
         Command::Batch(batch) => batch.commands().iter().any(needs_version_13),
+        Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
+        Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
         command => matches!(command, Command::DeleteResource(_)),
     }
 }

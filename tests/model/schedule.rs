@@ -16,6 +16,7 @@ use super::world::Happened;
 use super::world::Item;
 use super::world::Place;
 use super::world::Planned;
+use super::world::Policy;
 use super::world::Quota;
 use super::world::Transfer;
 use super::world::World;
@@ -186,6 +187,20 @@ impl World {
     /// A transfer goes back: of what `to` still has of it and has not promised on as much as `from`
     /// can take. A side that has no amount any more is not looked at.
     pub fn return_transfer(&mut self, id: u64, by_time: bool) -> Result<(), Rejection> {
+        self.return_if_sound(id, by_time, Self::is_sound)
+    }
+
+    /// The same without a look at how limits nest.
+    pub fn recall(&mut self, id: u64) -> Result<(), Rejection> {
+        self.return_if_sound(id, false, |world, place, _| world.quotas[place].policy.check("").is_ok())
+    }
+
+    fn return_if_sound(
+        &mut self,
+        id: u64,
+        by_time: bool,
+        is_sound: fn(&Self, &Place, bool) -> bool,
+    ) -> Result<(), Rejection> {
         let before = self.counters();
         let loan = self.transfers.remove(&id).expect("it is on loan");
         let place = |path: &str| (path.to_string(), loan.resource.clone());
@@ -211,9 +226,9 @@ impl World {
             if let Some(limit) = of_from {
                 trial.limit_to(&from, limit + back);
             }
-            let gives = of_to.is_none() || trial.is_sound(&to, false);
+            let gives = of_to.is_none() || is_sound(trial, &to, false);
             let takes = of_from
-                .is_none_or(|limit| limit + back <= trial.greatest(&from.1) && trial.is_sound(&from, true));
+                .is_none_or(|limit| limit + back <= trial.greatest(&from.1) && is_sound(trial, &from, true));
             gives && takes
         });
         let mut happened = Happened::new("TransferReturned");
@@ -236,6 +251,41 @@ impl World {
         }
         self.happen(happened, &changed, &before);
         Ok(())
+    }
+
+    /// What a place has lent less what it has borrowed, as far as plans take account of it.
+    fn lent(&self, (path, resource): &Place) -> i128 {
+        let loans = self.transfers.values().filter(|loan| loan.resource == *resource && self.version >= 13);
+        loans.map(|loan| loan.amount * (i128::from(loan.from == *path) - i128::from(loan.to == *path))).sum()
+    }
+
+    /// A policy with so much more, if that makes sense.
+    fn shifted(&self, place: &Place, policy: &Policy, more: i128) -> Option<Policy> {
+        let Cap::Amount(limit) = policy.cap else { return Some(policy.clone()) };
+        let policy = Policy { cap: Cap::Amount(limit + more), ..policy.clone() };
+        let is_sound = (0..=self.greatest(&place.1)).contains(&(limit + more)) && policy.check("").is_ok();
+        (more == 0 || is_sound).then_some(policy)
+    }
+
+    /// A policy once the loans of its place have returned.
+    pub fn lasting(&self, place: &Place, policy: &Policy) -> Policy {
+        let (lent, Cap::Amount(limit)) = (self.lent(place), policy.cap) else { return policy.clone() };
+        let ratio = policy.overcommit.unwrap_or(10_000);
+        let step = [1, 10, 100, 1_000].into_iter().find(|step| ratio * step % 10_000 == 0).unwrap_or(10_000);
+        let shifted = |units| self.shifted(place, policy, lent.signum() * units);
+        let wanted = if lent < 0 { limit.min(-lent) } else { lent };
+        shifted(self.most(wanted, step, |_, units| shifted(units).is_some())).expect("it was tried")
+    }
+
+    /// What a lasting policy is while the loans of its place are out; or the newest loan that is in its way.
+    pub fn with_loans(&self, place: &Place, lasting: &Policy) -> Result<Policy, u64> {
+        let lent = self.lent(place);
+        self.shifted(place, lasting, -lent).ok_or_else(|| {
+            let adds = |loan: &Transfer| {
+                loan.resource == place.1 && place.0 == *if lent > 0 { &loan.from } else { &loan.to }
+            };
+            *self.transfers.iter().rfind(|(_, loan)| adds(loan)).expect("there is one").0
+        })
     }
 
     /// Whether a limit goes with the rest of its policy and with its place.

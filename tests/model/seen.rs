@@ -30,6 +30,8 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
         compacted_at: state.compacted_at(),
         version: state.version(),
         epoch_id: state.epoch().id,
+        retired: Touches { version: state.floors().version, sequence: state.floors().sequence },
+        unknown: state.floors().unknown,
         time: state.time(),
         ..World::default()
     };

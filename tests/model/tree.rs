@@ -165,6 +165,9 @@ impl World {
         if from == to {
             return Ok(self.unchanged(0));
         }
+        if parent(to).is_none() {
+            return self.rename_root(from, to);
+        }
         self.check_limited_after_move(from, to)?;
         if self.scopes.contains_key(to) {
             return Err(Rejection::ScopeExists(command.to.clone()));
@@ -204,7 +207,19 @@ impl World {
             .collect();
         let details = Details { warnings: warnings(&overruns), ..Details::default() };
         self.happen(Happened { overruns, ..Happened::new("ScopeMoved") }, &[], &before);
+        self.renumber(to);
         Ok(Grant::new(Granted::Done, details))
+    }
+
+    fn rename_root(&mut self, from: &str, to: &str) -> Result<Grant, Rejection> {
+        if self.scopes.contains_key(to) {
+            return Err(Rejection::ScopeExists(path_of(to)));
+        }
+        self.rename(from, to);
+        self.renumber(to);
+        let before = self.counters();
+        self.happen(Happened::new("ScopeMoved"), &[], &before);
+        Ok(Grant::plain(Granted::Done))
     }
 
     /// Everything that is taken below `from` and has somebody who says how much has one below `to`.
@@ -275,6 +290,7 @@ impl World {
         }
         let before = self.counters();
         self.scopes.retain(|scope, _| !is_within(scope, path));
+        self.retire(|place| is_within(&place.0, path));
         self.accounts.retain(|place, _| !is_within(&place.0, path));
         self.quotas.retain(|place, _| !is_within(&place.0, path));
         self.happen(Happened::new("ScopeDeleted"), &[], &before);
@@ -309,6 +325,7 @@ impl World {
             return Err(super::precondition("RESOURCE_IN_USE"));
         }
         self.kinds.retain(|kind| kind.name != name);
+        self.retire(is_of_it);
         self.accounts.retain(|place, _| !is_of_it(place));
         self.consumed.retain(|place, _| !is_of_it(place));
         let before = self.counters();

@@ -186,6 +186,10 @@ pub struct World {
     pub compacted_at: u64,
     pub version: u32,
     pub epoch_id: u64,
+    /// The greatest numbers that have left a path, or may have.
+    pub retired: Touches,
+    /// Numbers up to this one may have been used anywhere.
+    pub unknown: u64,
     /// In the order of registration.
     pub kinds: Vec<Kind>,
     /// In the order in which they were made.
@@ -297,7 +301,8 @@ impl World {
         self.time = self.now;
         happened.touched = self.in_order(touched);
         for place in &happened.touched {
-            self.accounts.entry(place.clone()).or_default().sequence += 1;
+            let touches = self.accounts.entry(place.clone()).or_default();
+            touches.sequence = next(touches.sequence, self.retired.sequence, self.unknown);
             let (used, held) = of(&after, place);
             if let Some(quota) = self.quotas.get_mut(place) {
                 quota.run_clocks(used + held, self.now);
@@ -339,8 +344,40 @@ impl World {
     /// Its policy was changed: its version now.
     pub fn raise(&mut self, place: &Place) -> u64 {
         let touches = self.accounts.entry(place.clone()).or_default();
-        touches.version += 1;
+        touches.version = next(touches.version, self.retired.version, self.unknown);
         touches.version
+    }
+
+    /// Numbers up to this one may have been used anywhere.
+    pub fn skip(&mut self, through: u64) {
+        for floor in [&mut self.unknown, &mut self.retired.version, &mut self.retired.sequence] {
+            *floor = through.max(*floor);
+        }
+    }
+
+    /// What is at these places is about to leave them.
+    pub fn retire(&mut self, leaves: impl Fn(&Place) -> bool) {
+        for (_, touches) in self.accounts.iter().filter(|(place, _)| self.version >= 13 && leaves(place)) {
+            self.retired.version = self.retired.version.max(touches.version);
+            self.retired.sequence = self.retired.sequence.max(touches.sequence);
+        }
+    }
+
+    /// A subtree has just come to a path.
+    pub fn renumber(&mut self, top: &str) {
+        let retired = self.retired;
+        self.retire(|place| is_within(&place.0, top));
+        for (place, touches) in self.accounts.iter_mut().filter(|(place, _)| is_within(&place.0, top)) {
+            touches.sequence = touches.sequence.max(retired.sequence + 1);
+            if (1..=retired.version).contains(&touches.version) {
+                let applied = self.scopes.get_mut(&place.0).and_then(|node| node.template.as_mut());
+                let then = applied.and_then(|(_, _, versions)| versions.get_mut(&place.1));
+                if let Some(then) = then.filter(|then| **then == touches.version) {
+                    *then = retired.version + 1;
+                }
+                touches.version = retired.version + 1;
+            }
+        }
     }
 
     /// A scope and all below it, each before its children, children by name.
@@ -350,6 +387,11 @@ impl World {
         below.sort_by_key(|scope| scope.split('/').map(str::to_string).collect::<Vec<_>>());
         below
     }
+}
+
+/// The version or sequence after one.
+fn next(number: u64, retired: u64, unknown: u64) -> u64 {
+    if number == 0 { retired + 1 } else { number.max(unknown) + 1 }
 }
 
 pub fn is_within(path: &str, above: &str) -> bool {

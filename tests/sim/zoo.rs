@@ -40,7 +40,7 @@ const TEMPLATES: [&str; 2] = ["cage", "tank"];
 const TTL_MS: std::ops::Range<u64> = 300..4_000;
 
 /// The kinds of commands that it chooses from.
-const KINDS: usize = 23;
+const KINDS: usize = 24;
 
 /// What a result says that nobody knows, or that the disk of a node is nearly full.
 const UNDECIDED: [i32; 2] = [tonic::Code::Unavailable as i32, tonic::Code::ResourceExhausted as i32];
@@ -321,11 +321,25 @@ impl Keeper {
                 ..Default::default()
             }),
             19 if held.is_some() => {
+                let units = if self.put_off == 0 && random.random_ratio(1, 4) { "0".into() } else { units };
                 Command::Resize(ResizeRequest { hold_id, lines: vec![line(units)], ..Default::default() })
             }
             20 => Command::ApplyPlan(ApplyPlanRequest {
                 plan: Some(Plan {
-                    scopes: vec![PlannedScope { path: scope, kind: "cage".into(), ..Default::default() }],
+                    scopes: vec![PlannedScope {
+                        path: scope,
+                        kind: "cage".into(),
+                        // It may be on loan.
+                        quotas: Vec::from_iter(random.random::<bool>().then(|| ResourcePolicy {
+                            resource,
+                            policy: Some(Policy {
+                                limit: Some(amount(20)),
+                                allow_transfer: true,
+                                ..Default::default()
+                            }),
+                        })),
+                        ..Default::default()
+                    }],
                     ..Default::default()
                 }),
                 ..Default::default()
@@ -334,6 +348,16 @@ impl Keeper {
                 resource: pick(random, &RESOURCES[3..]).into(),
                 ..Default::default()
             }),
+            23 if self.put_off == 0 => {
+                // Mostly back, so that the tree is there for the other commands.
+                let (path, to) =
+                    if random.random_ratio(1, 3) { ("aqua", "ocean") } else { ("ocean", "aqua") };
+                Command::MoveScope(MoveScopeRequest {
+                    path: path.into(),
+                    to: to.into(),
+                    ..Default::default()
+                })
+            }
             number => Command::Reserve(ReserveRequest {
                 lines: vec![Line { scope, resource, amount: units, ..Default::default() }],
                 mode: [Mode::Strict, Mode::Partial, Mode::Force][number % 3].into(),

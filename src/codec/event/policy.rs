@@ -29,6 +29,8 @@ pub(super) fn encode(body: &Body) -> Message {
                 previous: previous.as_ref().map(policy::encode),
                 drain: encode_optional(*drain),
                 schedule_id: scheduled.unwrap_or_default(),
+                lasting_limit: None,
+                previous_lasting_limit: None,
             })
         }
         Body::QuotaDeleted { scope, resource, version, previous } => {

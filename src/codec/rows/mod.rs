@@ -40,6 +40,7 @@ use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
 use crate::ledger::epoch::Epoch;
+use crate::ledger::floors::Floors;
 use crate::ledger::hold::Closing;
 use crate::ledger::hold::HoldLine;
 use crate::ledger::quota::Clocks;
@@ -152,6 +153,9 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             cluster_version: globals.version,
             deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
             recent_minutes: globals.recent_minutes.clone(),
+            unknown_floor: globals.floors.unknown,
+            version_floor: globals.floors.version,
+            sequence_floor: globals.floors.sequence,
             epochs: globals
                 .epochs
                 .iter()
@@ -233,6 +237,11 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             version: row.cluster_version,
             deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
             recent_minutes: row.recent_minutes,
+            floors: Floors {
+                unknown: row.unknown_floor,
+                version: row.version_floor,
+                sequence: row.sequence_floor,
+            },
             epochs: row
                 .epochs
                 .iter()

@@ -129,9 +129,9 @@ commands! {
         grows: Grows::Always,
         decide: decide::tree::update,
     }
-    /// Moves a scope with everything below it.
+    /// Moves a scope with everything below it, or renames a root.
     MoveScope(command: MoveScope) {
-        since: 12,
+        since: if command.from.parent().is_none() { 13 } else { 12 },
         subject: Subject::Scope(&command.from),
         cost: Cost::Subtree(&command.from),
         grows: Grows::Always,
@@ -287,7 +287,7 @@ commands! {
     }
     /// Changes how much a hold takes.
     Resize(command: Resize) {
-        since: 12,
+        since: if command.has_zero() { 13 } else { 12 },
         subject: Subject::Hold(command.hold),
         cost: Cost::Small,
         grows: Grows::BeyondLive(command.hold, &command.lines),

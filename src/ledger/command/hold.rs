@@ -228,7 +228,13 @@ impl Resize {
     /// Checks a resizing.
     pub fn new(hold: HoldId, lines: Vec<HoldAmount>) -> Result<Self, Malformed> {
         check_count(lines.len())?;
-        Ok(Self { hold, lines: check_lines(lines)? })
+        let or_zero = |amount: Decimal| if amount.is_zero() { Ok(()) } else { check_amount(amount) };
+        Ok(Self { hold, lines: check_lines_by(lines, or_zero)? })
+    }
+
+    /// Whether it takes a line away altogether.
+    pub(in crate::ledger) fn has_zero(&self) -> bool {
+        self.lines.iter().any(|line| line.amount.is_zero())
     }
 }
 
@@ -239,8 +245,15 @@ fn check_count(lines: usize) -> Result<(), Malformed> {
     Ok(())
 }
 
+fn check_lines(lines: Vec<HoldAmount>) -> Result<Vec<HoldAmount>, Malformed> {
+    check_lines_by(lines, check_amount)
+}
+
 /// Lines of a hold are told apart by scope and resource, so none may be named twice.
-fn check_lines(mut lines: Vec<HoldAmount>) -> Result<Vec<HoldAmount>, Malformed> {
+fn check_lines_by(
+    mut lines: Vec<HoldAmount>,
+    check_amount: fn(Decimal) -> Result<(), &'static str>,
+) -> Result<Vec<HoldAmount>, Malformed> {
     if !lines.is_empty() {
         check_count(lines.len())?;
     }

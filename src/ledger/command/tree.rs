@@ -83,7 +83,7 @@ fn check_root(
     }
 }
 
-/// Moves a scope with everything below it, within its tree.
+/// Moves a scope with everything below it, within its tree, or renames a root.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MoveScope {
     /// Which.
@@ -95,13 +95,15 @@ pub struct MoveScope {
 }
 
 impl MoveScope {
-    /// Checks a move: within a tree, not of a root, not into itself.
+    /// Checks a move: within a tree and not into itself, or from root to root.
     pub fn new(from: Path, to: Path, force: bool) -> Result<Self, Malformed> {
         if from.parent().is_none() {
-            return Err(Malformed::new(
-                "path",
-                format!("{from} is the root of a tree, which cannot be moved"),
-            ));
+            if to.parent().is_none() {
+                return Ok(Self { from, to, force });
+            }
+            let problem =
+                format!("{from} is the root of a tree, which can be renamed but not moved below a scope");
+            return Err(Malformed::new("path", problem));
         }
         if to.parent().is_none() || to.tree() != from.tree() {
             let problem = format!("{to} is not below {:?}; a scope stays in its tree", from.tree());

@@ -8,6 +8,7 @@
 //! | `quota` | limits and locks |
 //! | `schedule` | overrides, changes to come, and clocks |
 //! | `transfer` | parts of limits between siblings |
+//! | `lasting` | limits without their loans, for plans and templates |
 //! | `template` | templates |
 //! | `charge` | what lines cost at every scope of their paths, and whether there is room |
 //! | `explain` | why there is none, and when there will be |
@@ -17,6 +18,7 @@
 
 mod charge;
 mod explain;
+mod lasting;
 mod place;
 mod policy;
 pub(super) mod quota;

@@ -113,7 +113,7 @@ pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decid
     let body = Body::QuotaDeleted {
         scope: scope.id,
         resource,
-        version: version_of(scope, resource) + 1,
+        version: next_version(cx.state, scope, resource),
         previous: quota.policy.clone(),
     };
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, None)] })
@@ -123,12 +123,12 @@ pub(in crate::ledger) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     check_version(cx.state, scope, resource, command.if_version)?;
-    let version = version_of(scope, resource);
     if quota.lock.is_some() {
-        return Ok(unchanged("LockQuota", version));
+        return Ok(unchanged("LockQuota", version_of(scope, resource)));
     }
     let lock = Lock { reason: command.reason.clone(), actor: Arc::clone(cx.actor) };
-    let body = Body::QuotaLocked { scope: scope.id, resource, lock, version: version + 1 };
+    let version = next_version(cx.state, scope, resource);
+    let body = Body::QuotaLocked { scope: scope.id, resource, lock, version };
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] })
 }
 
@@ -136,11 +136,11 @@ pub(in crate::ledger) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decid
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     check_version(cx.state, scope, resource, command.if_version)?;
-    let version = version_of(scope, resource);
     if quota.lock.is_none() {
-        return Ok(unchanged("UnlockQuota", version));
+        return Ok(unchanged("UnlockQuota", version_of(scope, resource)));
     }
-    let body = Body::QuotaUnlocked { scope: scope.id, resource, version: version + 1 };
+    let version = next_version(cx.state, scope, resource);
+    let body = Body::QuotaUnlocked { scope: scope.id, resource, version };
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] })
 }
 
@@ -170,7 +170,7 @@ pub(super) fn policy_set(
         scope: scope.id,
         resource,
         policy: new,
-        version: version_of(scope, resource) + 1,
+        version: next_version(cx.state, scope, resource),
         previous,
         drain,
         scheduled,
@@ -293,6 +293,11 @@ pub(super) fn existing<'a>(
 /// The version of a policy, whether a quota is there or was.
 pub(super) fn version_of(scope: &Scope, resource: ResourceId) -> u64 {
     scope.account(resource).map_or(0, |account| account.version)
+}
+
+/// The version that the next change of a policy gives it.
+pub(super) fn next_version(state: &State, scope: &Scope, resource: ResourceId) -> u64 {
+    state.floors().next_version(version_of(scope, resource))
 }
 
 pub(super) fn check_version(

@@ -15,9 +15,9 @@ use super::quota::check_combination;
 use super::quota::check_version;
 use super::quota::drained;
 use super::quota::existing;
+use super::quota::next_version;
 use super::quota::policy_set;
 use super::quota::reduced;
-use super::quota::version_of;
 use super::quota_name;
 use super::transfer;
 use crate::ledger::LogTime;
@@ -64,7 +64,7 @@ pub(super) fn change(
         scope: scope.id,
         resource,
         item,
-        version: version_of(scope, resource) + 1,
+        version: next_version(cx.state, scope, resource),
         drain: None,
     };
     let touched = touched_by_policy(cx, scope, resource, Some(present.unwrap_or(&inherit)));
@@ -109,7 +109,7 @@ pub(in crate::ledger) fn replace(cx: Context<'_>, command: &OverrideQuota) -> De
         true => reduced(cx.state, scope, resource, after.effective(), quota.policy.terms().on_reduce)?,
         false => None,
     };
-    let version = version_of(scope, resource) + 1;
+    let version = next_version(cx.state, scope, resource);
     let body = Body::QuotaScheduled { scope: scope.id, resource, item, version, drain };
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] })
 }
@@ -134,7 +134,7 @@ pub(in crate::ledger) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> De
         scope: scope.id,
         resource,
         id: command.id,
-        version: version_of(scope, resource) + 1,
+        version: next_version(cx.state, scope, resource),
         drain,
     };
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] })
@@ -209,7 +209,7 @@ fn change_due(
             resource,
             id: item.id,
             rejection: Box::new(rejection),
-            version: version_of(scope, resource) + 1,
+            version: next_version(cx.state, scope, resource),
         };
         return Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] };
     }
@@ -247,7 +247,7 @@ fn switch(
         id: item.id,
         active: begins.is_some(),
         limit: after.hard(),
-        version: version_of(scope, resource) + 1,
+        version: next_version(cx.state, scope, resource),
         drain: drained(cx.state, scope, resource, after.effective(), on_reduce),
     };
     Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] }

@@ -39,8 +39,21 @@ use crate::ledger::rejection::TooSmall;
 use crate::ledger::resource::ResourceId;
 use crate::ledger::resource::ResourceKind;
 use crate::ledger::scope::Scope;
+use crate::ledger::version::Version;
 use crate::planted::Bug;
 use crate::planted::planted;
+
+/// The first cluster version at which a resize corrects committed budget.
+const CORRECTIONS_SINCE: Version = 13;
+
+/// What becomes of committed budget that a hold gives up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Spent {
+    /// It was consumed, and stays used.
+    Stays,
+    /// It was never consumed.
+    Corrected,
+}
 
 /// What a line of a hold is or is to become, in units.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,7 +95,7 @@ pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
             parts[position] = Part { held: rest, used: used + amount };
         }
     }
-    let admitted = check_growth(cx, hold, &parts)?;
+    let admitted = check_growth(cx, hold, &parts, Spent::Stays)?;
     if planted(Bug::PartialCommitLosesRest) {
         parts.iter_mut().for_each(|part| part.held = 0);
     }
@@ -105,7 +118,7 @@ pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided 
             parts[position] = parts[position].less(named.amount.units());
         }
     }
-    let admitted = check_growth(cx, hold, &parts)?;
+    let admitted = check_growth(cx, hold, &parts, Spent::Stays)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Released { hold: hold.id, origin: hold.origin(), after };
     Ok(Decision { body, touched: admitted.touched })
@@ -144,9 +157,15 @@ pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
     if parts == before {
         return Ok(unchanged("Resize", 0));
     }
-    let admitted = check_growth(cx, hold, &parts)?;
+    let spent = if cx.state.version() < CORRECTIONS_SINCE { Spent::Stays } else { Spent::Corrected };
+    let admitted = check_growth(cx, hold, &parts, spent)?;
     let after = hold_after(cx.state, hold, &parts);
-    let body = Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns };
+    let body = if after.lines.is_empty() {
+        // Whoever follows the events knows this one as the end of a hold.
+        Body::Released { hold: hold.id, origin: hold.origin(), after: None }
+    } else {
+        Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns }
+    };
     Ok(Decision { body, touched: admitted.touched })
 }
 
@@ -154,7 +173,7 @@ pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
 pub(super) fn expire(cx: Context<'_>, id: HoldId) -> Decision {
     let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, ..Part::of(line) }).collect();
-    let admitted = check_growth(cx, hold, &parts).expect("nothing stands against giving back");
+    let admitted = check_growth(cx, hold, &parts, Spent::Stays).expect("nothing stands against giving back");
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
     Decision { body, touched: admitted.touched }
@@ -268,13 +287,12 @@ fn positions(
 
 /// The accounts after the lines of a hold have become these; what grows needs a quota, no lock and
 /// room.
-fn check_growth(cx: Context<'_>, hold: &Hold, parts: &[Part]) -> Result<Admitted, Rejection> {
+fn check_growth(cx: Context<'_>, hold: &Hold, parts: &[Part], spent: Spent) -> Result<Admitted, Rejection> {
     let change = |(line, part): (&HoldLine, &Part)| {
         let before = Part::of(line);
         let used = match cx.state.resource(line.resource).kind {
-            // What is consumed stays consumed.
-            ResourceKind::Budget => (part.used - before.used).max(0),
-            ResourceKind::Capacity => part.used - before.used,
+            ResourceKind::Budget if spent == Spent::Stays => (part.used - before.used).max(0),
+            ResourceKind::Budget | ResourceKind::Capacity => part.used - before.used,
         };
         (line.scope, line.resource, Change { used, held: part.held - before.held })
     };

@@ -16,7 +16,7 @@ use super::quota::conflict;
 use super::quota::drained;
 use super::quota::effective_under;
 use super::quota::existing;
-use super::quota::version_of;
+use super::quota::next_version;
 use super::quota_name;
 use crate::ledger::Revision;
 use crate::ledger::amount::Amount;
@@ -83,8 +83,8 @@ pub(in crate::ledger) fn transfer(cx: Context<'_>, command: &TransferQuota) -> D
         return Err(below_use(state, from, account, limit));
     }
     let body = Body::QuotaTransferred {
-        from: side(from, resource, &lowered, None),
-        to: side(to, resource, &raised, None),
+        from: side(state, from, resource, &lowered, None),
+        to: side(state, to, resource, &raised, None),
         resource,
         amount,
         until: command.until,
@@ -168,7 +168,7 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
     let side_of = |scope: ScopeId| Side::of(state.scope(scope), resource);
     let (from, to) = (side_of(transfer.from), side_of(transfer.to));
     let limits = Limits { state, resource, replaced: &[] };
-    let least = to.as_ref().map_or(0, |to| limits.least_for_below(to.scope));
+    let least = to.as_ref().filter(|_| !cx.places_later).map_or(0, |to| limits.least_for_below(to.scope));
     let is_enough = |policy: &Policy| policy.effective().is_some_and(|effective| effective.units() >= least);
     let fits = |units: i128| {
         let lowered = match &to {
@@ -180,8 +180,9 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
         };
         let replaced: Vec<_> = lowered.iter().map(|(scope, policy)| (*scope, Some(policy))).collect();
         let limits = Limits { replaced: &replaced, ..limits };
-        from.as_ref()
-            .is_none_or(|from| from.moved(units).is_some_and(|policy| limits.fits_above(from.scope, &policy)))
+        from.as_ref().is_none_or(|from| {
+            from.moved(units).is_some_and(|policy| cx.places_later || limits.fits_above(from.scope, &policy))
+        })
     };
     let most_there_is = to.as_ref().map_or(transfer.amount, |to| transfer.amount.min(to.limit));
     let step = [&from, &to].into_iter().flatten().map(Side::step).max().unwrap_or(1);
@@ -200,7 +201,7 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
         }
         let effective = effective_under(scope, resource, policy);
         let drain = drained(state, scope, resource, effective, policy.terms().on_reduce);
-        Ok(side(scope, resource, policy, drain))
+        Ok(side(state, scope, resource, policy, drain))
     };
     let body = Body::TransferReturned {
         id,
@@ -216,10 +217,10 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
 }
 
 /// One side of a transfer whose limit is an amount.
-struct Side<'a> {
-    scope: &'a Scope,
-    policy: &'a Policy,
-    limit: Amount,
+pub(super) struct Side<'a> {
+    pub(super) scope: &'a Scope,
+    pub(super) policy: &'a Policy,
+    pub(super) limit: Amount,
 }
 
 impl<'a> Side<'a> {
@@ -233,7 +234,7 @@ impl<'a> Side<'a> {
 
     /// In steps of so many units an overcommit ratio gives whole units: between them what is cut off
     /// goes up and down, and a search would be led astray.
-    fn step(&self) -> i128 {
+    pub(super) fn step(&self) -> i128 {
         self.policy.terms().overcommit.map_or(1, |ratio| 10i128.pow(ratio.normalize().scale()))
     }
 
@@ -243,7 +244,7 @@ impl<'a> Side<'a> {
     }
 
     /// Its policy with so many units more, if that makes sense by itself.
-    fn moved(&self, units: i128) -> Option<Policy> {
+    pub(super) fn moved(&self, units: i128) -> Option<Policy> {
         let limit = self.limit.of_units(self.limit.units() + units)?;
         let policy = self.policy.with_limit(Limit::Amount(limit));
         // What is there now is there, whatever it is.
@@ -253,7 +254,7 @@ impl<'a> Side<'a> {
 }
 
 /// All units if they fit, or else the most whole steps of them, at least none.
-fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
+pub(super) fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
     if fits(all) {
         return all;
     }
@@ -266,11 +267,17 @@ fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
     fitting * step
 }
 
-fn side(scope: &Scope, resource: ResourceId, policy: &Policy, drain: Option<Amount>) -> TransferSide {
+fn side(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    policy: &Policy,
+    drain: Option<Amount>,
+) -> TransferSide {
     let Limit::Amount(limit) = policy.limit else {
         unreachable!("a part is taken from and added to amounts only");
     };
-    TransferSide { scope: scope.id, limit, version: version_of(scope, resource) + 1, drain }
+    TransferSide { scope: scope.id, limit, version: next_version(state, scope, resource), drain }
 }
 
 /// Both accounts, from the root down.

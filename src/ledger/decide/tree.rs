@@ -117,7 +117,9 @@ pub(in crate::ledger) fn update(cx: Context<'_>, command: &UpdateScope) -> Decid
 
 pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     let state = cx.state;
-    let above = command.to.parent().expect("a move has a scope above its target");
+    let Some(above) = command.to.parent() else {
+        return rename_root(state, command);
+    };
     let unknown: Vec<Path> =
         [&command.from, &above].into_iter().filter(|path| state.scope_at(path).is_none()).cloned().collect();
     if !unknown.is_empty() {
@@ -149,6 +151,20 @@ pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decid
         overruns: admitted.overruns,
     };
     Ok(Decision { body, touched: admitted.touched })
+}
+
+/// Nothing lies above a root, so no usage moves and no limit is in the way.
+fn rename_root(state: &State, command: &MoveScope) -> Decided {
+    let MoveScope { from, to, force } = command;
+    let root = found(state, from)?;
+    if from == to {
+        return Ok(unchanged("MoveScope", 0));
+    }
+    if state.scope_at(to).is_some() {
+        return Err(Rejection::ScopeExists(to.clone()));
+    }
+    let (from, to) = (from.clone(), to.clone());
+    Ok(Decision::plain(Body::ScopeMoved { scope: root.id, from, to, forced: *force, overruns: Vec::new() }))
 }
 
 /// What is taken under a quota must be under one at its new place as well: otherwise a move would be

@@ -112,6 +112,8 @@ impl Follower {
                 Row::Account(_, account) => Some(account),
                 _ => None,
             });
+            let sequence = before.as_ref().map_or(0, |account| account.sequence);
+            assert_eq!(touched.sequence, self.by_events.floors().next_sequence(sequence));
             check_touched(event, touched, before.as_ref());
         }
         let hold = hold_of(event);
@@ -122,7 +124,9 @@ impl Follower {
         let before = lines(&self.by_events);
         self.by_events.evolve(event);
         let after = lines(&self.by_events);
-        self.spend(&before, &after);
+        if !corrects(&self.by_events, event) {
+            self.spend(&before, &after);
+        }
         let changes_nothing = matches!(event.body, Body::Rejected { .. } | Body::Unchanged { .. });
         for key in self.by_events.take_changed() {
             let is_account_of_the_request = matches!(key, RowKey::Ledger | RowKey::Request(_));
@@ -210,6 +214,20 @@ impl Follower {
     }
 }
 
+/// Whether an event takes back committed budget: a resize does, and is a release when it leaves nothing.
+fn corrects(state: &State, event: &Event) -> bool {
+    let returns_budget = |touched: &Touched| {
+        touched.used_change < Decimal::ZERO && state.resource(touched.resource).kind == ResourceKind::Budget
+    };
+    match event.body {
+        Body::Resized { .. } => state.version() >= 13,
+        Body::Released { after: None, .. } => {
+            state.version() >= 13 && event.touched.iter().any(returns_budget)
+        }
+        _ => false,
+    }
+}
+
 fn scopes(state: &State) -> impl Iterator<Item = &Scope> {
     state.trees().flat_map(|root| state.subtree(root.id))
 }
@@ -259,7 +277,6 @@ fn check_touched(event: &Event, touched: &Touched, before: Option<&Account>) {
     let held = number(before.map(|account| account.held.number()));
     assert_eq!(touched.used.number() - used, touched.used_change, "used at {}", touched.path);
     assert_eq!(touched.held.number() - held, touched.held_change, "held at {}", touched.path);
-    assert_eq!(touched.sequence, before.map_or(0, |account| account.sequence) + 1);
     let clocks = before.and_then(|account| account.quota.as_ref()).map(Quota::clocks).unwrap_or_default();
     for (before, after) in [(clocks.grace, touched.clocks.grace), (clocks.burst, touched.clocks.burst)] {
         let goes_on = before.zip(after).is_none_or(|(before, after)| before.since == after.since);

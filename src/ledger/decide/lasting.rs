@@ -1,0 +1,78 @@
+//! The lasting limit: what a quota has once its loans have returned.
+//!
+//! The state keeps the limit that holds now. Plans and templates declare the lasting one, and loans lie on top of it.
+
+use std::borrow::Cow;
+
+use super::State;
+use super::transfer::Side;
+use super::transfer::most;
+use crate::ledger::quota::Limit;
+use crate::ledger::quota::Policy;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::scope::Scope;
+use crate::ledger::transfer::Transfer;
+use crate::ledger::version::Version;
+
+/// The first cluster version at which plans and templates declare the lasting limit.
+const SINCE: Version = 13;
+
+impl State {
+    /// What a policy of a quota becomes when its loans return, as far as its other settings allow; `None` when it stays.
+    pub(crate) fn lasting_policy(
+        &self,
+        scope: &Scope,
+        resource: ResourceId,
+        policy: &Policy,
+    ) -> Option<Policy> {
+        let lent = self.net_lent(scope, resource);
+        let Limit::Amount(limit) = policy.limit else { return None };
+        if lent == 0 {
+            return None;
+        }
+        let side = Side { scope, policy, limit };
+        let wanted = if lent > 0 { lent } else { limit.units().min(-lent) };
+        let units = most(wanted, side.step(), |units| side.moved(lent.signum() * units).is_some());
+        side.moved(lent.signum() * units).filter(|_| units != 0)
+    }
+
+    /// The policy of a quota as plans and templates see it.
+    pub(in crate::ledger) fn declared_policy<'a>(
+        &self,
+        scope: &'a Scope,
+        resource: ResourceId,
+    ) -> Option<Cow<'a, Policy>> {
+        let policy = &scope.quota(resource)?.policy;
+        let lasting = self.lasting_policy(scope, resource, policy).filter(|_| self.version() >= SINCE);
+        Some(lasting.map_or(Cow::Borrowed(policy), Cow::Owned))
+    }
+
+    /// The policy that holds now for a quota whose declared policy is this one.
+    ///
+    /// # Errors
+    ///
+    /// The loan to end first, when the policy cannot carry them all: the newest that adds to the balance.
+    pub(in crate::ledger) fn with_loans(
+        &self,
+        scope: &Scope,
+        resource: ResourceId,
+        declared: &Policy,
+    ) -> Result<Policy, Transfer> {
+        let lent = self.net_lent(scope, resource);
+        let limit = match declared.limit {
+            Limit::Amount(limit) if self.version() >= SINCE => limit,
+            _ => return Ok(declared.clone()),
+        };
+        Side { scope, policy: declared, limit }.moved(-lent).ok_or_else(|| {
+            let loans = self.loans(scope.id, resource).filter(|loan| (loan.from == scope.id) == (lent > 0));
+            *loans.last().expect("a balance comes from a loan")
+        })
+    }
+
+    /// What a quota has lent less what it has borrowed, in units.
+    fn net_lent(&self, scope: &Scope, resource: ResourceId) -> i128 {
+        let signed =
+            |loan: &Transfer| if loan.from == scope.id { loan.amount.units() } else { -loan.amount.units() };
+        self.loans(scope.id, resource).map(signed).sum()
+    }
+}
