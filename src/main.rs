@@ -3,7 +3,6 @@
 mod allocator;
 mod dev;
 
-use std::io::Write;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -129,7 +128,6 @@ fn abort_on_panic() {
 }
 
 fn fail(message: &str) -> ExitCode {
-    // There is nowhere left to say it when this cannot be written.
-    drop(writeln!(std::io::stderr(), "error: {message}"));
+    cli::print_error(message);
     ExitCode::FAILURE
 }

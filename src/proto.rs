@@ -30,6 +30,12 @@ pub mod v1 {
     /// The metadata key that says why something is asked.
     pub const REASON_KEY: &str = "quorate-reason";
 
+    /// [`ACTOR_KEY`] for any UTF-8; it takes precedence.
+    pub const ACTOR_BIN_KEY: &str = "quorate-actor-bin";
+
+    /// [`REASON_KEY`] for any UTF-8; it takes precedence.
+    pub const REASON_BIN_KEY: &str = "quorate-reason-bin";
+
     /// The domain of the reasons in `google.rpc.ErrorInfo`.
     pub const ERROR_DOMAIN: &str = "quorate";
 

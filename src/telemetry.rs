@@ -3,14 +3,21 @@
 //! Knows the log settings and nothing else. Standard output stays free for the answers of the
 //! client verbs.
 
+use std::fmt;
+use std::io;
 use std::io::IsTerminal;
 
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::ParseError;
+use tracing_subscriber::fmt::FormatFields;
+use tracing_subscriber::fmt::format::DefaultFields;
+use tracing_subscriber::fmt::format::Writer;
 
 use crate::config::LogFormat;
 use crate::config::LogSettings;
+use crate::describe::escape;
 
 /// Libraries whose `info` is about their own insides. They are heard from `warn` on unless the
 /// settings name them.
@@ -39,10 +46,35 @@ pub fn init(settings: &LogSettings) -> Result<(), TelemetryError> {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal());
     match settings.format {
-        LogFormat::Text => subscriber.try_init(),
-        LogFormat::Json => subscriber.json().flatten_event(true).try_init(),
+        LogFormat::Text => subscriber.fmt_fields(EscapedFields).try_init(),
+        LogFormat::Json => subscriber.with_writer(|| EscapedJson).json().flatten_event(true).try_init(),
     }
     .map_err(TelemetryError::Again)
+}
+
+/// The message and the fields of a record, without unprintable characters: they may quote a peer or a client.
+struct EscapedFields;
+
+impl<'a> FormatFields<'a> for EscapedFields {
+    fn format_fields<R: RecordFields>(&self, mut writer: Writer<'a>, fields: R) -> fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        writer.write_str(&escape::message(&text))
+    }
+}
+
+/// Standard error, for one whole record at a time.
+struct EscapedJson;
+
+impl io::Write for EscapedJson {
+    fn write(&mut self, record: &[u8]) -> io::Result<usize> {
+        io::stderr().write_all(escape::lines(&String::from_utf8_lossy(record)).as_bytes())?;
+        Ok(record.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
 }
 
 fn filter(level: &str) -> Result<EnvFilter, TelemetryError> {

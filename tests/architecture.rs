@@ -20,7 +20,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("net", &[]),
     ("clock", &[]),
     ("config", &[]),
-    ("telemetry", &["config"]),
+    ("telemetry", &["config", "describe"]),
     ("proto", &[]),
     ("long_work", &[]),
     ("values", &[]),

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `tables.rs` | `proto` | names of services; names and field numbers of commands and events |
 //! | `names.rs` | `codec::event::names` | the scopes, resources and holds that an event names |
+//! | `texts.rs` | `service::normalize::text` | the names and texts of a request |
 //! | `operations.rs` | `service::operation` | one operation per RPC, and its handler |
 //! | `shapes.rs` | `service::response` | the response of each command within a batch |
 //! | `grpc_routes.rs` | `api::grpc::dispatch` | the operation of each gRPC path |
@@ -14,6 +15,7 @@ mod names;
 mod rpc;
 mod server;
 mod tables;
+mod texts;
 
 use std::error::Error;
 use std::path::Path;
@@ -29,6 +31,7 @@ pub fn generate(public: FileDescriptorSet, out: &Path) -> Result<(), Box<dyn Err
     let files = [
         ("tables.rs", tables::generate(&pool) + &tables::services(&pool)),
         ("names.rs", names::generate(&pool)),
+        ("texts.rs", texts::generate(&pool, &rpcs)),
         ("operations.rs", server::operations(&rpcs)),
         ("shapes.rs", server::shapes(&pool, &rpcs)),
         ("grpc_routes.rs", server::grpc_routes(&rpcs)),

@@ -25,7 +25,7 @@ pub fn generate(pool: &DescriptorPool) -> String {
     implementations.into_values().collect()
 }
 
-fn nested(field: &FieldDescriptor) -> Option<MessageDescriptor> {
+pub fn nested(field: &FieldDescriptor) -> Option<MessageDescriptor> {
     let message = field.kind().as_message().cloned();
     message.filter(|message| message.package_name() == "quorate.v1" && !message.is_map_entry())
 }

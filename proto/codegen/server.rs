@@ -1,6 +1,7 @@
 //! Dispatch on the server: from a gRPC path to an operation, and from a request to its handler.
 
 use protox::prost_reflect::DescriptorPool;
+use protox::prost_reflect::FieldDescriptor;
 
 use super::camel_case;
 use super::lines;
@@ -30,15 +31,31 @@ pub fn operations(rpcs: &[Rpc]) -> String {
                 type Response = {response};
                 fn {function}(self, service: &Service, caller: &Caller)
                     -> impl Future<Output = Result<Self::Response, Failure>> + Send {{ {body} }}
+                {is_empty_page}
             }}",
             request = rpc.request(),
             response = rpc.response(),
+            is_empty_page = is_empty_page(rpc),
         )
     });
     format!(
         "/// One per public RPC.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub(crate) enum Operation {{\n{variants}}}\n{handlers}"
+    )
+}
+
+/// `Query::is_empty_page`, for a response with pagination.
+fn is_empty_page(rpc: &Rpc) -> String {
+    let response = rpc.method.output();
+    if !matches!(rpc.kind, Kind::Query) || response.get_field_by_name("next_page_token").is_none() {
+        return String::new();
+    }
+    let lists = response.fields().filter(FieldDescriptor::is_list);
+    let tests = lines(lists, |field| format!("&& page.r#{}.is_empty()", field.name()));
+    format!(
+        "#[allow(unused_variables, clippy::all)]
+        fn is_empty_page(page: &Self::Response) -> bool {{ true {tests} }}"
     )
 }
 

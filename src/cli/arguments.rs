@@ -50,10 +50,12 @@ pub(super) fn hold_line(text: &str) -> Result<v1::HoldAmount, String> {
 }
 
 fn quota_and_rest(text: &str) -> Result<(&str, &str, &str), String> {
-    let Some((scope, rest)) = text.split_once(':') else {
+    // From the end: a scope may contain both signs, a resource and an amount neither.
+    let (quota, rest) = text.rsplit_once('=').map_or((text, None), |(quota, rest)| (quota, Some(rest)));
+    let Some((scope, resource)) = quota.rsplit_once(':') else {
         return Err("there is no ':' between scope and resource".to_owned());
     };
-    let Some((resource, rest)) = rest.split_once('=') else {
+    let Some(rest) = rest else {
         return Err("there is no '=' between resource and amount".to_owned());
     };
     if scope.is_empty() {
@@ -184,6 +186,15 @@ mod tests {
             (parsed.scope.as_str(), parsed.resource.as_str(), parsed.amount.as_str(), parsed.if_sequence),
             ("acme/ml", "memory_gb", "16", None)
         );
+    }
+
+    #[test]
+    fn a_line_splits_at_its_last_equals_sign_and_the_last_colon_before_it() {
+        for scope in ["org/system:serviceaccount:ml:runner", "org/cn=pat@example.org", "org/a..b:c=1@2"] {
+            let parsed = line(&format!("{scope}:nvidia.com/gpu=1..2@3")).expect(scope);
+            assert_eq!((parsed.scope.as_str(), parsed.resource.as_str()), (scope, "nvidia.com/gpu"));
+            assert_eq!((parsed.amount.as_str(), parsed.if_sequence), ("2", Some(3)));
+        }
     }
 
     #[test]

@@ -2,10 +2,12 @@
 //!
 //! Knows nothing of hashes, signatures or rules.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
 use std::io::BufReader;
+use std::io::IsTerminal as _;
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -35,6 +37,7 @@ use crate::client::v1;
 use crate::client::v1::export_record::Record;
 use crate::client::v1::get_proof_request::Of;
 use crate::codec::block;
+use crate::describe::escape;
 use crate::proof::merkle;
 use crate::proof::merkle::Hash;
 use crate::proof::signed_note::Checkpoint;
@@ -170,6 +173,11 @@ impl ExportEventsArgs {
         match &self.out {
             None => {
                 let stdout = io::stdout();
+                if matches!(self.form, ExportForm::Protobuf) && stdout.is_terminal() {
+                    let problem =
+                        "the protobuf form is binary: name a file with --out, or redirect the output";
+                    return Err(Failure::Usage(problem.to_owned()));
+                }
                 self.write(context, &checkpoint, to, stdout).await
             }
             // Under another name until it is whole: nobody takes a part for it.
@@ -237,6 +245,11 @@ fn records(form: Form, page: &[u8]) -> io::Result<Vec<u8>> {
     let mut records = Vec::with_capacity(2 * page.len());
     for event in block::sent(page).map_err(io::Error::from)? {
         export::write_event(form, event, &mut records)?;
+    }
+    if matches!(form, Form::Json)
+        && let Cow::Owned(escaped) = escape::lines(str::from_utf8(&records).map_err(io::Error::other)?)
+    {
+        return Ok(escaped.into_bytes());
     }
     Ok(records)
 }

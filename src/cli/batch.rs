@@ -15,6 +15,7 @@ use super::Failure;
 use super::document;
 use super::failure::rejected_code;
 use super::failure::worst;
+use super::output::name_warnings;
 use super::output::one_line;
 use super::output::replayed;
 use super::preview::changes;
@@ -299,7 +300,18 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
             granted(response, &reserve.lines, reserve.commit, now_ms)
         }
         _ if result.code == Code::Ok as i32 => {
-            format!("done at revision {}{}", result.revision, replayed(result.replayed))
+            let warnings = match &result.result {
+                Some(Answer::Scope(response)) => &response.name_warnings[..],
+                Some(Answer::Resource(response)) => &response.name_warnings,
+                Some(Answer::ApplyPlan(response)) => &response.name_warnings,
+                _ => &[],
+            };
+            format!(
+                "done at revision {}{}{}",
+                result.revision,
+                replayed(result.replayed),
+                name_warnings(warnings)
+            )
         }
         _ if result.reason == NOT_APPLIED => "not done, because of another".to_owned(),
         _ => {

@@ -19,6 +19,7 @@ use crate::client::code_name;
 use crate::client::v1;
 use crate::client::v1::rejection::Reason;
 use crate::describe;
+use crate::describe::escape;
 
 pub(super) const ERROR: u8 = 1;
 pub(super) const USAGE: u8 = 2;
@@ -113,7 +114,9 @@ impl Failure {
             Self::Client(ClientError::Unavailable { .. }) => {
                 format!("error: {self}\ncheck that the cluster runs, or name its nodes with --endpoints\n")
             }
-            other => format!("error: {other}\n"),
+            // It may end with the log of a node.
+            Self::Bench(error) => format!("error: {error}\n"),
+            other => format!("error: {}\n", escape::message(&other.to_string())),
         }
     }
 
@@ -218,6 +221,13 @@ fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@,+%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         return word.to_owned();
+    }
+    if word.contains(escape::is_unprintable) {
+        let bytes = word.bytes().map(|byte| match byte {
+            b' '..=b'~' if !matches!(byte, b'\'' | b'\\') => char::from(byte).to_string(),
+            _ => format!("\\{byte:03o}"),
+        });
+        return format!("$'{}'", bytes.collect::<String>());
     }
     format!("'{}'", word.replace('\'', r"'\''"))
 }
@@ -330,6 +340,12 @@ mod tests {
             assert!(failure.explain(&words(line), 0).contains("repeat the command with the same input;"));
         }
         assert!(failure.explain(&words("batch -f file"), 0).contains("repeat the command;"));
+    }
+
+    #[test]
+    fn a_repeated_word_keeps_its_value_and_has_nothing_unprintable() {
+        assert_eq!(quoted("org/oidc|Müller:gpu=1"), "'org/oidc|Müller:gpu=1'");
+        assert_eq!(quoted("it's\n\u{202e}1"), r"$'it\047s\012\342\200\2561'");
     }
 
     #[test]

@@ -33,6 +33,7 @@ mod template;
 mod times;
 mod usage;
 
+use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -56,6 +57,7 @@ use crate::client::new_request_id;
 use crate::client::request_time_ms;
 use crate::config::DevArgs;
 use crate::config::StartArgs;
+use crate::describe::escape;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -205,14 +207,50 @@ pub struct CompletionsArgs {
 
 /// Reads the command line. Ends the program on `--help`, `--version` and usage errors.
 pub fn parse() -> (Global, Command) {
-    let CommandLine { mut global, command } = CommandLine::parse();
+    let CommandLine { mut global, command } =
+        CommandLine::try_parse().unwrap_or_else(|error| exit_with(&error));
     global.invocation = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    // Completed here and not by clap, so that it is not taken for a value that somebody gave.
+    // Completed here and not by clap, so that it is not taken for a value that somebody gave. Only ASCII: a default
+    // must work at every cluster version.
     global.actor = global
         .actor
         .or_else(|| std::env::var("USER").ok().filter(|user| user.is_ascii()))
         .filter(|actor| !actor.is_empty());
     (global, command)
+}
+
+/// clap quotes words and environment variables as they are, so an error about an unprintable one is made anew.
+fn exit_with(error: &clap::Error) -> ! {
+    let escaped = |word: OsString| escape::line(&word.to_string_lossy()).into_owned();
+    let is_unprintable = |word: &OsString| word.to_string_lossy().contains(escape::is_unprintable);
+    if std::env::args_os().any(|word| is_unprintable(&word))
+        && let Err(error) = CommandLine::try_parse_from(std::env::args_os().map(escaped))
+    {
+        exit_escaped(&error);
+    }
+    let ours = std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"QUORATE_"));
+    if std::env::args_os().chain(ours.map(|(_, value)| value)).any(|word| is_unprintable(&word)) {
+        exit_escaped(error);
+    }
+    error.exit()
+}
+
+fn exit_escaped(error: &clap::Error) -> ! {
+    let text = error.render().to_string();
+    let text = escape::lines(&text);
+    // The exit code tells what happened even when nobody listens.
+    let _ = match error.use_stderr() {
+        true => write!(std::io::stderr(), "{text}"),
+        false => write!(std::io::stdout(), "{text}"),
+    };
+    std::process::exit(error.exit_code())
+}
+
+/// Writes an error of the program to standard error, without its unprintable characters.
+#[doc(hidden)]
+pub fn print_error(message: &str) {
+    // There is nowhere left to say it when this cannot be written.
+    drop(writeln!(std::io::stderr(), "error: {}", escape::lines(message)));
 }
 
 /// Carries out a client verb, writes its answer, and says how it went.
@@ -222,7 +260,8 @@ pub async fn run(global: Global, command: Command) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             // The exit code tells what happened even when nobody listens.
-            let _ = write!(std::io::stderr(), "{}", failure.explain(&global.invocation, now_ms()));
+            let explanation = failure.explain(&global.invocation, now_ms());
+            let _ = write!(std::io::stderr(), "{}", escape::lines(&explanation));
             if let Some(json) = failure.json().filter(|_| global.output == Format::Json) {
                 let _ = output.line(&json);
             }

@@ -21,6 +21,7 @@ use prost_reflect::SerializeOptions;
 use serde_json::Value;
 
 use crate::client::v1;
+use crate::describe::escape;
 
 /// How answers are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -74,11 +75,13 @@ impl Output {
         self.raw(format!("{text}\n").as_bytes())
     }
 
+    /// All of standard output passes here, and loses its unprintable characters but for line breaks and tabs.
     pub(super) fn raw(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.closed {
             return Ok(());
         }
-        match self.sink.write_all(bytes).and_then(|()| self.sink.flush()) {
+        let text = String::from_utf8_lossy(bytes);
+        match self.sink.write_all(escape::lines(&text).as_bytes()).and_then(|()| self.sink.flush()) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 self.closed = true;
                 Ok(())
@@ -102,7 +105,7 @@ impl Output {
     pub(super) fn note(&self, advice: &str) {
         if !self.is_json() {
             // There is nowhere to report that standard error is closed.
-            drop(writeln!(io::stderr(), "{advice}"));
+            drop(writeln!(io::stderr(), "{}", escape::lines(advice)));
         }
     }
 
@@ -206,7 +209,12 @@ pub(super) fn fields(rows: &[(&str, String)]) -> String {
 /// Free text of somebody else (actors, reasons) without control characters: a line break in it
 /// must not look like another row, nor an escape sequence reach a terminal.
 pub(super) fn one_line(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
+    escape::line(&text.replace(['\n', '\r', '\t'], " ")).into_owned()
+}
+
+/// The warnings of a response about names, each begun by a line break.
+pub(super) fn name_warnings(warnings: &[String]) -> String {
+    warnings.iter().map(|warning| format!("\n  warning: {}", one_line(warning))).collect()
 }
 
 /// A value, or a dash where there is none.

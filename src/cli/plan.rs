@@ -10,6 +10,7 @@ use super::arguments;
 use super::document;
 use super::document::DocumentArgs;
 use super::failure::DIFFERS;
+use super::output::name_warnings;
 use super::output::replayed;
 use super::preview::changes;
 use super::read::ReadArgs;
@@ -89,7 +90,8 @@ impl ApplyArgs {
                 1 => "1 change".to_owned(),
                 many => format!("{many} changes"),
             };
-            format!("applied: {what} at revision {revision}{}", replayed(*again))
+            let warnings = name_warnings(&response.name_warnings);
+            format!("applied: {what} at revision {revision}{}{warnings}", replayed(*again))
         })?;
         Ok(())
     }
@@ -110,7 +112,8 @@ impl DiffArgs {
 
 fn difference(response: &v1::ApplyPlanResponse) -> String {
     let v1::ApplyPlanResponse { changed, revision, would_write, would_write_omitted, .. } = response;
-    let lines = changes(would_write, *would_write_omitted);
+    let mut lines = changes(would_write, *would_write_omitted);
+    lines.push_str(name_warnings(&response.name_warnings).trim_start_matches('\n'));
     match changed {
         0 => format!("no difference, at revision {revision}"),
         many => format!("{many} to change, at revision {revision}:\n{lines}"),

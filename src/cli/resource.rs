@@ -8,6 +8,7 @@ use clap::ValueEnum;
 
 use super::Context;
 use super::Failure;
+use super::output::name_warnings;
 use super::output::table;
 use super::pages::Extent;
 use super::pages::Page;
@@ -37,7 +38,7 @@ pub struct ListResourcesArgs {
 
 #[derive(Debug, Args)]
 pub struct RegisterArgs {
-    /// Such as memory_gb
+    /// Such as memory_gb or nvidia.com/gpu: without white space, ':' and '='
     name: String,
     /// What one unit is, for people: GB, USD
     #[arg(long)]
@@ -124,7 +125,8 @@ impl RegisterArgs {
         let response = context.send(message, Client::register_resource).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
-            preview.sentence(&format!("registered: resource {name}"), &told)
+            let sentence = preview.sentence(&format!("registered: resource {name}"), &told);
+            format!("{}{}", sentence.trim_end(), name_warnings(&response.name_warnings))
         })?;
         Ok(())
     }

@@ -10,6 +10,7 @@ use super::Context;
 use super::Failure;
 use super::arguments;
 use super::event_text::child_policy_text;
+use super::output::name_warnings;
 use super::output::table;
 use super::output::text_or_dash;
 use super::pages::Extent;
@@ -69,7 +70,7 @@ enum ChildPolicy {
 
 #[derive(Debug, Args)]
 pub struct CreateScopeArgs {
-    /// Such as acme/ml/alice
+    /// Such as acme/ml/alice or acme/pat@example.org: up to 16 segments of printable text, 255 bytes each
     path: String,
     /// What this level is called, such as organization, team or user [default: what the schema of
     /// the tree says, or scope]
@@ -300,7 +301,11 @@ async fn show(
     context.output.show(response, |response| {
         let told = Told { unchanged, ..response.into() };
         let over = warnings(&response.warnings, response.warnings_omitted);
-        format!("{}{over}", preview.sentence(done, &told).trim_end())
+        format!(
+            "{}{over}{}",
+            preview.sentence(done, &told).trim_end(),
+            name_warnings(&response.name_warnings)
+        )
     })?;
     Ok(())
 }

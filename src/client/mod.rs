@@ -12,6 +12,7 @@ mod connection;
 mod discovery;
 mod error;
 mod identity;
+mod metadata;
 mod methods;
 mod nodes;
 mod read;
@@ -22,8 +23,6 @@ use std::sync::Arc;
 use std::sync::Once;
 use std::time::Duration;
 
-use tonic::metadata::Ascii;
-use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 
 use self::cluster_time::ClusterTime;
@@ -36,6 +35,7 @@ pub use self::identity::number_commands;
 pub use self::identity::numbered_request_id;
 pub use self::identity::request_id_of;
 pub use self::identity::request_time_ms;
+use self::metadata::Header;
 pub use self::methods::Backup;
 pub use self::methods::Submission;
 pub use self::methods::Watcher;
@@ -60,9 +60,9 @@ pub use v1::REASON_KEY;
 /// How a client behaves.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
-    /// Who asks; recorded in the event of every command. Visible ASCII.
+    /// Who asks; recorded in the event of every command. Printable text of at most 255 bytes.
     pub actor: Option<String>,
-    /// Why; recorded as well. Visible ASCII.
+    /// Why; recorded as well. Printable text of at most 256 characters.
     pub reason: Option<String>,
     /// How long one call may take with all its tries.
     pub timeout: Duration,
@@ -101,8 +101,8 @@ struct Inner {
     nodes: Nodes,
     /// Starts the task that learns the members.
     discovery: Once,
-    actor: Option<MetadataValue<Ascii>>,
-    reason: Option<MetadataValue<Ascii>>,
+    actor: Option<Header>,
+    reason: Option<Header>,
     timeout: Duration,
     try_timeout: Duration,
     jitter: Jitter,
@@ -136,9 +136,10 @@ impl Client {
     }
 
     fn over(nodes: Nodes, options: ClientOptions) -> Result<Self, ClientError> {
-        let value = |what, text: Option<&str>| text.map(|text| metadata(what, text)).transpose();
-        let actor = value("actor", options.actor.as_deref())?;
-        let reason = value("reason", options.reason.as_deref())?;
+        let value =
+            |what, keys, text: Option<&str>| text.map(|text| Header::new(what, keys, text)).transpose();
+        let actor = value("actor", (ACTOR_KEY, v1::ACTOR_BIN_KEY), options.actor.as_deref())?;
+        let reason = value("reason", (REASON_KEY, v1::REASON_BIN_KEY), options.reason.as_deref())?;
         #[allow(clippy::disallowed_methods)] // Unless a simulation gives a seed.
         let jitter = Jitter::new(options.seed.unwrap_or_else(rand::random));
         let ClientOptions { timeout, try_timeout, .. } = options;
@@ -161,12 +162,4 @@ impl Client {
         let nodes = &self.inner.nodes;
         nodes.address(if self.discovers { nodes.current() } else { nodes.current_given() })
     }
-}
-
-fn metadata(what: &str, text: &str) -> Result<MetadataValue<Ascii>, ClientError> {
-    MetadataValue::try_from(text).map_err(|_| ClientError::Invalid {
-        what: what.to_owned(),
-        text: text.to_owned(),
-        problem: "it travels as gRPC metadata: use visible ASCII characters only".to_owned(),
-    })
 }

@@ -19,10 +19,8 @@ use tonic::Status;
 use tonic::transport::Channel;
 use uuid::Uuid;
 
-use super::ACTOR_KEY;
 use super::Client;
 use super::ClientError;
-use super::REASON_KEY;
 use super::code_name;
 use super::error::Details;
 use super::window::Place;
@@ -174,10 +172,8 @@ impl Client {
     /// For a stream, which lives as long as somebody has commands for it.
     pub(super) fn request_without_deadline<Q>(&self, message: Q) -> Request<Q> {
         let mut request = Request::new(message);
-        for (key, value) in [(ACTOR_KEY, &self.inner.actor), (REASON_KEY, &self.inner.reason)] {
-            if let Some(value) = value {
-                request.metadata_mut().insert(key, value.clone());
-            }
+        for header in self.inner.actor.iter().chain(&self.inner.reason) {
+            header.insert_into(request.metadata_mut());
         }
         request
     }

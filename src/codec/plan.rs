@@ -64,7 +64,7 @@ fn planned_scope(message: v1::PlannedScope) -> Result<PlannedScope, Malformed> {
         labels: message.labels.map(|said| labels("labels", said.labels)).transpose()?,
         schema: tree::schema("schema", &message.schema)?,
         child_policy: tree::child_policy("child_policy", message.child_policy)?,
-        template: tree::kind("template", &message.template)?,
+        template: (!message.template.is_empty()).then(|| name("template", &message.template)).transpose()?,
         quotas: quotas.collect::<Result<_, Malformed>>()?,
     })
 }

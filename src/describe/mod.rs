@@ -3,6 +3,8 @@
 //!
 //! Knows the vocabulary of the ledger. Knows nothing of gRPC, exit codes or where the words go.
 
+#[cfg_attr(not(feature = "server"), allow(dead_code))]
+pub(crate) mod escape;
 mod time;
 
 pub use self::time::distance;

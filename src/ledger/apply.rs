@@ -150,7 +150,7 @@ pub fn preview_with<T>(
     // What is due by then has happened before the request is decided.
     sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
     let mut applied = Applied::default();
-    let admitted = request.command.check_version(state.version()).map_err(Box::new);
+    let admitted = request.check_version(state.version()).map_err(Box::new);
     let verdict = admitted.and_then(|()| carry_out(state, now, request, &mut applied.events));
     applied.outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
     let seen = look(state, &applied);
@@ -273,7 +273,7 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
             ),
         ))
     } else {
-        request.command.check_version(state.version()).err()?
+        request.check_version(state.version()).err()?
     };
     Some(Outcome { revision: state.revision(), replayed: false, verdict: Err(Box::new(rejection)) })
 }

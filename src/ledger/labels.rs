@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use super::rejection::Malformed;
+use super::text::check_length;
+use super::text::check_printable;
 
 /// Most labels on one thing.
 pub const MAX_LABELS: usize = 16;
 
-/// Most characters of a key or a value.
+/// Most characters of a key or a value at cluster version 12; later ones take 255 bytes.
 pub const MAX_LABEL: usize = 63;
 
 /// Sorted by key, each key once. Cloning shares them. They take one word where they stand: every scope has them, mostly
@@ -76,13 +78,18 @@ fn check_key(key: &str) -> Result<(), String> {
 
 /// Checks what clients attach: short, and without characters that upset a terminal.
 pub(super) fn check_text(text: &str) -> Result<(), String> {
-    if text.chars().count() > MAX_LABEL {
-        return Err(format!("has more than {MAX_LABEL} characters"));
-    }
+    check_length(text)?;
     if text.chars().any(char::is_control) {
         return Err("has a control character".into());
     }
-    Ok(())
+    // Version 12 stored other unprintable characters, so in a basic text only the edge refuses them.
+    if is_basic_text(text) { Ok(()) } else { check_printable(text) }
+}
+
+/// Whether cluster version 12 has a text that passed [`check_text`].
+#[inline]
+pub(super) fn is_basic_text(text: &str) -> bool {
+    text.len() <= MAX_LABEL || text.chars().count() <= MAX_LABEL
 }
 
 #[cfg(test)]
@@ -101,7 +108,7 @@ mod tests {
 
     #[test]
     fn bad_labels_are_refused() {
-        let long = "a".repeat(MAX_LABEL + 1);
+        let long = "a".repeat(256);
         for bad in [("", "x"), ("-a", "x"), ("a b", "x"), (&long, "x"), ("a", &long), ("a", "\n")] {
             assert!(labels(&[bad]).is_err(), "{bad:?} was accepted");
         }

@@ -8,6 +8,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `amount`, `name`, `labels`, `request` | values: exact amounts, paths and names, request ids |
+//! | `text` | the characters of names; which need cluster version 13 |
 //! | `resource`, `scope`, `quota`, `hold` | what the state is made of |
 //! | `tree`, `template`, `transfer` | what there is once per tree, and between scopes |
 //! | `state`, `index`, `rising` | all of it, and how it is looked up |
@@ -59,6 +60,7 @@ pub mod rows;
 pub mod scope;
 pub mod state;
 pub mod template;
+pub(crate) mod text;
 pub mod transfer;
 pub mod tree;
 pub mod version;

@@ -178,9 +178,16 @@ impl Rejection {
     /// How many things it names, beyond one.
     pub(super) fn items(&self) -> usize {
         match self {
-            Self::UnknownScopes(items) => items.len(),
-            Self::UnknownResources(items) => items.len(),
-            Self::UnknownQuotas(items) | Self::Uncountable(items) => items.len(),
+            Self::UnknownScopes(items) => items.iter().map(|path| 1 + extra_items(path)).sum(),
+            Self::UnknownResources(items) => {
+                items.iter().map(|name| 1 + name.as_str().len() / ITEM_BYTES).sum()
+            }
+            Self::UnknownQuotas(items) | Self::Uncountable(items) => {
+                items.iter().map(|quota| 1 + extra_items(&quota.scope)).sum()
+            }
+            Self::ScopeExists(path) | Self::HasChildren { path, .. } | Self::SchemaConflict { path, .. } => {
+                extra_items(path)
+            }
             Self::Locked(items) => items.len(),
             Self::InUse(items) => items.len(),
             Self::OnLoan(items) => items.len(),
@@ -193,14 +200,11 @@ impl Rejection {
             | Self::UnknownHold(_)
             | Self::UnknownTemplate(_)
             | Self::UnknownSchedule { .. }
-            | Self::HasChildren { .. }
             | Self::TemplateVersionMismatch { .. }
-            | Self::SchemaConflict { .. }
             | Self::ScheduleConflict { .. }
             | Self::TransferNotAllowed(_)
             | Self::TtlTooLong { .. }
             | Self::BelowUse(_)
-            | Self::ScopeExists(_)
             | Self::ResourceExists(_)
             | Self::HoldClosed { .. }
             | Self::VersionMismatch(_)
@@ -227,6 +231,14 @@ impl Malformed {
     pub fn new(field: impl Into<String>, problem: impl ToString) -> Self {
         Self { field: cut(field.into(), MOST_OF_FIELD), problem: cut(problem.to_string(), MOST_OF_PROBLEM) }
     }
+}
+
+/// The memory that one unit of the request table's capacity stands for.
+const ITEM_BYTES: usize = 128;
+
+/// The weight of a path that a rejection does not share with a scope. A basic path has none, as at version 12.
+fn extra_items(path: &Path) -> usize {
+    if path.is_basic() { 0 } else { path.as_str().len() / ITEM_BYTES }
 }
 
 /// Most characters of the name of a field that is at fault.

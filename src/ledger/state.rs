@@ -319,6 +319,12 @@ impl State {
         self.resource_ids.get(name).copied().filter(|id| !self.globals.deleted_resources.contains(id))
     }
 
+    /// The least name of a resource that is not before a text.
+    pub(crate) fn resource_from(&self, text: &str) -> Option<&Name> {
+        let names = (Bound::Included(text), Bound::Unbounded);
+        self.resource_ids.range::<str, _>(names).next().map(|(name, _)| name)
+    }
+
     /// Every resource that was ever registered, indexed by its number. Listings use [`State::catalogue`].
     pub fn resources(&self) -> &[Resource] {
         &self.resources

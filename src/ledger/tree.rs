@@ -29,7 +29,8 @@ impl Schema {
             if levels.len() == MAX_DEPTH {
                 return Err(malformed(format!("has more than {MAX_DEPTH} levels")));
             }
-            let level = Name::parse(level).map_err(|error| malformed(format!("has a level that {error}")))?;
+            let level =
+                Name::parse_kind(level).map_err(|error| malformed(format!("has a level that {error}")))?;
             if levels.contains(&level) {
                 return Err(malformed(format!("has the level {level} twice")));
             }

@@ -6,7 +6,9 @@
 use super::command::Command;
 use super::rejection::Malformed;
 use super::rejection::Rejection;
+use super::request::Request;
 use super::state::State;
+use super::text::EXTENDED_SINCE;
 
 /// A cluster version.
 pub type Version = u32;
@@ -72,6 +74,26 @@ impl State {
     }
 }
 
+impl Request {
+    /// The first cluster version that has its command, and all its names and texts.
+    #[inline]
+    pub(crate) fn since(&self) -> Version {
+        self.command.since().max(self.extended_text().map_or(OLDEST, |_| EXTENDED_SINCE))
+    }
+
+    /// As [`Command::check_version`], with its names and texts.
+    #[inline]
+    pub(crate) fn check_version(&self, version: Version) -> Result<(), Rejection> {
+        self.command.check_version(version)?;
+        if version < EXTENDED_SINCE
+            && let Some(text) = self.extended_text()
+        {
+            return Err(upgrade_required(&text, EXTENDED_SINCE, version));
+        }
+        Ok(())
+    }
+}
+
 impl Command {
     /// Refuses a command that a cluster version does not have yet. No event records that, since members that run an
     /// older release could not read it.
@@ -94,10 +116,15 @@ impl Command {
             Self::Resize(command) if command.has_zero() => ("resizing a line to 0".to_owned(), self.since()),
             command => (command.name().to_owned(), command.since()),
         };
-        let violation = format!(
-            "{name} needs cluster version {since} and the cluster is at {version}; when every member runs a release that \
-             supports it, run: quorate cluster upgrade"
-        );
-        Rejection::PreconditionFailed { reason: "UPGRADE_REQUIRED".into(), violations: vec![violation] }
+        upgrade_required(&name, since, version)
     }
+}
+
+#[cold]
+fn upgrade_required(name: &str, since: Version, version: Version) -> Rejection {
+    let violation = format!(
+        "{name} needs cluster version {since} and the cluster is at {version}; when every member runs a release that \
+         supports it, run: quorate cluster upgrade"
+    );
+    Rejection::PreconditionFailed { reason: "UPGRADE_REQUIRED".into(), violations: vec![violation] }
 }

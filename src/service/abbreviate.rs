@@ -1,7 +1,10 @@
-//! Abbreviates explanations where a response has no room for them. A text that was cut ends with an ellipsis, which
-//! no path contains. The event always has the whole rejection.
+//! Abbreviates explanations where a response has no room for them. A text that was cut ends with an ellipsis.
+//! The event always has the whole rejection.
 
+use super::normalize::text::Kind;
+use super::normalize::text::Texts as _;
 use crate::codec::rejection::shorten;
+use crate::ledger::name::MAX_NAME;
 use crate::proto::v1;
 use crate::proto::v1::rejection::Reason;
 
@@ -16,10 +19,15 @@ pub(crate) fn text(text: &mut String, bytes: usize) {
 }
 
 /// Cuts the list of a rejection to about `list_bytes`, but for its first item, and each path and free text to
-/// `text_bytes`. Its kind, names and numbers stay.
+/// `text_bytes`. Its kind, its numbers and names of up to 63 bytes stay.
 pub(crate) fn rejection(rejection: &mut v1::Rejection, list_bytes: usize, text_bytes: usize) {
     shorten(rejection, list_bytes);
     texts(rejection).into_iter().for_each(|long| text(long, text_bytes));
+    rejection.for_each(|kind, name| {
+        if kind == Kind::Name {
+            text(name, text_bytes.max(MAX_NAME));
+        }
+    });
 }
 
 /// The strings that can be longer than a name or an amount.
@@ -83,7 +91,7 @@ pub(super) mod tests {
 
     fn fill(message: &mut DynamicMessage, field: &FieldDescriptor) {
         let value = match (field.kind(), field.name()) {
-            (Kind::String, "resource" | "resources" | "template") => Value::String("n".repeat(63)),
+            (Kind::String, "resource" | "resources" | "template") => Value::String("n".repeat(255)),
             (Kind::String, "what" | "command") => Value::String("register_resource".to_owned()),
             (Kind::String, "reason") if field.parent_message().name() != "Lock" => {
                 Value::String("R".repeat(32))

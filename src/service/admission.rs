@@ -36,9 +36,9 @@ impl Service {
 
     /// The way of one command of a client into the log.
     pub(super) async fn propose(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
-        let command = &request.request.command;
-        if command.since() > OLDEST {
-            let (version, revision) = Box::pin(self.version_for(command.since(), deadline)).await?;
+        let since = request.request.since();
+        if since > OLDEST {
+            let (version, revision) = Box::pin(self.version_for(since, deadline)).await?;
             if let Some(refusal) = refusal(&request, version, revision) {
                 return Ok(refusal);
             }
@@ -52,8 +52,7 @@ impl Service {
         mut requests: Vec<Prepared>,
         deadline: Instant,
     ) -> Vec<Result<Outcome, Error>> {
-        let needed =
-            requests.iter().map(|prepared| prepared.request.command.since()).fold(OLDEST, Version::max);
+        let needed = requests.iter().map(|prepared| prepared.request.since()).fold(OLDEST, Version::max);
         if needed == OLDEST {
             return self.node.decide_all(requests, deadline).await;
         }
@@ -62,7 +61,7 @@ impl Service {
             Err(error) => return vec![Err(error); requests.len()],
         };
         let refusals: Vec<_> = requests.iter().map(|request| refusal(request, version, revision)).collect();
-        requests.retain(|prepared| prepared.request.command.since() <= version);
+        requests.retain(|prepared| prepared.request.since() <= version);
         let mut decided = self.node.decide_all(requests, deadline).await.into_iter();
         let result =
             |refusal: Option<_>| refusal.map(Ok).or_else(|| decided.next()).expect("each has a result");
@@ -83,6 +82,6 @@ impl Service {
 
 /// What the ledger would answer to a command of a later version.
 fn refusal(prepared: &Prepared, version: Version, revision: Revision) -> Option<Outcome> {
-    let rejection = prepared.request.command.check_version(version).err()?;
+    let rejection = prepared.request.check_version(version).err()?;
     Some(Outcome { revision, replayed: false, verdict: Err(Box::new(rejection)) })
 }

@@ -17,6 +17,7 @@ use super::Failure;
 use super::Service;
 use super::command as single;
 use super::command::CommandResult;
+use super::lookalike::NameWarnings;
 use super::response;
 use super::results::Results;
 use super::size;
@@ -91,7 +92,7 @@ impl Service {
             let mut each = Each::with_capacity(commands.len());
             let commands = commands.into_iter().map(|command| &message[command]);
             self.reader(caller)
-                .read_all(commands, |sent| each.add(caller, sent, in_batch))
+                .read_all(commands, |sent| each.add(self, caller, sent, in_batch))
                 .map_err(Failure::Undecodable)?;
             drop(message);
             self.run_independent(caller, each).await
@@ -115,7 +116,7 @@ impl Service {
         }
         let mut each = Each::with_capacity(batch.commands.len());
         for command in batch.commands {
-            each.add(caller, Sent::Message(Box::new(command)), in_batch);
+            each.add(self, caller, Sent::Message(Box::new(command)), in_batch);
         }
         self.run_independent(caller, each).await
     }
@@ -123,27 +124,40 @@ impl Service {
     /// Has the commands of a batch decided each on its own, in order. When a node has too much to do for all of them, that
     /// is said once and of the call, which is then sent again like any other.
     async fn run_independent(&self, caller: &Caller, each: Each) -> Result<Bytes, Failure> {
-        let decided = self.propose_all(each.requests, caller.deadline).await;
+        let (decided, warnings) = self.decide_each(each.requests, caller.deadline).await;
         let is_refused =
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
         match decided.first() {
             Some(Err(error)) if decided.iter().all(is_refused) => {
                 Err(self.node.put_off(&caller.actor, error.clone()).into())
             }
-            _ => Ok(self.results(each.asked, decided).together()),
+            _ => Ok(self.results(each.asked, decided, warnings).together()),
         }
     }
 
+    /// The positions of the warnings are those of the requests.
+    async fn decide_each(&self, requests: Vec<Prepared>, deadline: Instant) -> (Vec<Decided>, NameWarnings) {
+        let mut names = self.new_names(requests.iter().map(|prepared| &prepared.request.command));
+        let decided = self.propose_all(requests, deadline).await;
+        names.retain(|position| decided[position].as_ref().is_ok_and(|outcome| outcome.verdict.is_ok()));
+        let revision = decided.iter().flatten().map(|outcome| outcome.revision).max().unwrap_or(0);
+        let warnings = self.name_warnings(names, revision, deadline).await;
+        (decided, warnings)
+    }
+
     /// What is told of some commands, by what was decided of those that are not malformed.
-    fn results(&self, asked: Vec<Read>, decided: Vec<Decided>) -> Results {
-        let mut decided = decided.into_iter();
+    fn results(&self, asked: Vec<Read>, decided: Vec<Decided>, mut warnings: NameWarnings) -> Results {
+        let mut decided = decided.into_iter().enumerate();
         let bytes = share(asked.len());
         let mut explained = 0;
         let mut results = Results::with_capacity(asked.len(), self.node.epochs().get().hold_offset());
         for Read { tag, holders, answer } in asked {
             let done = answer.map_err(|malformed| Failure::from(*malformed)).and_then(|shape| {
-                let outcome = decided.next().expect("every request has a result")?;
-                Ok((shape, single::result(outcome)?))
+                let (position, outcome) = decided.next().expect("every request has a result");
+                Ok((
+                    shape,
+                    CommandResult { name_warnings: warnings.take(position), ..single::result(outcome?)? },
+                ))
             });
             match done {
                 Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
@@ -161,8 +175,9 @@ impl Service {
     async fn run_atomic(
         &self,
         caller: &Caller,
-        batch: v1::BatchRequest,
+        mut batch: v1::BatchRequest,
     ) -> Result<v1::BatchResponse, Failure> {
+        self.normalize_batch_text(&mut batch)?;
         let v1::BatchRequest { request_id, commands, validate_only, .. } = batch;
         let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
         let done = if validate_only {
@@ -185,8 +200,7 @@ impl Service {
         let id = command::request_id(id)?;
         let command = command::decode_batch(commands)?;
         let request = single::identified(caller, id, command.clone());
-        let outcome = self.propose(request, caller.deadline).await?;
-        single::result(outcome).map(|done| (command, done))
+        self.decide_prepared(caller, request).await.map(|done| (command, done))
     }
 
     async fn look_at_all(
@@ -244,8 +258,13 @@ impl Service {
             let service = service.clone();
             let caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
             let mut each = Each::with_capacity(commands.len());
-            commands.into_iter().for_each(|(command, _)| each.add(&caller, command, |_| String::new()));
-            async move { service.results(each.asked, service.propose_all(each.requests, caller.deadline).await) }
+            commands
+                .into_iter()
+                .for_each(|(command, _)| each.add(&service, &caller, command, |_| String::new()));
+            async move {
+                let (decided, warnings) = service.decide_each(each.requests, caller.deadline).await;
+                service.results(each.asked, decided, warnings)
+            }
         };
         until_open(chunks(commands), decide)
     }
@@ -330,12 +349,12 @@ impl Each {
     }
 
     /// `prefix` names a command in errors, by its position.
-    fn add(&mut self, caller: &Caller, sent: Sent, prefix: fn(usize) -> String) {
+    fn add(&mut self, service: &Service, caller: &Caller, sent: Sent, prefix: fn(usize) -> String) {
         let (tag, holders, request) = match sent {
             Sent::Plain { tag, request } => (tag, 0, Ok(request)),
             Sent::Message(message) => {
                 let Asked { tag, holders } = Asked::of(&message);
-                (tag, holders, request(caller, message.command, || prefix(self.asked.len())))
+                (tag, holders, request(service, caller, message.command, || prefix(self.asked.len())))
             }
         };
         let answer = request.map_err(Box::new).map(|request| {
@@ -370,7 +389,7 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
     let Command::Batch(commands) = command else {
         unreachable!("a batch decodes to a batch");
     };
-    let CommandResult { grant, revision, replayed, preview, .. } = done;
+    let CommandResult { grant, revision, replayed, preview, mut name_warnings, .. } = done;
     let parts = &grant.details().parts;
     assert_eq!(parts.len(), asked.len(), "every command of a batch is a part");
     let is_preview = preview.is_some();
@@ -380,6 +399,7 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
         let later = if is_preview { 0 } else { (parts.len() - 1 - position) as u64 };
         let mut done = CommandResult::new(part.clone(), revision - later, replayed);
         done.preview = is_preview.then(Box::default);
+        done.name_warnings = name_warnings.take(position);
         response::done(asked.tag, response::shape(command), done, share(parts.len()))
     };
     let each = asked.iter().zip(commands.commands().iter().zip(parts));
@@ -392,11 +412,12 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
 
 /// A request from a command of a batch or a stream; `prefix` names it in errors.
 fn request(
+    service: &Service,
     caller: &Caller,
     message: Option<command::Message>,
     prefix: impl Fn() -> String,
 ) -> Result<Prepared, Malformed> {
-    let Some(message) = message else {
+    let Some(mut message) = message else {
         let prefix = prefix();
         return Err(Malformed::new(
             if prefix.is_empty() { "command" } else { &prefix },
@@ -404,7 +425,7 @@ fn request(
         ));
     };
     let field = command::field(&message);
-    single::request(caller, message).map_err(|error| {
+    service.normalize_text(&mut message).and_then(|()| single::request(caller, message)).map_err(|error| {
         let (prefix, error) = (prefix(), command::within(field, error));
         if prefix.is_empty() { error } else { command::within(&prefix, error) }
     })

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::normalize::text::nfc;
 use crate::ledger::Malformed;
+use crate::ledger::command::MAX_REASON;
+use crate::ledger::text::check_length;
+use crate::ledger::text::check_printable;
 use crate::proto::v1;
-
-const MAX_ACTOR_CHARACTERS: usize = 128;
-const MAX_REASON_CHARACTERS: usize = 256;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
@@ -24,22 +25,23 @@ impl Caller {
         Self { actor: Arc::default(), reason: Arc::default(), deadline }
     }
 
-    /// Validates the actor and the reason as the transport received them.
+    /// Validates the actor and the reason as the transport received them: UTF-8.
     pub(crate) fn new(actor: &[u8], reason: &[u8], deadline: Instant) -> Result<Self, Malformed> {
-        Ok(Self {
-            actor: printable(v1::ACTOR_KEY, actor, MAX_ACTOR_CHARACTERS)?,
-            reason: printable(v1::REASON_KEY, reason, MAX_REASON_CHARACTERS)?,
-            deadline,
-        })
+        let actor = printable(v1::ACTOR_KEY, actor)?;
+        check_length(&actor).map_err(|problem| Malformed::new(v1::ACTOR_KEY, problem))?;
+        let reason = printable(v1::REASON_KEY, reason)?;
+        match reason.chars().count() {
+            0..=MAX_REASON => Ok(Self { actor, reason, deadline }),
+            count => {
+                let problem = format!("has {count} characters; at most {MAX_REASON} are allowed");
+                Err(Malformed::new(v1::REASON_KEY, problem))
+            }
+        }
     }
 }
 
-fn printable(field: &str, bytes: &[u8], longest: usize) -> Result<Arc<str>, Malformed> {
-    let text = str::from_utf8(bytes).ok().filter(|text| text.bytes().all(|byte| matches!(byte, b' '..=b'~')));
-    let problem = match text {
-        Some(text) if text.len() <= longest => return Ok(text.into()),
-        Some(text) => format!("has {} characters; at most {longest} are allowed", text.len()),
-        None => "has characters that are not printable ASCII".to_owned(),
-    };
-    Err(Malformed::new(field, problem))
+fn printable(field: &str, bytes: &[u8]) -> Result<Arc<str>, Malformed> {
+    let text = str::from_utf8(bytes).map_err(|_| Malformed::new(field, "is not UTF-8"))?;
+    check_printable(text).map_err(|problem| Malformed::new(field, problem))?;
+    Ok(nfc(text).into())
 }

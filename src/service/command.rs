@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::lookalike::NameWarnings;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
 use crate::codec::command::Message;
@@ -36,12 +37,20 @@ pub(super) struct CommandResult {
     pub preview: Option<Box<Preview>>,
     /// How many bytes its warnings may take.
     pub warning_bytes: usize,
+    pub name_warnings: NameWarnings,
 }
 
 impl CommandResult {
     /// What was carried out.
     pub(super) fn new(grant: Grant, revision: Revision, replayed: bool) -> Self {
-        Self { grant, revision, replayed, preview: None, warning_bytes: MAX_WARNINGS }
+        Self {
+            grant,
+            revision,
+            replayed,
+            preview: None,
+            warning_bytes: MAX_WARNINGS,
+            name_warnings: NameWarnings::default(),
+        }
     }
 }
 
@@ -75,7 +84,9 @@ impl Service {
         caller: &Caller,
         mut message: Message,
     ) -> Result<R, Failure> {
-        let result = if take_dry_run(&mut message) {
+        let is_dry_run = take_dry_run(&mut message);
+        self.normalize_text(&mut message)?;
+        let result = if is_dry_run {
             // Boxed: it is rare, and would make the future of every command large.
             Box::pin(self.preview(caller, message)).await
         } else {
@@ -91,6 +102,7 @@ impl Service {
     ) -> Result<v1::ReserveResponse, Failure> {
         let mut message = Message::Reserve(request);
         take_dry_run(&mut message);
+        self.normalize_text(&mut message)?;
         self.preview(caller, message).await.map(Into::into)
     }
 
@@ -98,8 +110,19 @@ impl Service {
     async fn decide(&self, caller: &Caller, message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
         let request = request(caller, message)?;
-        let outcome = self.propose(request, caller.deadline).await?;
-        result(outcome).map_err(|failure| self.explained(failure, holders))
+        self.decide_prepared(caller, request).await.map_err(|failure| self.explained(failure, holders))
+    }
+
+    /// Has a decoded command decided.
+    pub(super) async fn decide_prepared(
+        &self,
+        caller: &Caller,
+        request: Prepared,
+    ) -> Result<CommandResult, Failure> {
+        let names = self.new_names([&request.request.command]);
+        let mut done = result(self.propose(request, caller.deadline).await?)?;
+        done.name_warnings = self.name_warnings(names, done.revision, caller.deadline).await;
+        Ok(done)
     }
 
     /// Adds to a denial who takes most, as this node knows it now: so many per blocking quota.
@@ -138,6 +161,7 @@ impl Service {
             reason: Arc::clone(&caller.reason),
             command,
         };
+        let names = self.new_names([&request.command]);
         let look = |state: &State, applied: &ledger::Applied, before| {
             let verdict = applied.outcomes.first().expect("one request has one outcome").verdict.clone();
             match verdict {
@@ -145,6 +169,7 @@ impl Service {
                     let preview = preview(state, applied, &request.command, id);
                     Ok(CommandResult {
                         preview: Some(Box::new(preview)),
+                        name_warnings: names.warnings(state),
                         ..CommandResult::new(grant, before, false)
                     })
                 }

@@ -11,6 +11,7 @@ use futures_util::stream;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::normalize::text;
 use super::page;
 use super::size;
 use crate::codec::event::filter::Filter;
@@ -65,7 +66,12 @@ impl Service {
     }
 
     /// The events that pass the filter of the request, as they come.
-    pub(crate) async fn watch(&self, caller: &Caller, request: v1::WatchRequest) -> Result<Watched, Failure> {
+    pub(crate) async fn watch(
+        &self,
+        caller: &Caller,
+        mut request: v1::WatchRequest,
+    ) -> Result<Watched, Failure> {
+        text::names(&mut request);
         let (epoch_id, wanted) = (request.epoch_id, wanted(request)?);
         let start = wanted.start;
         let watcher = self.node.watch(wanted, caller.deadline).await;

@@ -129,7 +129,7 @@ impl Failure {
                 (Code::Unavailable, "", problem.to_owned())
             }
         };
-        ErrorDetail { code, reason, message: truncate(&message, characters) }
+        ErrorDetail { code, reason, message: truncate(&describe::escape::lines(&message), characters) }
     }
 }
 

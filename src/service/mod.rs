@@ -11,6 +11,7 @@
 //! | `caller`, `failure` | who asks; why a call fails |
 //! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
 //! | `command`, `response` | one ledger command, decided or as a dry run; its response |
+//! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
@@ -29,6 +30,8 @@ mod cluster;
 mod command;
 mod events;
 mod failure;
+mod lookalike;
+mod normalize;
 mod offload;
 mod operation;
 mod page;
@@ -85,11 +88,16 @@ impl Service {
     }
 
     /// Answers a request that has no side effects.
-    pub(crate) fn query<Q: Query>(
+    pub(crate) async fn query<Q: Query>(
         &self,
         caller: &Caller,
-        query: Q,
-    ) -> impl Future<Output = Result<Q::Response, Failure>> + Send {
-        query.answer(self, caller)
+        mut query: Q,
+    ) -> Result<Q::Response, Failure> {
+        let as_sent = normalize::text::query(&mut query);
+        let response = query.answer(self, caller).await?;
+        match as_sent {
+            Some(query) if Q::is_empty_page(&response) => Box::pin(query.answer(self, caller)).await,
+            _ => Ok(response),
+        }
     }
 }

@@ -3,6 +3,7 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::normalize::text::Texts;
 use crate::codec::command::Message;
 
 /// A request for [`Service::execute`].
@@ -17,8 +18,13 @@ pub(crate) trait Command {
 }
 
 /// A request for [`Service::query`].
-pub(crate) trait Query {
-    type Response;
+pub(crate) trait Query: Texts + Clone + Send {
+    type Response: Send;
+
+    /// Whether the response is a page of a list, and has no items.
+    fn is_empty_page(_: &Self::Response) -> bool {
+        false
+    }
 
     fn answer(
         self,

@@ -4,6 +4,7 @@
 use prost::Message;
 
 use super::Failure;
+use super::normalize::text::nfc;
 use super::walk::Walk;
 use crate::codec::command;
 use crate::ledger::Malformed;
@@ -72,7 +73,7 @@ pub(super) fn scopes<'a>(
 ) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Failure> {
     let after = match token {
         "" => None,
-        token => Some(command::path("page_token", token)?),
+        token => Some(path_token(token)?),
     };
     scopes_after(state, path, after)
 }
@@ -110,7 +111,7 @@ pub(super) fn strange_token() -> Failure {
 
 /// The last path of the page before.
 pub(super) fn path_token(token: &str) -> Result<Path, Failure> {
-    command::path("page_token", token).map_err(Failure::from)
+    command::path("page_token", &nfc(token)).map_err(Failure::from)
 }
 
 /// A scope that must be there.

@@ -256,8 +256,10 @@ impl Service {
             last_revision: count.last,
             last_ms: count.time,
         };
-        let omitted = counts.len().saturating_sub(MOST_DENIALS) as u64;
-        let denials = counts.into_iter().take(MOST_DENIALS).map(denial).collect();
+        let all = counts.len();
+        let mut denials: Vec<_> = counts.into_iter().take(MOST_DENIALS).map(denial).collect();
+        denials.truncate(size::fitting(&denials, size::MAX_LIST_BYTES));
+        let omitted = (all - denials.len()) as u64;
         Ok(v1::GetDenialsResponse { denials, revision, omitted })
     }
 

@@ -28,7 +28,7 @@ fn quota_token(token: &str) -> Result<Option<(Path, Option<ResourceId>)>, Failur
         return Ok(None);
     }
     let parse = |(path, resource): (&str, &str)| {
-        let path = command::path("page_token", path).ok()?;
+        let path = page::path_token(path).ok()?;
         let resource = match resource {
             "" => None,
             number => Some(ResourceId(number.parse().ok()?)),

@@ -120,7 +120,21 @@ macro_rules! plain_responses {
     )*};
 }
 
-plain_responses!(ChangeResponse, CompactEventsResponse, RegisterResourceResponse, ReleaseResponse);
+plain_responses!(ChangeResponse, CompactEventsResponse, ReleaseResponse);
+
+impl From<CommandResult> for v1::RegisterResourceResponse {
+    fn from(mut done: CommandResult) -> Self {
+        let (would_write, would_write_omitted) = done.would_write();
+        let name_warnings = done.name_warnings.texts();
+        Self {
+            revision: done.revision,
+            replayed: done.replayed,
+            would_write,
+            would_write_omitted,
+            name_warnings,
+        }
+    }
+}
 
 impl From<CommandResult> for v1::RenewResponse {
     fn from(mut done: CommandResult) -> Self {
@@ -163,6 +177,7 @@ impl From<CommandResult> for v1::ScopeChangeResponse {
             warnings_omitted,
             would_write,
             would_write_omitted,
+            name_warnings: done.name_warnings.texts(),
         }
     }
 }
@@ -218,6 +233,7 @@ impl From<CommandResult> for v1::ApplyPlanResponse {
             replayed: done.replayed,
             would_write,
             would_write_omitted,
+            name_warnings: done.name_warnings.texts(),
         }
     }
 }

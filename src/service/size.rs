@@ -57,7 +57,10 @@ fn make_brief(result: &mut v1::BatchResult) {
         Some(Answer::Reserve(done)) => (&mut done.warnings, &mut done.warnings_omitted),
         Some(Answer::Commit(done)) => (&mut done.warnings, &mut done.warnings_omitted),
         Some(Answer::Resize(done)) => (&mut done.warnings, &mut done.warnings_omitted),
-        Some(Answer::Scope(done)) => (&mut done.warnings, &mut done.warnings_omitted),
+        Some(Answer::Scope(done)) => {
+            done.name_warnings.clear();
+            (&mut done.warnings, &mut done.warnings_omitted)
+        }
         _ => return,
     };
     *omitted = omitted.saturating_add(u32::try_from(warnings.len()).unwrap_or(u32::MAX));

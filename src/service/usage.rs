@@ -33,13 +33,14 @@ const MAX_SUMS_BYTES: usize = 3 << 20;
 enum Position {
     /// The token "", or ":number" with the last resource that was shown.
     Sums(Option<ResourceId>),
-    /// "path" after a whole scope, or "path:number" after a resource there.
+    /// "path" after a whole scope ("path:" if it has a colon), or "path:number" after a resource there.
     Scopes(Path, Option<ResourceId>),
 }
 
 impl Position {
     fn parse(token: &str) -> Result<Self, Failure> {
-        let (path, resource) = match token.split_once(':') {
+        let (path, resource) = match token.rsplit_once(':') {
+            Some((path, "")) if !path.is_empty() => (path, None),
             Some((path, number)) => {
                 (path, Some(ResourceId(number.parse().map_err(|_| page::strange_token())?)))
             }
@@ -85,7 +86,7 @@ pub(super) fn usage(state: &State, request: &v1::GetUsageRequest) -> Result<v1::
                 accounts.map(|account| row(state, scope, account, depth(&scope.path) - top)).collect();
             (!usages.is_empty()).then_some(v1::GetUsageResponse { usages, ..Default::default() })
         },
-        |(scope, _)| scope.path.to_string(),
+        |(scope, _)| format!("{}{}", scope.path, if scope.path.as_str().contains(':') { ":" } else { "" }),
     );
     let mut usages = shown.into_iter().flat_map(|scope| scope.usages).collect();
     if let Some(last) = cut(&mut usages, size::MAX_LIST_BYTES - size::of_all(&sums)) {

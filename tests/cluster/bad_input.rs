@@ -192,20 +192,18 @@ fn id() -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_names_are_refused_with_the_field() {
     let bench = Bench::new(Settings::default()).await;
-    let long = "a".repeat(64);
+    let long = "a".repeat(256);
     let deep = vec!["a"; 17].join("/");
     let paths = [
         ("", "empty"),
         ("/", "empty"),
-        ("acme/", "empty"),
         ("/acme", "empty"),
         ("acme//ml", "empty"),
-        (long.as_str(), "63"),
+        (long.as_str(), "255"),
         (deep.as_str(), "16"),
-        ("acme/-x", "begin"),
-        ("acme/m l", "' '"),
-        ("acme/ünit", "'ü'"),
-        ("acme/..", "begin"),
+        ("acme/ml ", "white space"),
+        ("acme/\u{202e}lm", "bidirectional"),
+        ("acme/..", "from its root"),
         ("acme\0", "'\\0'"),
     ];
     for (path, problem) in paths {
@@ -215,9 +213,7 @@ async fn malformed_names_are_refused_with_the_field() {
         let get = v1::GetQuotaRequest { scope: path.into(), resource: WHOLE.into(), read: None };
         bench.malformed("scope", problem, bench.query.clone().get_quota(get)).await;
     }
-    for (resource, problem) in
-        [("", "empty"), ("Memory", "lower-case"), ("a-b", "'-'"), (long.as_str(), "63")]
-    {
+    for (resource, problem) in [("", "empty"), ("a:b", "':'"), ("a=b", "'='"), (long.as_str(), "255")] {
         let lines = vec![line("acme", WHOLE, 1), line("acme", resource, 1)];
         bench.malformed("lines[1].resource", problem, bench.reserve(lines)).await;
     }
@@ -409,8 +405,8 @@ async fn request_ids_and_actors_that_will_not_do_are_refused() {
     let call = release(&used.to_string());
     bench.refused(Code::FailedPrecondition, "REQUEST_ID_REUSED", &["another command"], call).await;
 
-    let long = "a".repeat(129);
-    for (actor, problem) in [(&*long, "129 characters"), ("a\tb", "printable"), ("zoë", "printable")] {
+    let long = "a".repeat(256);
+    for (actor, problem) in [(&*long, "256 bytes"), ("a\tb", "printable"), ("zoë", "printable")] {
         let mut request =
             Request::new(v1::ReleaseRequest { request_id: id(), hold_id: bench.hold, ..Default::default() });
         let value = MetadataValue::try_from(actor.as_bytes()).expect("metadata");

@@ -39,6 +39,7 @@ mod lost_tail;
 mod man;
 mod membership;
 mod misuse;
+mod names;
 mod overload;
 mod past;
 mod process;

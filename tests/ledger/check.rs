@@ -126,6 +126,10 @@ pub fn check_export(state: &mut State, time: LogTime, request: impl Fn(Command) 
         events => return Err(format!("its own export changes it: {events:?}").into()),
     }
     let mut other = State::default();
+    if let Ok(upgrade) = version::UpgradeCluster::to(state.version()) {
+        let (id, command) = (RequestId::made_at(time, u128::MAX), Command::UpgradeCluster(upgrade));
+        apply(&mut other, time, &[Request { id, command, ..request.clone() }]);
+    }
     let applied = apply(&mut other, time, &[request]);
     if let Err(rejection) = &applied.outcomes[0].verdict {
         return Err(format!("an empty ledger refuses the export: {rejection:?}").into());

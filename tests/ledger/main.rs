@@ -146,6 +146,7 @@ scripts! {
     resize_changes_how_much_a_hold_takes: "resize",
     a_reservation_can_be_final_at_once: "allocate",
     what_is_committed_of_a_budget_is_spent: "budget_parts",
+    names_beyond_short_ascii_need_version_13: "names",
     tags_say_what_a_hold_is_for: "tags",
     a_partial_reservation_takes_what_fits: "partial_mode",
     force_goes_over_limits_and_says_so: "force",

@@ -6,8 +6,10 @@ use quorate::ledger::quota::OnReduce;
 use quorate::ledger::tree::ChildPolicy;
 
 /// Those that are there from the beginning come first.
-pub const PATHS: [&str; 12] =
-    ["a", "a/b", "a/b/c", "a/b/d", "a/e", "z", "z/y", "z/y/x", "a/e/f", "q", "q/r", "w/v"];
+pub const PATHS: [&str; 13] =
+    ["a", "a/b", "a/b/c", "a/b/d", "a/e", "z", "z/y", "z/y/x", "a/e/f", "q", "q/r", "w/v", EXTENDED];
+/// A path that cluster version 12 does not have.
+const EXTENDED: &str = "a/Ü:1";
 pub const PATHS_AT_FIRST: usize = 8;
 /// Below it there is room for one more level, but not for two.
 pub const DEEP: &str = "a/2/3/4/5/6/7/8/9/10/11/12/13/14/15";

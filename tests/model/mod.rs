@@ -221,6 +221,8 @@ impl World {
 fn needs_version_13(command: &Command) -> bool {
     match command {
         Command::Batch(batch) => batch.commands().iter().any(needs_version_13),
+        // The only name beyond version 12 that the model is given has this letter.
+        command if format!("{command:?}").contains('Ü') => true,
         Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
         Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
         command => matches!(command, Command::DeleteResource(_)),

@@ -28,8 +28,16 @@ use crate::workload::Told;
 use crate::workload::now;
 
 /// Where it lives; none of it is below a scope that others use.
-const PATHS: [&str; 8] =
-    ["zoo", "zoo/apes", "zoo/apes/chimps", "zoo/birds", "aqua", "aqua/fish", "zoo/birds/owls", "aqua/crabs"];
+const PATHS: [&str; 8] = [
+    "zoo",
+    "zoo/apes",
+    "zoo/apes/chimps",
+    "zoo/birds",
+    "aqua",
+    "aqua/fish",
+    "zoo/birds/owls",
+    "aqua/Krebs:Süßwasser",
+];
 
 /// The last ones have to be registered first.
 const RESOURCES: [&str; 5] = ["memory_gb", "concurrent_gpus", "gpu_hours", "bananas", "fish"];

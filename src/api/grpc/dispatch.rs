@@ -19,6 +19,7 @@ use tonic::server::Grpc;
 use tower::service_fn;
 
 use super::body_limit::Bounded;
+use super::metadata;
 use super::size_limit;
 use crate::node::deadline::deadline;
 use crate::proto::Codec;
@@ -143,8 +144,12 @@ impl Adapter {
 
 /// The caller of a command.
 fn actor_of<T>(request: &Request<T>) -> Result<Caller, Failure> {
-    let value = |key| request.metadata().get(key).map_or(&[][..], |value| value.as_bytes());
-    Ok(Caller::new(value(v1::ACTOR_KEY), value(v1::REASON_KEY), deadline(request, DEFAULT_TIMEOUT))?)
+    let headers = request.metadata().as_ref();
+    Ok(Caller::new(
+        &metadata::actor(headers)?,
+        &metadata::reason(headers)?,
+        deadline(request, DEFAULT_TIMEOUT),
+    )?)
 }
 
 /// The caller of a read, whose actor is neither recorded nor validated.

@@ -1,5 +1,6 @@
 //! Admission of a gRPC call, from its headers alone.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -7,6 +8,7 @@ use tonic::Status;
 use tonic::codegen::http::HeaderMap;
 use tonic::codegen::http::HeaderValue;
 
+use super::metadata;
 use crate::node::deadline::timeout;
 use crate::proto::v1;
 use crate::service::DEFAULT_TIMEOUT;
@@ -23,7 +25,10 @@ pub(super) struct Admission {
 
 impl Admission {
     pub(super) fn new(service: Service, received_at: Instant, headers: &HeaderMap) -> Self {
-        let actor = headers.get(v1::ACTOR_KEY).cloned();
+        let actor = match metadata::actor(headers) {
+            Ok(Cow::Owned(decoded)) => HeaderValue::try_from(decoded).ok(),
+            _ => headers.get(v1::ACTOR_KEY).cloned(),
+        };
         Self { service, actor, received_at: Some(received_at), timeout: timeout(headers, DEFAULT_TIMEOUT) }
     }
 
@@ -34,7 +39,8 @@ impl Admission {
 
     pub(super) fn check(&self) -> Result<(), Status> {
         // An actor that is no text is refused later, as bad input.
-        let actor = self.actor.as_ref().and_then(|actor| actor.to_str().ok()).unwrap_or_default();
+        let actor =
+            self.actor.as_ref().and_then(|actor| str::from_utf8(actor.as_bytes()).ok()).unwrap_or_default();
         let waited = self.received_at.map_or(Duration::ZERO, |received_at| received_at.elapsed());
         Ok(self.service.admit(actor, self.timeout, waited)?)
     }

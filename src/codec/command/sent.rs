@@ -14,6 +14,7 @@ use crate::codec::batch::Prepared;
 use crate::codec::batch::Unhashed;
 use crate::codec::familiar::Familiar;
 use crate::codec::fields::Fields;
+use crate::ledger::Command;
 use crate::ledger::Name;
 use crate::ledger::RequestId;
 use crate::ledger::command::MAX_BATCH;
@@ -109,7 +110,7 @@ impl Reader {
         {
             return Some(Begun::Done(Sent::Plain { tag, request: known.under(id, actor, reason) }));
         }
-        let command = read_reserve_request(asked, &mut self.resource)?;
+        let command = read_reserve_request(asked, &mut self.resource).filter(is_ascii)?;
         Some(Begun::New(New { tag, asked }, Unhashed::new(id, actor, reason, command)))
     }
 
@@ -158,6 +159,16 @@ enum Turn<'a> {
     New(New<'a>),
 }
 
+/// Whether a reservation is canonical for certain. Any other is left to the message, which the service normalises.
+#[inline]
+fn is_ascii(command: &Command) -> bool {
+    let Command::Reserve(reserve) = command else { return false };
+    let mut tags = reserve.tags.iter().flat_map(|tags| [&tags.job, &tags.consumer]).flatten();
+    reserve.lines().iter().all(|line| {
+        (line.scope.is_basic() || line.scope.as_str().is_ascii()) && line.resource.as_str().is_ascii()
+    }) && tags.all(|tag| tag.is_ascii())
+}
+
 /// The tag of a reservation, its request id, and what follows that.
 #[inline]
 fn parts_of_plain(bytes: &[u8]) -> Option<(u64, RequestId, &[u8])> {
@@ -197,7 +208,6 @@ mod tests {
     use super::*;
     use crate::codec::command;
     use crate::codec::command::Message;
-    use crate::ledger::Command;
     use crate::ledger::Request;
 
     fn reservation(tag: u64) -> v1::BatchCommand {

@@ -122,7 +122,10 @@ pub(in crate::codec) fn decode_resource(message: &v1::Resource) -> Result<Resour
 
 /// Reads what a level is called; "" says nothing.
 pub(in crate::codec) fn kind(field: &str, text: &str) -> Result<Option<Name>, Malformed> {
-    if text.is_empty() { Ok(None) } else { name(field, text).map(Some) }
+    if text.is_empty() {
+        return Ok(None);
+    }
+    Name::parse_kind(text).map(Some).map_err(|error| Malformed::new(field, error))
 }
 
 pub(in crate::codec) fn encode_kind(kind: Option<&Name>) -> String {

@@ -24,12 +24,12 @@ use crate::ledger::Revision;
 use crate::ledger::amount::MAX_DECIMALS;
 use crate::ledger::amount::number_of;
 use crate::ledger::name::MAX_DEPTH;
-use crate::ledger::name::MAX_NAME;
+use crate::ledger::text::MAX_BYTES;
 
 const WHAT: &str = "an event block";
 
 /// No account has longer names. A few bytes repeat them, so those of a damaged block could fill the memory.
-const LONGEST_NAMES: usize = 2 * MAX_DEPTH * MAX_NAME;
+const LONGEST_NAMES: usize = 2 * MAX_DEPTH * MAX_BYTES;
 
 /// Room is made at once for so many at most.
 const USUAL_ACCOUNTS: usize = 4_096;

@@ -1,0 +1,34 @@
+//! The actor and the reason of a call. Plain gRPC metadata is ASCII, so each has a binary twin for UTF-8.
+
+use std::borrow::Cow;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
+use tonic::codegen::http::HeaderMap;
+
+use crate::ledger::Malformed;
+use crate::proto::v1;
+
+pub(super) fn actor(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
+    value(headers, v1::ACTOR_KEY, v1::ACTOR_BIN_KEY)
+}
+
+pub(super) fn reason(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
+    value(headers, v1::REASON_KEY, v1::REASON_BIN_KEY)
+}
+
+fn value<'a>(headers: &'a HeaderMap, key: &str, binary_key: &str) -> Result<Cow<'a, [u8]>, Malformed> {
+    if let Some(value) = headers.get(binary_key) {
+        // Padding is optional in gRPC.
+        let unpadded = value.to_str().unwrap_or("?").trim_end_matches('=');
+        let decoded = BASE64_STANDARD_NO_PAD.decode(unpadded);
+        return decoded.map(Cow::Owned).map_err(|_| Malformed::new(binary_key, "is not Base64"));
+    }
+    match headers.get(key).map_or(&[][..], |value| value.as_bytes()) {
+        bytes if bytes.is_ascii() => Ok(bytes.into()),
+        _ => Err(Malformed::new(
+            key,
+            format!("has characters that are not printable ASCII; send UTF-8 as {binary_key}"),
+        )),
+    }
+}

@@ -1,0 +1,3 @@
+//! Brings what clients write into the one form that the ledger takes.
+
+pub(super) mod text;
