@@ -209,7 +209,7 @@ mod tests {
         let refused = |message| Filter::decode(Some(message)).expect_err("malformed");
         let none = v1::EventFilter::default;
         assert_eq!(refused(v1::EventFilter { scope: "a//b".into(), ..none() }).field, "filter.scope");
-        assert_eq!(refused(v1::EventFilter { resource: "GPU".into(), ..none() }).field, "filter.resource");
+        assert_eq!(refused(v1::EventFilter { resource: "a:b".into(), ..none() }).field, "filter.resource");
         let version_4 = "67e55044-10b1-426f-9247-bb680e5fe0c8".to_owned();
         for request_id in [version_4, "17".to_owned()] {
             assert_eq!(refused(v1::EventFilter { request_id, ..none() }).field, "filter.request_id");
