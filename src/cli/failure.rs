@@ -44,6 +44,9 @@ pub(super) enum Failure {
     /// Of several commands some were not tried, and may be.
     #[error("not all was done: {problem}")]
     Untried { request_id: Uuid, problem: String },
+    /// A plan in parts stopped after some of them.
+    #[error("{cause}")]
+    Interrupted { parts: u32, parts_applied: u32, changes: u32, changes_applied: u32, cause: Box<Failure> },
     /// Nothing could be measured.
     #[error(transparent)]
     Bench(#[from] BenchError),
@@ -63,6 +66,7 @@ impl Failure {
                 ERROR
             }
             Self::Answered(code) => *code,
+            Self::Interrupted { cause, .. } => cause.exit_code(),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => USAGE,
         }
     }
@@ -72,6 +76,11 @@ impl Failure {
     pub(super) fn explain(&self, invocation: &[String], now_ms: u64) -> String {
         match self {
             Self::Answered(_) => String::new(),
+            Self::Interrupted { parts, parts_applied, changes, changes_applied, cause } => format!(
+                "{}stopped after {parts_applied} of {parts} parts, with {changes_applied} of {changes} changes confirmed; \
+                 repeat the command to apply the rest\n",
+                cause.explain(invocation, now_ms)
+            ),
             Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
                 explain(rejection, now_ms)
             }
@@ -125,6 +134,13 @@ impl Failure {
         if matches!(self, Self::Answered(_)) {
             return None;
         }
+        if let Self::Interrupted { parts, parts_applied, changes, changes_applied, cause } = self {
+            let mut whole: serde_json::Value = serde_json::from_str(&cause.json()?).ok()?;
+            whole["error"]["progress"] = json!({
+                "parts": parts, "parts_applied": parts_applied, "changes": changes, "changes_applied": changes_applied,
+            });
+            return Some(whole.to_string());
+        }
         let mut error = json!({ "code": self.code(), "message": self.to_string(), "rejection": null });
         match self {
             Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
@@ -154,6 +170,7 @@ impl Failure {
             }
             Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
             Self::Untried { .. } => "NOT_TRIED",
+            Self::Interrupted { cause, .. } => cause.code(),
             Self::Output(_)
             | Self::Bench(_)
             | Self::Backup(BackupError::Store(_) | BackupError::Failed(_))

@@ -28,6 +28,7 @@ mod recover;
 mod request;
 mod reserve;
 mod resource;
+mod rollout;
 mod scope;
 mod template;
 mod times;
@@ -146,7 +147,7 @@ pub enum Command {
     /// Make, apply and show templates, policies under a name
     #[command(subcommand)]
     Template(template::TemplateCommand),
-    /// Make everything as a document says, all or nothing
+    /// Make everything as a plan says; atomic up to 8,192 changes
     Apply(plan::ApplyArgs),
     /// Show what apply would change
     Diff(plan::DiffArgs),
@@ -367,7 +368,7 @@ fn discovery_is_on() -> Result<bool, Failure> {
 impl Command {
     /// Whether members may come and go meanwhile. The other verbs end before they would have discovered any.
     fn runs_long(&self) -> bool {
-        matches!(self, Self::Events(_) | Self::Batch(_))
+        matches!(self, Self::Events(_) | Self::Batch(_) | Self::Apply(_))
     }
 
     fn has_request_id(&self) -> bool {

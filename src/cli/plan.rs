@@ -14,6 +14,7 @@ use super::output::name_warnings;
 use super::output::replayed;
 use super::preview::changes;
 use super::read::ReadArgs;
+use super::rollout;
 use crate::client::Client;
 use crate::client::v1;
 
@@ -38,18 +39,27 @@ s, m, h or d. `quorate export` writes such a document of what is there.
 
 A template is applied once in each of its versions: a quota that was changed by hand since then
 stays as it is, and neither apply nor diff says so. `quorate template drift` shows such quotas, and
-`quorate template apply SCOPE TEMPLATE` sets them again.";
+`quorate template apply SCOPE TEMPLATE` sets them again.
+
+Up to 8192 items and changes are applied atomically. A larger plan is checked as a whole, and what
+differs is then applied in ordered parts; --timeout holds for each. That is not atomic. After an
+interruption, repeat the command: it applies what is left.";
 
 #[derive(Debug, Args)]
 #[command(after_help = PLAN_HELP)]
 pub struct ApplyArgs {
     #[command(flatten)]
     document: DocumentArgs,
+    /// Also delete the scopes and quotas that the plan does not name, at and below its topmost scopes
+    #[arg(long)]
+    prune: bool,
 }
 
 const DIFF_HELP: &str = "\
 Nothing is changed. What is shown is what `quorate apply` would do: no difference from a template
 whose present version has been applied. `quorate template drift` shows that.
+
+More than 8192 changes are summarised; --output json lists them all.
 
 Exit codes: 0 no difference, 5 there is one; 3 and 4 when applying it would be refused.";
 
@@ -58,10 +68,13 @@ Exit codes: 0 no difference, 5 there is one; 3 and 4 when applying it would be r
 pub struct DiffArgs {
     #[command(flatten)]
     document: DocumentArgs,
+    /// Also show what `apply --prune` would delete
+    #[arg(long)]
+    prune: bool,
 }
 
 const EXPORT_HELP: &str = "\
-A plan names at most 8192 things. What has more is exported in parts:
+An export of any size shows one revision. Beyond 8192 items it is compact unless --full is given.
 
   quorate export acme --depth 1     # acme and the scopes directly below
   quorate export acme/ml            # one of them, with all that is below it";
@@ -75,20 +88,27 @@ pub struct ExportArgs {
     /// Only the scopes at most so many levels below: 0 is the scope itself, or the roots
     #[arg(long, value_name = "N")]
     depth: Option<u32>,
+    /// Omit the quotas that are as the template of their scope says
+    #[arg(long, conflicts_with = "full")]
+    compact: bool,
+    /// List every quota, so that applying the export also undoes later changes to quotas of templates
+    #[arg(long)]
+    full: bool,
     #[command(flatten)]
     read: ReadArgs,
 }
 
 impl ApplyArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let message = v1::ApplyPlanRequest { plan: Some(self.document.read()?), ..Default::default() };
-        let response = context.send(message, Client::apply_plan).await?;
+        let plan: v1::Plan = self.document.read()?;
+        let response = Box::pin(apply(context, plan, self.prune)).await?;
         context.output.show(&response, |response| {
-            let v1::ApplyPlanResponse { changed, revision, replayed: again, .. } = response;
-            let what = match changed {
-                0 => "nothing to change,".to_owned(),
-                1 => "1 change".to_owned(),
-                many => format!("{many} changes"),
+            let v1::ApplyPlanResponse { changed, revision, replayed: again, parts, .. } = response;
+            let what = match (changed, parts) {
+                (0, _) => "nothing to change,".to_owned(),
+                (1, _) => "1 change".to_owned(),
+                (many, 0 | 1) => format!("{many} changes"),
+                (many, parts) => format!("{many} changes in {parts} parts, the last"),
             };
             let warnings = name_warnings(&response.name_warnings);
             format!("applied: {what} at revision {revision}{}{warnings}", replayed(*again))
@@ -97,22 +117,47 @@ impl ApplyArgs {
     }
 }
 
+async fn apply(
+    context: &mut Context<'_>,
+    plan: v1::Plan,
+    prune: bool,
+) -> Result<v1::ApplyPlanResponse, Failure> {
+    if let Some(parts) = context.client.plan_rollout(&plan, prune).await? {
+        drop(plan);
+        return rollout::apply(context, parts).await;
+    }
+    let plan = Some(plan);
+    Ok(match prune {
+        true => {
+            let message = v1::ApplyAndPruneRequest { plan, ..Default::default() };
+            context.send(message, Client::apply_and_prune).await?
+        }
+        false => {
+            context.send(v1::ApplyPlanRequest { plan, ..Default::default() }, Client::apply_plan).await?
+        }
+    })
+}
+
 impl DiffArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let message = v1::ApplyPlanRequest {
-            plan: Some(self.document.read()?),
-            validate_only: true,
-            ..Default::default()
-        };
-        let response = context.send(message, Client::apply_plan).await?;
-        context.output.show(&response, difference)?;
-        if response.changed > 0 { Err(Failure::Answered(DIFFERS)) } else { Ok(()) }
+        let plan: v1::Plan = self.document.read()?;
+        let response = Box::pin(context.client.diff_plan(&plan, self.prune)).await?;
+        let differs = response.changed > 0;
+        if context.output.is_json() {
+            rollout::write_json(context.output, response)?;
+        } else {
+            context.output.show(&response, difference)?;
+        }
+        if differs { Err(Failure::Answered(DIFFERS)) } else { Ok(()) }
     }
 }
 
 fn difference(response: &v1::ApplyPlanResponse) -> String {
     let v1::ApplyPlanResponse { changed, revision, would_write, would_write_omitted, .. } = response;
-    let mut lines = changes(would_write, *would_write_omitted);
+    let mut lines = match would_write.len() {
+        ..=rollout::MOST_LISTED => changes(would_write, *would_write_omitted),
+        _ => rollout::summary(would_write),
+    };
     lines.push_str(name_warnings(&response.name_warnings).trim_start_matches('\n'));
     match changed {
         0 => format!("no difference, at revision {revision}"),
@@ -122,11 +167,13 @@ fn difference(response: &v1::ApplyPlanResponse) -> String {
 
 impl ExportArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let response = self
-            .read
-            .client(context)
-            .export_plan(self.scope.as_deref().unwrap_or_default(), self.depth)
-            .await?;
+        let message = v1::ExportPlanRequest {
+            scope: self.scope.unwrap_or_default(),
+            depth: self.depth,
+            compact: (self.compact || self.full).then_some(self.compact),
+            ..Default::default()
+        };
+        let response = self.read.client(context).export_whole_plan(message).await?;
         let plan = without_defaults(response.plan.unwrap_or_default());
         let text = if context.output.is_json() { document::json(&plan)? } else { document::yaml(&plan)? };
         context.output.raw(text.as_bytes())?;

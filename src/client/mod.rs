@@ -37,6 +37,7 @@ pub use self::identity::request_id_of;
 pub use self::identity::request_time_ms;
 use self::metadata::Header;
 pub use self::methods::Backup;
+pub use self::methods::Rollout;
 pub use self::methods::Submission;
 pub use self::methods::Watcher;
 use self::nodes::Nodes;

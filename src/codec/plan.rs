@@ -14,7 +14,10 @@ use super::command::planned_template;
 use super::command::tree;
 use super::command::within;
 use super::policy;
+use crate::ledger::Command;
 use crate::ledger::Malformed;
+use crate::ledger::command::ApplyAndPrune;
+use crate::ledger::command::MAX_BATCH;
 use crate::ledger::command::Plan;
 use crate::ledger::command::PlannedQuota;
 use crate::ledger::command::PlannedScope;
@@ -22,6 +25,30 @@ use crate::proto::v1;
 
 /// A plan from its message; fields are named from "plan" on.
 pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
+    decode_up_to(message, MAX_BATCH)
+}
+
+/// The command that applies a plan of at most `most` items, with or without pruning.
+pub(crate) fn decode_command(message: v1::Plan, prune: bool, most: usize) -> Result<Command, Malformed> {
+    let keeps: Vec<bool> = message.scopes.iter().map(|scope| scope.keep_unnamed).collect();
+    let plan = decode_up_to(message, most)?;
+    if !prune {
+        return Ok(Command::ApplyPlan(plan));
+    }
+    let kept = plan.scopes.iter().zip(keeps).filter(|(_, keeps)| *keeps);
+    let keep_unnamed = kept.map(|(scope, _)| scope.path.clone()).collect();
+    Ok(Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed })))
+}
+
+pub(super) fn encode_apply_and_prune(command: &ApplyAndPrune) -> v1::ApplyAndPruneRequest {
+    let mut plan = encode(&command.plan);
+    for (message, scope) in plan.scopes.iter_mut().zip(&command.plan.scopes) {
+        message.keep_unnamed = command.keep_unnamed.contains(&scope.path);
+    }
+    v1::ApplyAndPruneRequest { plan: Some(plan), ..Default::default() }
+}
+
+fn decode_up_to(message: v1::Plan, most: usize) -> Result<Plan, Malformed> {
     let resources = message.resources.iter().enumerate().map(|(position, resource)| {
         decode_resource(resource).map_err(|error| {
             let field = error.field.strip_prefix("resource.").unwrap_or(&error.field).to_owned();
@@ -39,7 +66,7 @@ pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
         templates: templates.collect::<Result<_, _>>()?,
         scopes: scopes.collect::<Result<_, _>>()?,
     };
-    plan.checked()
+    plan.checked_up_to(most)
 }
 
 /// The message of a plan.
@@ -82,5 +109,6 @@ fn encode_planned_scope(scope: &PlannedScope) -> v1::PlannedScope {
         child_policy: tree::encode_said_child_policy(scope.child_policy).into(),
         template: tree::encode_kind(scope.template.as_ref()),
         quotas: quotas.collect(),
+        keep_unnamed: false,
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::LogTime;
 use super::apply::happened;
+use super::command::ApplyAndPrune;
 use super::command::ApplyTemplate;
 use super::command::Batch;
 use super::command::CancelSchedule;
@@ -31,6 +32,7 @@ use super::event::Part;
 use super::floors;
 use super::name::Name;
 use super::name::Path;
+use super::prune;
 use super::quota::Limit;
 use super::quota::Policy;
 use super::rejection::Malformed;
@@ -61,9 +63,24 @@ pub(super) fn parts(
     request: &Request,
     cause: &Cause,
 ) -> Option<Result<Vec<Event>, Box<Decision>>> {
+    parts_up_to(state, now, request, cause, MAX_BATCH)
+}
+
+/// As [`parts`], with at most `most` changes. Only a dry run on a copy of the state may have more than a batch.
+#[inline]
+pub(super) fn parts_up_to(
+    state: &mut State,
+    now: LogTime,
+    request: &Request,
+    cause: &Cause,
+    most: usize,
+) -> Option<Result<Vec<Event>, Box<Decision>>> {
     let name = request.command.name();
     let is_document = !matches!(request.command, Command::Batch(_));
-    if !matches!(request.command, Command::Batch(_) | Command::ApplyTemplate(_) | Command::ApplyPlan(_)) {
+    if !matches!(
+        request.command,
+        Command::Batch(_) | Command::ApplyTemplate(_) | Command::ApplyPlan(_) | Command::ApplyAndPrune(_)
+    ) {
         return None;
     }
     let changed = state.changed.mark();
@@ -78,6 +95,7 @@ pub(super) fn parts(
         places: Vec::new(),
         events: Vec::new(),
         touched: 0,
+        most,
     };
     let mut unchanged_version = 0;
     let done = match &request.command {
@@ -86,6 +104,7 @@ pub(super) fn parts(
             parts.template(command, &[]).map(|version| unchanged_version = version)
         }
         Command::ApplyPlan(plan) => parts.plan(plan),
+        Command::ApplyAndPrune(command) => parts.prune(command).and_then(|()| parts.plan(&command.plan)),
         _ => unreachable!("the others have no parts"),
     };
     let done = done.and_then(|()| parts.check_places());
@@ -127,6 +146,8 @@ struct Parts<'a> {
     events: Vec<Event>,
     /// How many accounts they touched, and scopes they moved along with others.
     touched: usize,
+    /// Most events.
+    most: usize,
 }
 
 /// What has to be looked at when all is done.
@@ -148,9 +169,9 @@ impl Parts<'_> {
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());
         }
-        if self.events.len() == MAX_BATCH {
+        if self.is_full() {
             let problem =
-                format!("leads to more than {MAX_BATCH} changes, which is the most at once: split it");
+                format!("leads to more than {} changes, which is the most at once: split it", self.most);
             return Err(Rejection::Malformed(Malformed::new("plan", problem)));
         }
         self.touched += decision.touched.len();
@@ -163,7 +184,7 @@ impl Parts<'_> {
         if let Cost::Ledger = command.cost() {
             self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
         }
-        if self.touched > MOST_TOUCHED {
+        if self.touched > MOST_TOUCHED.max(self.most) {
             let (field, whole) = if self.is_document { ("plan", "it") } else { ("commands", "the batch") };
             let problem = format!(
                 "up to this one would change more than {MOST_TOUCHED} counters and paths, which is the most at once: split {whole}"
@@ -172,6 +193,16 @@ impl Parts<'_> {
         }
         self.fold(decision);
         Ok(())
+    }
+
+    /// The record of a template can step over the bound of a logged command, which then no longer applies: that is the
+    /// released rule. A dry run has no such gap.
+    fn is_full(&self) -> bool {
+        self.events.len() == self.most || self.most > MAX_BATCH && self.events.len() > self.most
+    }
+
+    fn prune(&mut self, command: &ApplyAndPrune) -> Done {
+        prune::deletions(self.context(), command)?.iter().try_for_each(|deletion| self.run(deletion))
     }
 
     fn fold(&mut self, decision: Decision) {

@@ -32,6 +32,8 @@ pub(super) enum Cost<'a> {
     Transfer(&'a TransferQuota),
     Template(&'a ApplyTemplate),
     Plan(&'a Plan),
+    /// A plan, and everything below its scopes.
+    Prune(&'a Plan),
     Each(&'a [Command]),
     /// Every scope and every hold.
     Ledger,
@@ -47,7 +49,12 @@ impl Command {
     pub(crate) fn may_take_long(&self) -> bool {
         match self.cost() {
             Cost::Small | Cost::Limits(..) | Cost::Transfer(_) => false,
-            Cost::Subtree(_) | Cost::Template(_) | Cost::Plan(_) | Cost::Each(_) | Cost::Ledger => true,
+            Cost::Subtree(_)
+            | Cost::Template(_)
+            | Cost::Plan(_)
+            | Cost::Prune(_)
+            | Cost::Each(_)
+            | Cost::Ledger => true,
         }
     }
 }
@@ -67,6 +74,12 @@ impl State {
             Cost::Template(apply) => self.applied(&apply.scope, &apply.template, most, looks),
             Cost::Plan(plan) => {
                 plan.size() + sum(plan.scopes.iter(), most, |scope| self.planned(scope, most, looks))
+            }
+            Cost::Prune(plan) => {
+                let each = |scope: &PlannedScope| {
+                    self.planned(scope, most, looks) + self.size(&scope.path, most, looks)
+                };
+                plan.size() + sum(plan.scopes.iter(), most, each)
             }
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
             Cost::Ledger => 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT,

@@ -50,7 +50,7 @@ fn scopes(state: &State, within: Option<ScopeId>, depth: usize) -> impl Iterator
     })
 }
 
-fn planned_template(state: &State, template: &Template) -> PutTemplate {
+pub(crate) fn planned_template(state: &State, template: &Template) -> PutTemplate {
     let quotas = template.quotas.iter().map(|(resource, policy)| TemplateQuota {
         resource: state.resource(*resource).name.clone(),
         policy: as_said(policy),
@@ -63,7 +63,7 @@ fn planned_template(state: &State, template: &Template) -> PutTemplate {
     }
 }
 
-fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
+pub(crate) fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
     let rules = scope.rules.as_deref();
     let quotas = scope.accounts().iter().filter_map(|account| {
         let policy = state.declared_policy(scope, account.resource)?;
@@ -81,6 +81,15 @@ fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
         template: template_in_force(state, scope),
         quotas: quotas.collect(),
     }
+}
+
+/// Drops the quotas that are as the template of the scope says: applying that makes them.
+pub(crate) fn omit_template_quotas(state: &State, planned: &mut PlannedScope) {
+    let Some(template) = planned.template.as_ref().and_then(|name| state.template(name)) else { return };
+    planned.quotas.retain(|quota| {
+        let given = state.resource_id(&quota.resource).and_then(|resource| template.policy(resource));
+        given.is_none_or(|given| as_said(given) != quota.policy)
+    });
 }
 
 /// The template of a scope, if applying it anew would make no quota that is not there: not when

@@ -21,6 +21,7 @@
 //! | `decide/` | one file per command family |
 //! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
+//! | `prune`, `rollout/` | what a plan deletes; a large plan as ordered parts |
 //! | `cost` | how much work a command is |
 //! | `warm` | memory is slow |
 //! | `evolve` | the one place that changes state |
@@ -51,11 +52,13 @@ pub mod name;
 mod non_growing;
 pub mod outcome;
 mod promise;
+mod prune;
 pub mod quota;
 pub mod rejection;
 pub mod request;
 pub mod resource;
 mod rising;
+pub(crate) mod rollout;
 pub mod rows;
 pub mod scope;
 pub mod state;

@@ -348,6 +348,11 @@ impl Node {
         self.reads.frozen(deadline).await
     }
 
+    /// A private copy of the applied state, without its request table. It is read from the store, so nothing waits for it.
+    pub(crate) async fn copy_of_state(&self) -> Result<State, Error> {
+        self.reads.copy_of_state().await
+    }
+
     /// What a request would lead to now, after everything that was acknowledged anywhere before the
     /// call, at the time that the leader believes. `look` sees the state after it, what was
     /// decided and the revision there is; then everything is as it was before.

@@ -192,7 +192,7 @@ fn take_dry_run(message: &mut Message) -> bool {
 }
 
 /// A plan declares lasting limits, so its dry run shows them beside those that would hold now.
-fn add_lasting_limits(state: &State, event: &ledger::Event, message: &mut v1::Event) {
+pub(super) fn add_lasting_limits(state: &State, event: &ledger::Event, message: &mut v1::Event) {
     if let ledger::Body::QuotaSet { scope, resource, policy, version, previous, .. } = &event.body
         && let Some(v1::event::Body::QuotaSet(set)) = &mut message.body
         // Later parts of a batch may have changed its loans.

@@ -13,6 +13,7 @@ use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::command::Plan;
 use crate::long_work::aside;
 use crate::node::Read;
 
@@ -80,20 +81,22 @@ impl Service {
                 Command::MoveScope(command) => names.push((position, NewName::Scope(command.to.clone()))),
                 Command::RegisterResource(new) => names.push((position, NewName::Resource(new.name.clone()))),
                 Command::Batch(batch) => names.extend(self.new_names(batch.commands()).0),
-                Command::ApplyPlan(plan) => {
-                    let state = self.node.state();
-                    let resources = plan.resources.iter().map(|resource| &resource.name);
-                    let resources = resources.filter(|name| state.resource_id(name).is_none());
-                    let scopes = plan.scopes.iter().map(|scope| &scope.path);
-                    let scopes = scopes.filter(|path| state.scope_at(path).is_none());
-                    let new =
-                        resources.cloned().map(NewName::Resource).chain(scopes.cloned().map(NewName::Scope));
-                    names.extend(new.map(|name| (position, name)));
-                }
+                Command::ApplyPlan(plan) => names.extend(self.planned_names(position, plan)),
+                Command::ApplyAndPrune(command) => names.extend(self.planned_names(position, &command.plan)),
                 _ => {}
             }
         }
         NewNames(names)
+    }
+
+    fn planned_names(&self, position: usize, plan: &Plan) -> Vec<(usize, NewName)> {
+        let state = self.node.state();
+        let resources = plan.resources.iter().map(|resource| &resource.name);
+        let resources = resources.filter(|name| state.resource_id(name).is_none());
+        let scopes = plan.scopes.iter().map(|scope| &scope.path);
+        let scopes = scopes.filter(|path| state.scope_at(path).is_none());
+        let new = resources.cloned().map(NewName::Resource).chain(scopes.cloned().map(NewName::Scope));
+        new.map(|name| (position, name)).collect()
     }
 
     /// The warnings for names that were made up to a revision.

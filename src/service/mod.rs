@@ -14,6 +14,7 @@
 //! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
+//! | `rollout`, `export` | checking a large plan; exporting one in pages |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
 //! | `cluster`, `upgrade` | status and membership; forming and upgrading |
 //! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
@@ -29,6 +30,7 @@ mod caller;
 mod cluster;
 mod command;
 mod events;
+mod export;
 mod failure;
 mod lookalike;
 mod normalize;
@@ -42,6 +44,7 @@ mod quotas;
 mod read;
 mod response;
 mod results;
+mod rollout;
 mod size;
 mod time;
 mod unused_ids;
@@ -71,11 +74,12 @@ pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Service {
     node: Arc<Node>,
     decode_cache: SentBefore,
+    plans: Arc<rollout::Limits>,
 }
 
 impl Service {
     pub(crate) fn new(node: Arc<Node>) -> Self {
-        Self { node, decode_cache: Arc::default() }
+        Self { node, decode_cache: Arc::default(), plans: Arc::default() }
     }
 
     /// Carries out a request that may change something.

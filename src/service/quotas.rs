@@ -18,7 +18,7 @@ use crate::ledger::export::is_at_most;
 use crate::proto::v1;
 
 /// The scope at a path of a request; `None` for "".
-fn scope_at(state: &State, path: &str) -> Result<Option<ScopeId>, Failure> {
+pub(super) fn scope_at(state: &State, path: &str) -> Result<Option<ScopeId>, Failure> {
     let Some(path) = page::within(path)? else {
         return Ok(None);
     };
@@ -149,6 +149,9 @@ impl Service {
         caller: &Caller,
         request: v1::ExportPlanRequest,
     ) -> Result<v1::ExportPlanResponse, Failure> {
+        if request.page_size > 0 || !request.page_token.is_empty() {
+            return self.export_page(caller, request).await;
+        }
         let state = self.view(caller, request.read).await?;
         let within = scope_at(&state, &request.scope)?;
         let depth = request.depth.map_or(usize::MAX, |depth| depth as usize);
@@ -156,11 +159,11 @@ impl Service {
         if !is_at_most(&state, within, depth, MAX_BATCH) {
             let problem = format!(
                 "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: export it \
-                 with a depth, and what is further down scope by scope"
+                 in pages (page_size), or with a depth and what is further down scope by scope"
             );
             return Err(Failure::from(Malformed::new("scope", problem)));
         }
         let plan = Some(plan::encode(&export_to(&state, within, depth)));
-        Ok(v1::ExportPlanResponse { plan, revision: state.revision() })
+        Ok(v1::ExportPlanResponse { plan, revision: state.revision(), ..Default::default() })
     }
 }

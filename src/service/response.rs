@@ -229,6 +229,7 @@ impl From<CommandResult> for v1::ApplyPlanResponse {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             changed: done.changed(),
+            parts: 0,
             revision: done.revision,
             replayed: done.replayed,
             would_write,

@@ -42,6 +42,7 @@ mod misuse;
 mod names;
 mod overload;
 mod past;
+mod plans;
 mod process;
 mod proofs;
 mod race;

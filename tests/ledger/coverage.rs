@@ -56,6 +56,7 @@ macro_rules! kinds {
 kinds! {
     Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource DeleteResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
+        ApplyAndPrune
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;

@@ -135,6 +135,7 @@ scripts! {
     limits_of_children_relate_to_those_above_as_their_tree_says: "child_policies",
     a_limit_below_use_is_refused_frozen_or_drained: "on_reduce",
     a_preview_tells_and_does_nothing: "preview",
+    pruning_deletes_what_a_plan_does_not_name: "prune",
     a_change_can_take_effect_later: "effective_at",
     an_override_replaces_a_limit_for_a_while: "overrides",
     a_hold_lives_as_long_as_it_or_its_quotas_say: "time_to_live",

@@ -41,6 +41,7 @@ pub struct Script {
 enum Block {
     Batch(Vec<Command>),
     Plan(command::Plan),
+    Prune(command::ApplyAndPrune),
     /// One of them could not be made.
     Refused,
 }
@@ -105,6 +106,10 @@ impl goldenscript::Runner for Script {
             "show" => print::show(&self.state, self.time, &arguments),
             "batch" => self.begin(Block::Batch(Vec::new())),
             "plan" => self.begin(Block::Plan(command::Plan::default())),
+            "prune" => self.begin(Block::Prune(command::ApplyAndPrune {
+                plan: command::Plan::default(),
+                keep_unnamed: Default::default(),
+            })),
             "many" => self.many(arguments),
             name => {
                 let made = match name {
@@ -218,6 +223,9 @@ impl Script {
         Ok(match self.block.take().ok_or("nothing was begun")? {
             Block::Batch(commands) => command::Batch::new(commands).map(Command::Batch),
             Block::Plan(plan) => plan.checked().map(Command::ApplyPlan),
+            Block::Prune(command::ApplyAndPrune { plan, keep_unnamed }) => plan
+                .checked()
+                .map(|plan| Command::ApplyAndPrune(Box::new(command::ApplyAndPrune { plan, keep_unnamed }))),
             Block::Refused => Err(Malformed::new("the block", "has a command that could not be made")),
         })
     }
@@ -229,6 +237,11 @@ impl Script {
                 parse::command(name, arguments, self.time)?.map(|command| commands.push(command)).err()
             }
             Block::Plan(plan) => plan_line(plan, name, arguments)?.err(),
+            Block::Prune(command) if name == "keep_unnamed" => {
+                command.keep_unnamed.extend(command.plan.scopes.last().map(|scope| scope.path.clone()));
+                None
+            }
+            Block::Prune(command) => plan_line(&mut command.plan, name, arguments)?.err(),
             Block::Refused => None,
         };
         if let Some(malformed) = refused {

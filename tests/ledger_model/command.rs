@@ -212,7 +212,16 @@ impl World {
                     }
                 }
                 let plan = Plan { resources: resources.collect(), templates: templates.collect(), scopes };
-                Command::ApplyPlan(plan.checked().ok()?)
+                let plan = plan.checked().ok()?;
+                if plan.size() % 4 != 3 {
+                    return Some(Command::ApplyPlan(plan));
+                }
+                let keep_unnamed =
+                    plan.scopes.iter().skip(1).take(1).map(|scope| scope.path.clone()).collect();
+                Command::ApplyAndPrune(Box::new(quorate::ledger::command::ApplyAndPrune {
+                    plan,
+                    keep_unnamed,
+                }))
             }
             Wish::Batch(wishes) => {
                 let commands = wishes.iter().filter_map(|wish| self.command(wish));

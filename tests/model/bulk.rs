@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use quorate::ledger::Grant;
 use quorate::ledger::Granted;
 use quorate::ledger::Name;
+use quorate::ledger::Path;
 use quorate::ledger::Rejection;
+use quorate::ledger::command::ApplyAndPrune;
 use quorate::ledger::command::ApplyTemplate;
 use quorate::ledger::command::Command;
+use quorate::ledger::command::DeleteQuota;
+use quorate::ledger::command::DeleteScope;
 use quorate::ledger::command::Plan;
 use quorate::ledger::command::PlannedScope;
 use quorate::ledger::command::PutTemplate;
@@ -195,7 +199,68 @@ impl World {
     }
 
     pub fn apply_plan(&mut self, plan: &Plan) -> Result<Grant, Rejection> {
+        self.plan_after(plan, Work::default())
+    }
+
+    pub fn apply_and_prune(&mut self, command: &ApplyAndPrune) -> Result<Grant, Rejection> {
         let mut work = Work::default();
+        let mut is_blocked = false;
+        for planned in command.plan.scopes.iter().filter(|scope| !command.keep_unnamed.contains(&scope.path))
+        {
+            let mut deletions = Vec::new();
+            if self.scopes.contains_key(planned.path.as_str()) {
+                self.unnamed(&command.plan, planned, &mut deletions);
+            }
+            for deletion in deletions {
+                let done = self.carry_out(&deletion, "");
+                is_blocked |= work.add(self.log.len(), done).is_err();
+            }
+        }
+        if is_blocked {
+            return Err(super::precondition("CANNOT_PRUNE"));
+        }
+        self.plan_after(&command.plan, work)
+    }
+
+    /// What pruning deletes at a named scope, and below it down to the next named ones.
+    fn unnamed(&self, plan: &Plan, planned: &PlannedScope, deletions: &mut Vec<Command>) {
+        let mut wanted: Vec<String> = planned.quotas.iter().map(|quota| quota.resource.to_string()).collect();
+        if let Some(name) = &planned.template {
+            match plan.templates.iter().find(|template| template.name == *name) {
+                Some(put) => wanted.extend(put.quotas.iter().map(|quota| quota.resource.to_string())),
+                None => wanted
+                    .extend(self.template(name.as_str()).iter().flat_map(|it| it.policies.keys().cloned())),
+            }
+        }
+        let quotas = |scope: &Path, wanted: &[String]| -> Vec<Command> {
+            let resources = self.kinds.iter().map(|kind| &kind.name).filter(|name| !wanted.contains(name));
+            let set =
+                resources.filter(|name| self.quotas.contains_key(&(scope.to_string(), (*name).clone())));
+            set.map(|name| {
+                let resource = Name::parse(name).expect("a name");
+                Command::DeleteQuota(DeleteQuota { scope: scope.clone(), resource, if_version: None })
+            })
+            .collect()
+        };
+        deletions.extend(quotas(&planned.path, &wanted));
+        let mut parents = vec![planned.path.clone()];
+        while let Some(parent) = parents.pop() {
+            let all = self.scopes.keys().map(|path| Path::parse(path).expect("a path"));
+            for path in all.filter(|path| path.parent().as_ref() == Some(&parent)) {
+                if plan.scopes.iter().any(|scope| scope.path == path) {
+                    continue;
+                }
+                if plan.scopes.iter().any(|scope| scope.path.is_within(&path)) {
+                    deletions.extend(quotas(&path, &[]));
+                    parents.push(path);
+                } else {
+                    deletions.push(Command::DeleteScope(DeleteScope { path, recursive: true }));
+                }
+            }
+        }
+    }
+
+    fn plan_after(&mut self, plan: &Plan, mut work: Work) -> Result<Grant, Rejection> {
         for resource in &plan.resources {
             match self.kind(resource.name.as_str()) {
                 Some(kind) if *kind == kind_of(resource) => {}

@@ -186,6 +186,7 @@ impl World {
             Command::PutTemplate(command) => self.put_template(command, ""),
             Command::ApplyTemplate(command) => self.apply_template(command),
             Command::ApplyPlan(plan) => self.apply_plan(plan),
+            Command::ApplyAndPrune(command) => self.apply_and_prune(command),
             Command::CompactEvents(through) => self.compact_events(*through),
             Command::UpgradeCluster(_) => unreachable!("an upgrade is no part of another command"),
             Command::Reserve(command) => self.reserve(command, actor),
@@ -225,7 +226,7 @@ fn needs_version_13(command: &Command) -> bool {
         command if format!("{command:?}").contains('Ü') => true,
         Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
         Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
-        command => matches!(command, Command::DeleteResource(_)),
+        command => matches!(command, Command::ApplyAndPrune(_) | Command::DeleteResource(_)),
     }
 }
 

@@ -7,6 +7,7 @@ mod faults;
 mod free_port;
 mod links;
 mod past;
+mod plans;
 mod room;
 mod sizes;
 mod usage;
@@ -431,7 +432,7 @@ async fn what_is_too_large_for_one_plan_is_exported_in_parts() {
         bench.quotas.apply_plan(request).await.expect("scopes");
     }
     let mut export = async |scope: &str, depth| {
-        let request = v1::ExportPlanRequest { scope: scope.into(), depth, read: None };
+        let request = v1::ExportPlanRequest { scope: scope.into(), depth, ..Default::default() };
         let exported = bench.quotas.export_plan(request).await;
         exported.map(|exported| exported.into_inner().plan.expect("a plan").scopes)
     };

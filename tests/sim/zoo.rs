@@ -332,6 +332,15 @@ impl Keeper {
                 let units = if self.put_off == 0 && random.random_ratio(1, 4) { "0".into() } else { units };
                 Command::Resize(ResizeRequest { hold_id, lines: vec![line(units)], ..Default::default() })
             }
+            20 if self.put_off == 0 && random.random_ratio(1, 2) => {
+                Command::ApplyAndPrune(ApplyAndPruneRequest {
+                    plan: Some(Plan {
+                        scopes: vec![PlannedScope { path: scope, ..Default::default() }],
+                        ..Default::default()
+                    }),
+                    ..Default::default()
+                })
+            }
             20 => Command::ApplyPlan(ApplyPlanRequest {
                 plan: Some(Plan {
                     scopes: vec![PlannedScope {

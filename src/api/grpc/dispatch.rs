@@ -94,6 +94,22 @@ impl Adapter {
         Box::pin(async move { Ok(grpc.streaming(service_fn(submit), call).await) })
     }
 
+    fn prepare_plan(self, call: Call) -> Answer {
+        let mut grpc = self.grpc(Codec::<v1::PreparePlanResponse, v1::PreparePlanRequest>::default());
+        let max_message_bytes = self.max_message_bytes;
+        let prepare = service_fn(move |request: Request<Streaming<v1::PreparePlanRequest>>| {
+            let service = self.service.clone();
+            async move {
+                let caller = reader_of(&request);
+                let explain = move |status| size_limit::explained_status(status, max_message_bytes);
+                let pieces = request.into_inner().map_err(explain);
+                let responses = service.prepare_plan(&caller, pieces, max_message_bytes).await?;
+                Ok(Response::new(responses.map_err(Status::from)))
+            }
+        });
+        Box::pin(async move { Ok(grpc.streaming(prepare, call).await) })
+    }
+
     fn watch(self, call: Call) -> Answer {
         let mut grpc = self.grpc(Codec::<v1::WatchResponse, v1::WatchRequest>::default());
         let watch = service_fn(move |request: Request<v1::WatchRequest>| {

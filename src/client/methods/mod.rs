@@ -13,6 +13,7 @@ mod cluster;
 mod encoded;
 mod generated;
 mod ledger;
+mod plans;
 mod reads;
 mod watch;
 
@@ -20,6 +21,7 @@ use tonic::transport::Channel;
 
 pub use self::backup::Backup;
 pub use self::bulk::Submission;
+pub use self::plans::Rollout;
 pub use self::watch::Watcher;
 use super::DECODE_LIMIT_BYTES;
 use crate::proto::v1::cluster_client::ClusterClient;

@@ -60,13 +60,14 @@ impl Client {
     }
 
     /// What is there at and below `scope` ("" for everything), at most `depth` levels below it, as a
-    /// document.
+    /// document of at most 8,192 items; [`Client::export_whole_plan`] has no such limit.
     pub async fn export_plan(
         &self,
         scope: &str,
         depth: Option<u32>,
     ) -> Result<ExportPlanResponse, ClientError> {
-        let message = ExportPlanRequest { scope: scope.to_owned(), depth, read: self.read() };
+        let message =
+            ExportPlanRequest { scope: scope.to_owned(), depth, read: self.read(), ..Default::default() };
         call!(self, Repeat::Read, quotas.export_plan, message)
     }
 }

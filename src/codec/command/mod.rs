@@ -165,6 +165,10 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         Message::PutTemplate(message) => template::put_template(message),
         Message::ApplyTemplate(message) => template::apply_template(&message),
         Message::ApplyPlan(message) => template::apply_plan(message),
+        Message::ApplyAndPrune(message) => {
+            let plan = message.plan.ok_or_else(|| Malformed::new("plan", "is missing"))?;
+            super::plan::decode_command(plan, true, MAX_BATCH)
+        }
         Message::CompactEvents(message) => Ok(Command::CompactEvents(message.through_revision)),
         Message::UpgradeCluster(message) => upgrade(message).map(Command::UpgradeCluster),
     }
@@ -210,6 +214,9 @@ pub fn encode(command: &Command) -> Message {
         Command::PutTemplate(command) => Message::PutTemplate(template::encode_put_template(command)),
         Command::ApplyTemplate(command) => Message::ApplyTemplate(template::encode_apply_template(command)),
         Command::ApplyPlan(plan) => Message::ApplyPlan(template::encode_apply_plan(plan)),
+        Command::ApplyAndPrune(command) => {
+            Message::ApplyAndPrune(super::plan::encode_apply_and_prune(command))
+        }
         Command::CompactEvents(through) => Message::CompactEvents(v1::CompactEventsRequest {
             through_revision: *through,
             ..Default::default()

@@ -108,12 +108,14 @@ enum Asked<'a> {
 
 /// A batch has as many commands as events; a plan and a template are one command.
 fn in_parts<'a>(event: &Stored<'_>, commands: &[&'a [u8]], of: u32) -> Result<Asked<'a>, Corrupt> {
+    use v1::batch_command::Command::ApplyAndPrune;
     use v1::batch_command::Command::ApplyPlan;
     use v1::batch_command::Command::ApplyTemplate;
     let messages = commands.iter().map(|command| message(event, command));
     let messages: Vec<v1::BatchCommand> = messages.collect::<Result<_, _>>()?;
-    let is_document =
-        |command: &v1::BatchCommand| matches!(command.command, Some(ApplyPlan(_) | ApplyTemplate(_)));
+    let is_document = |command: &v1::BatchCommand| {
+        matches!(command.command, Some(ApplyPlan(_) | ApplyAndPrune(_) | ApplyTemplate(_)))
+    };
     Ok(match *commands {
         [command] if of > 1 || messages.iter().all(is_document) => Asked::One(command),
         _ => Asked::Batch(v1::BatchRequest { atomic: true, commands: messages, ..Default::default() }),

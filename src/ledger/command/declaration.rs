@@ -1,6 +1,7 @@
 //! Every command, declared once. No property has a default, so none can be forgotten.
 
 use super::AdjustQuota;
+use super::ApplyAndPrune;
 use super::ApplyTemplate;
 use super::Batch;
 use super::CancelSchedule;
@@ -250,6 +251,14 @@ commands! {
         since: 12,
         subject: Subject::Ledger,
         cost: Cost::Plan(command),
+        grows: Grows::Always,
+        decide: decide::in_parts,
+    }
+    /// Makes everything as a document says, and deletes what it does not name below its roots.
+    ApplyAndPrune(command: Box<ApplyAndPrune>) {
+        since: 13,
+        subject: Subject::Ledger,
+        cost: Cost::Prune(&command.plan),
         grows: Grows::Always,
         decide: decide::in_parts,
     }

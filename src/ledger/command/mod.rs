@@ -29,6 +29,7 @@ pub use hold::Release;
 pub use hold::Renew;
 pub use hold::Reserve;
 pub use hold::Resize;
+pub use plan::ApplyAndPrune;
 pub use plan::Plan;
 pub use plan::PlannedQuota;
 pub use plan::PlannedScope;
@@ -74,7 +75,13 @@ impl Batch {
             return Err(Malformed::new("commands", problem));
         }
         let composed = |command: &Command| {
-            matches!(command, Command::Batch(_) | Command::ApplyPlan(_) | Command::ApplyTemplate(_))
+            matches!(
+                command,
+                Command::Batch(_)
+                    | Command::ApplyPlan(_)
+                    | Command::ApplyAndPrune(_)
+                    | Command::ApplyTemplate(_)
+            )
         };
         if let Some(position) = commands.iter().position(composed) {
             return Err(Malformed::new(

@@ -24,6 +24,15 @@ pub struct Plan {
     pub scopes: Vec<PlannedScope>,
 }
 
+/// A plan that also deletes what it does not name at and below its topmost scopes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ApplyAndPrune {
+    /// What there should be.
+    pub plan: Plan,
+    /// Scopes of the plan whose other quotas and children stay.
+    pub keep_unnamed: BTreeSet<Path>,
+}
+
 /// What a scope should be like.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedScope {
@@ -61,13 +70,17 @@ impl Plan {
 
     /// Checks a plan: nothing is named twice, and it is not larger than what can be done at once.
     pub fn checked(self) -> Result<Self, Malformed> {
+        self.checked_up_to(MAX_BATCH)
+    }
+
+    /// As [`Plan::checked`], for a plan of at most `most` items.
+    pub(crate) fn checked_up_to(self, most: usize) -> Result<Self, Malformed> {
         let size = self.size();
         if size == 0 {
             return Err(Malformed::new("plan", "names nothing"));
         }
-        if size > MAX_BATCH {
-            let problem =
-                format!("names {size} things; at most {MAX_BATCH} can be changed at once: split it");
+        if size > most {
+            let problem = format!("names {size} things; at most {most} can be changed at once: split it");
             return Err(Malformed::new("plan", problem));
         }
         let twice = |field: String, name: &dyn std::fmt::Display| {

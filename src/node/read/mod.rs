@@ -188,6 +188,11 @@ impl ReadPath {
         self.past.at(revision, deadline).await
     }
 
+    pub(super) async fn copy_of_state(&self) -> Result<State, Error> {
+        let revision = self.context.state().revision();
+        self.context.replica.past(revision, None).await.map_err(|error| self.past.explain(error))
+    }
+
     /// Waits until this node has come so far, with a leader or without.
     async fn reach_revision(&self, revision: Revision, deadline: Instant) -> Result<(), Error> {
         let enough = |progress: &Progress| progress.revision >= revision || planted(Bug::AtLeastIgnored);

@@ -1,0 +1,105 @@
+//! Pruning: the scopes and quotas below the roots of a plan that the plan does not name.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use super::command::ApplyAndPrune;
+use super::command::Command;
+use super::command::DeleteQuota;
+use super::command::DeleteScope;
+use super::command::PlannedScope;
+use super::command::PutTemplate;
+use super::decide::Context;
+use super::name::Name;
+use super::rejection::Rejection;
+use super::scope::Scope;
+use super::state::State;
+
+/// Most obstacles that a refusal names.
+const MOST_NAMED: usize = 32;
+
+/// The deletions that a plan implies, or everything that is in their way.
+pub(super) fn deletions(cx: Context<'_>, command: &ApplyAndPrune) -> Result<Vec<Command>, Rejection> {
+    let deletions = unnamed(cx.state, command);
+    let mut obstacles = deletions.iter().filter_map(|deletion| obstacle(cx, deletion));
+    let mut violations: Vec<String> = obstacles.by_ref().take(MOST_NAMED).collect();
+    if violations.is_empty() {
+        return Ok(deletions);
+    }
+    if let more @ 1.. = obstacles.count() {
+        violations.push(format!("{more} more cannot be pruned"));
+    }
+    Err(Rejection::PreconditionFailed { reason: "CANNOT_PRUNE".into(), violations })
+}
+
+fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) -> Vec<Command> {
+    let named: BTreeSet<&str> = plan.scopes.iter().map(|scope| scope.path.as_str()).collect();
+    let ancestors: BTreeSet<&str> =
+        named.iter().flat_map(|path| path.match_indices('/').map(|(end, _)| &path[..end])).collect();
+    let templates: BTreeMap<&Name, &PutTemplate> =
+        plan.templates.iter().map(|template| (&template.name, template)).collect();
+    let mut deletions = Vec::new();
+    for planned in plan.scopes.iter().filter(|planned| !keep_unnamed.contains(&planned.path)) {
+        let Some(scope) = state.scope_at(&planned.path) else { continue };
+        delete_quotas(state, scope, &wanted(state, &templates, planned), &mut deletions);
+        let mut parents = vec![scope];
+        while let Some(parent) = parents.pop() {
+            let children = parent.children.values().map(|id| state.scope(*id));
+            for child in children.filter(|child| !named.contains(child.path.as_str())) {
+                if ancestors.contains(child.path.as_str()) {
+                    // It stays only because a named scope is below it.
+                    delete_quotas(state, child, &BTreeSet::new(), &mut deletions);
+                    parents.push(child);
+                } else {
+                    let delete = DeleteScope { path: child.path.clone(), recursive: true };
+                    deletions.push(Command::DeleteScope(delete));
+                }
+            }
+        }
+    }
+    deletions
+}
+
+/// The resources on which a scope keeps its quota: those it names, and those of its template as the plan leaves that.
+fn wanted<'a>(
+    state: &'a State,
+    templates: &BTreeMap<&Name, &'a PutTemplate>,
+    planned: &'a PlannedScope,
+) -> BTreeSet<&'a Name> {
+    let mut wanted: BTreeSet<&Name> = planned.quotas.iter().map(|quota| &quota.resource).collect();
+    let Some(name) = &planned.template else { return wanted };
+    if let Some(template) = templates.get(name) {
+        wanted.extend(template.quotas.iter().map(|quota| &quota.resource));
+    } else if let Some(template) = state.template(name) {
+        wanted.extend(template.quotas.iter().map(|(resource, _)| &state.resource(*resource).name));
+    }
+    wanted
+}
+
+fn delete_quotas(state: &State, scope: &Scope, wanted: &BTreeSet<&Name>, deletions: &mut Vec<Command>) {
+    let quotas = scope.accounts().iter().filter(|account| account.quota.is_some());
+    let resources = quotas.map(|account| &state.resource(account.resource).name);
+    deletions.extend(resources.filter(|resource| !wanted.contains(resource)).map(|resource| {
+        let (scope, resource) = (scope.path.clone(), resource.clone());
+        Command::DeleteQuota(DeleteQuota { scope, resource, if_version: None })
+    }));
+}
+
+/// Why a deletion is refused. Any other rejection is reported when the deletion is carried out.
+fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
+    let rejection = deletion.decide(cx).err()?;
+    let what = match deletion {
+        Command::DeleteQuota(quota) => format!("quota {} {}", quota.scope, quota.resource),
+        Command::DeleteScope(scope) => format!("scope {}", scope.path),
+        _ => return None,
+    };
+    let why = match rejection {
+        Rejection::InUse(taken) => {
+            let resources: Vec<&str> = taken.iter().map(|taken| taken.quota.resource.as_str()).collect();
+            format!("it has {} in use; release that", resources.join(", "))
+        }
+        Rejection::OnLoan(loans) => format!("loan {} is outstanding; cancel it", loans.first()?),
+        _ => return None,
+    };
+    Some(format!("cannot prune {what}: {why}, or keep it in the plan"))
+}

@@ -1,0 +1,152 @@
+//! Rollouts: a plan of any size as a sequence of ordinary atomic commands.
+//!
+//! It is no rule: nothing here is logged, and each part is decided again when it is sent. It works on a private copy of
+//! the state, which it uses up.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `order` | the changes, in an order in which every prefix leaves a legal state |
+//! | `pack` | those changes as commands of bounded size |
+
+mod order;
+mod pack;
+
+use super::LogTime;
+use super::apply::apply;
+use super::bulk;
+use super::command::ApplyAndPrune;
+use super::command::Command;
+use super::command::Plan;
+use super::decide::Context;
+use super::event::Body;
+use super::event::Cause;
+use super::event::Event;
+use super::prune;
+use super::rejection::Rejection;
+use super::request::Request;
+use super::state::State;
+
+/// Most resources, templates, scopes and quotas of a plan that is rolled out.
+pub(crate) const MAX_ITEMS: usize = 1_000_000;
+
+/// Most changes of such a plan; a template makes several for each scope.
+pub(crate) const MAX_CHANGES: usize = 2_000_000;
+
+/// One atomic command of a rollout.
+#[derive(Debug)]
+pub(crate) struct Part {
+    /// An `ApplyPlan`, or a `Batch` of deletions.
+    pub command: Command,
+    /// How many events it records.
+    pub changes: usize,
+}
+
+/// The events that an `ApplyPlan` or an `ApplyAndPrune` would record if a command could be of any size.
+pub(crate) fn difference(
+    state: &mut State,
+    time: LogTime,
+    command: Command,
+) -> Result<Vec<Event>, Rejection> {
+    apply(state, time, &[]);
+    let request = request(state, time, command)?;
+    run(state, time, &request, MAX_CHANGES)
+}
+
+/// The parts that together do what such a command would, each of at most about `part_bytes` when encoded. They hold
+/// only what changes, and have been decided one after the other by the real rules.
+pub(crate) fn parts(
+    mut state: State,
+    time: LogTime,
+    command: Command,
+    part_bytes: usize,
+) -> Result<Vec<Part>, Rejection> {
+    apply(&mut state, time, &[]);
+    let mut whole = request(&state, time, command)?;
+    let deletions = match &whole.command {
+        Command::ApplyAndPrune(command) => prune::deletions(context(&state, time, &whole), command)?,
+        _ => Vec::new(),
+    };
+    let before = order::Before::of(&state, plan_of(&mut whole.command));
+    state.undo = Some(Vec::new());
+    let events = run(&mut state, time, &whole, MAX_CHANGES)?;
+    let plan = plan_of(&mut whole.command);
+    let steps = order::steps(&state, &before, plan, &events);
+    drop(events);
+    state.roll_back();
+
+    let mut parts = Vec::new();
+    for command in pack::deletions(deletions, part_bytes).into_iter().chain(pack::steps(steps, part_bytes)) {
+        let request = Request { command, ..blank() };
+        let changes = run(&mut state, time, &request, super::command::MAX_BATCH)?.len();
+        if changes > 0 {
+            parts.push(Part { command: request.command, changes });
+        }
+    }
+    // Success is reported after the last part, so nothing may be left by then.
+    plan.templates.iter_mut().for_each(|template| template.if_version = None);
+    match run(&mut state, time, &whole, MAX_CHANGES)?.len() {
+        0 => Ok(parts),
+        left => Err(Rejection::PreconditionFailed {
+            reason: "PLAN_NOT_DIVISIBLE".into(),
+            violations: vec![format!(
+                "{left} changes of the plan fit into no part: apply it as smaller plans"
+            )],
+        }),
+    }
+}
+
+/// The request of a whole plan. A template that an interrupted rollout has put already meets its `if_version`.
+fn request(state: &State, time: LogTime, mut command: Command) -> Result<Request, Rejection> {
+    // The cluster version must admit its parts, which are plain plans also when it prunes.
+    let mut plain = Request { command: Command::ApplyPlan(std::mem::take(plan_of(&mut command))), ..blank() };
+    plain.check_version(state.version())?;
+    std::mem::swap(plan_of(&mut command), plan_of(&mut plain.command));
+    let blank = blank();
+    for template in &mut plan_of(&mut command).templates {
+        let Some(expected) = template.if_version.take() else { continue };
+        let decision = Command::PutTemplate(template.clone()).decide(context(state, time, &blank));
+        let is_put = decision.is_ok_and(|decision| {
+            matches!(decision.body, Body::Unchanged { version, .. } if version.checked_sub(1) == Some(expected))
+        });
+        template.if_version = (!is_put).then_some(expected);
+    }
+    Ok(Request { command, ..blank })
+}
+
+fn blank() -> Request {
+    Request {
+        id: Default::default(),
+        fingerprint: Default::default(),
+        actor: Default::default(),
+        reason: Default::default(),
+        command: Command::ApplyPlan(Plan::default()),
+    }
+}
+
+fn context<'a>(state: &'a State, time: LogTime, request: &'a Request) -> Context<'a> {
+    Context { state, now: time.max(state.time()), actor: &request.actor, places_later: true }
+}
+
+fn plan_of(command: &mut Command) -> &mut Plan {
+    match command {
+        Command::ApplyPlan(plan) => plan,
+        Command::ApplyAndPrune(command) => {
+            let ApplyAndPrune { plan, .. } = &mut **command;
+            plan
+        }
+        _ => unreachable!("only plans are rolled out"),
+    }
+}
+
+fn run(state: &mut State, time: LogTime, request: &Request, most: usize) -> Result<Vec<Event>, Rejection> {
+    let cause =
+        Cause::Request { id: request.id, fingerprint: request.fingerprint, actor: request.actor.clone() };
+    let now = time.max(state.time());
+    let done = bulk::parts_up_to(state, now, request, &cause, most).expect("plans and batches have parts");
+    // Nobody writes the rows of this state.
+    state.changed.clear();
+    done.or_else(|decision| match decision.body {
+        Body::Rejected { rejection, .. } => Err(*rejection),
+        _ => Ok(Vec::new()),
+    })
+}

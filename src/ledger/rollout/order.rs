@@ -1,0 +1,210 @@
+//! Orders the changes of a plan so that limits nest after every one of them.
+//!
+//! The states before and after the plan are both legal. A legal state stays legal without any of its limits, so limits
+//! that go are removed first and new ones are added last. In between, lowering from the leaves up reaches the minimum of
+//! both states, which is legal under every child policy, and raising from the roots down reaches the new one. A tree whose
+//! child policy changes has the laxer of the two meanwhile.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use crate::ledger::amount::Amount;
+use crate::ledger::bulk::as_said;
+use crate::ledger::command::Plan;
+use crate::ledger::command::PlannedQuota;
+use crate::ledger::command::PlannedScope;
+use crate::ledger::command::PutTemplate;
+use crate::ledger::event::Body;
+use crate::ledger::event::Event;
+use crate::ledger::name::MAX_DEPTH;
+use crate::ledger::name::Name;
+use crate::ledger::name::Path;
+use crate::ledger::quota::Limit;
+use crate::ledger::quota::Policy;
+use crate::ledger::resource::Resource;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::scope::ScopeId;
+use crate::ledger::state::State;
+use crate::ledger::tree::ChildPolicy;
+
+/// Most quotas of one step, so that it fits into a part.
+const STEP_QUOTAS: usize = 1_024;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    LoosenTree,
+    DropLimit,
+    Lower,
+    Raise,
+    /// New scopes together with their limits, and all that has no bearing on nesting.
+    Rest,
+    TightenTree,
+}
+
+/// The changes of a plan, in the order of the fields.
+#[derive(Default)]
+pub(super) struct Steps {
+    pub resources: Vec<Resource>,
+    pub templates: Vec<PutTemplate>,
+    pub scopes: Vec<Step>,
+}
+
+/// Changes to one scope that go into the same part.
+pub(super) struct Step {
+    pub scope: PlannedScope,
+    /// Quotas of its template that are set before the template is applied.
+    pub ahead: Vec<PlannedQuota>,
+    /// At most so many events.
+    pub changes: usize,
+}
+
+/// What the events of a plan do not say about the state before it.
+pub(super) struct Before {
+    changed_resources: Vec<Resource>,
+    child_policies: BTreeMap<Path, ChildPolicy>,
+}
+
+impl Before {
+    pub(super) fn of(state: &State, plan: &Plan) -> Self {
+        let present = |resource: &Resource| state.resource_id(&resource.name).map(|id| state.resource(id));
+        let changed = plan.resources.iter().filter(|resource| present(resource) != Some(*resource));
+        let roots = plan.scopes.iter().filter(|planned| planned.child_policy.is_some());
+        let policies = roots.filter_map(|planned| {
+            Some((planned.path.clone(), state.scope_at(&planned.path)?.rules.as_ref()?.child_policy))
+        });
+        Self { changed_resources: changed.cloned().collect(), child_policies: policies.collect() }
+    }
+}
+
+/// What the events did to one scope.
+#[derive(Default)]
+struct Changes {
+    is_made_or_updated: bool,
+    gets_template: bool,
+    quotas: BTreeMap<ResourceId, Phase>,
+}
+
+/// The steps of a plan that led to `events` and to the state `after`.
+pub(super) fn steps(after: &State, before: &Before, plan: &Plan, events: &[Event]) -> Steps {
+    let mut scopes: BTreeMap<ScopeId, Changes> = BTreeMap::new();
+    let mut templates: BTreeSet<&Name> = BTreeSet::new();
+    for event in events {
+        match &event.body {
+            Body::ScopeCreated { scope, .. } | Body::ScopeUpdated { scope, .. } => {
+                scopes.entry(*scope).or_default().is_made_or_updated = true;
+            }
+            Body::TemplateApplied { scope, .. } => scopes.entry(*scope).or_default().gets_template = true,
+            Body::QuotaSet { scope, resource, policy, previous, .. } => {
+                scopes.entry(*scope).or_default().quotas.insert(*resource, phase(previous.as_ref(), policy));
+            }
+            Body::TemplatePut { template } => drop(templates.insert(&template.name)),
+            _ => {}
+        }
+    }
+    let mut ordered = Vec::new();
+    for planned in &plan.scopes {
+        let changes = after.scope_at(&planned.path).and_then(|scope| scopes.remove(&scope.id));
+        let Some(changes) = changes else { continue };
+        let depth = planned.path.segments().count();
+        for (phase, step) in steps_of(after, before, planned, changes) {
+            ordered.push(((phase, if phase == Phase::Lower { MAX_DEPTH - depth } else { depth }), step));
+        }
+    }
+    ordered.sort_by_key(|(rank, _)| *rank);
+    Steps {
+        resources: before.changed_resources.clone(),
+        templates: plan.templates.iter().filter(|put| templates.contains(&put.name)).cloned().collect(),
+        scopes: ordered.into_iter().map(|(_, step)| step).collect(),
+    }
+}
+
+fn phase(previous: Option<&Policy>, policy: &Policy) -> Phase {
+    // Unlimited sorts above every amount.
+    let ceiling = |policy: &Policy| match policy.limit {
+        Limit::Inherit => None,
+        _ => Some(policy.effective().map_or(i128::MAX, Amount::units)),
+    };
+    match (previous.and_then(ceiling), ceiling(policy)) {
+        (Some(_), None) => Phase::DropLimit,
+        (Some(old), Some(new)) if new < old => Phase::Lower,
+        (Some(old), Some(new)) if new > old => Phase::Raise,
+        _ => Phase::Rest,
+    }
+}
+
+fn steps_of(after: &State, before: &Before, planned: &PlannedScope, changes: Changes) -> Vec<(Phase, Step)> {
+    let Changes { is_made_or_updated, gets_template, mut quotas } = changes;
+    let bare = || Step {
+        scope: PlannedScope {
+            path: planned.path.clone(),
+            kind: None,
+            labels: None,
+            schema: None,
+            child_policy: None,
+            template: None,
+            quotas: Vec::new(),
+        },
+        ahead: Vec::new(),
+        changes: 0,
+    };
+    let mut steps = Vec::new();
+    let mut rest = bare();
+    if is_made_or_updated {
+        let PlannedScope { kind, labels, schema, child_policy, .. } = planned.clone();
+        rest.scope = PlannedScope { kind, labels, schema, child_policy, ..rest.scope };
+        rest.changes += 1;
+        if let Some((old, new)) = before.child_policies.get(&planned.path).zip(child_policy) {
+            let mut step = Step { changes: 1, ..bare() };
+            step.scope.child_policy = rest.scope.child_policy.take();
+            let is_looser = strictness(new) < strictness(*old);
+            steps.push((if is_looser { Phase::LoosenTree } else { Phase::TightenTree }, step));
+        }
+    }
+    let template = planned.template.as_ref().filter(|_| gets_template).and_then(|name| after.template(name));
+    let mut singles = Vec::new();
+    for quota in &planned.quotas {
+        let resource = after.resource_id(&quota.resource).expect("the plan has set it");
+        let phase = quotas.remove(&resource);
+        // Named beside its template, whether it changes or not: otherwise the template would replace it.
+        let overrides = template.is_some_and(|template| template.policy(resource).is_some());
+        let is_rest = phase == Some(Phase::Rest);
+        if overrides || is_rest && rest.scope.quotas.len() < STEP_QUOTAS {
+            rest.scope.quotas.push(quota.clone());
+            rest.changes += usize::from(is_rest);
+            if is_rest {
+                continue;
+            }
+        }
+        if let Some(phase) = phase {
+            let mut step = Step { changes: 1, ..bare() };
+            step.scope.quotas.push(quota.clone());
+            singles.push((phase, step));
+        }
+    }
+    if let Some(template) = template {
+        rest.scope.template = Some(template.name.clone());
+        rest.changes += 1;
+        for (resource, phase) in quotas {
+            let Some(policy) = template.policy(resource).filter(|_| phase != Phase::Rest) else {
+                rest.changes += 1;
+                continue;
+            };
+            let quota =
+                PlannedQuota { resource: after.resource(resource).name.clone(), policy: as_said(policy) };
+            steps.push((phase, Step { ahead: vec![quota], changes: 1, ..bare() }));
+        }
+    }
+    if rest.changes > 0 {
+        steps.push((Phase::Rest, rest));
+    }
+    steps.extend(singles);
+    steps
+}
+
+fn strictness(policy: ChildPolicy) -> u8 {
+    match policy {
+        ChildPolicy::Unchecked => 0,
+        ChildPolicy::EachWithinParent => 1,
+        ChildPolicy::SumWithinParent => 2,
+    }
+}

@@ -1,0 +1,153 @@
+//! Packs ordered changes into as few commands as hold them.
+
+use std::collections::BTreeMap;
+
+use super::order::Step;
+use super::order::Steps;
+use crate::ledger::command::Batch;
+use crate::ledger::command::Command;
+use crate::ledger::command::MAX_BATCH;
+use crate::ledger::command::Plan;
+use crate::ledger::command::PlannedQuota;
+use crate::ledger::command::PlannedScope;
+use crate::ledger::labels::Labels;
+use crate::ledger::name::Name;
+use crate::ledger::name::Path;
+
+/// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
+const POLICY_BYTES: usize = 192;
+const ITEM_BYTES: usize = 32;
+
+/// What is left of one part.
+struct Budget {
+    most_bytes: usize,
+    items: usize,
+    changes: usize,
+    bytes: usize,
+}
+
+impl Budget {
+    fn new(most_bytes: usize) -> Self {
+        Self { most_bytes, items: 0, changes: 0, bytes: 0 }
+    }
+
+    /// Counts something in; true if it begins a new part.
+    fn overflows(&mut self, items: usize, changes: usize, bytes: usize) -> bool {
+        let fits = self.items + items <= MAX_BATCH
+            && self.changes + changes <= MAX_BATCH
+            && self.bytes + bytes <= self.most_bytes;
+        let begins = !fits && self.items > 0;
+        if begins {
+            *self = Self::new(self.most_bytes);
+        }
+        self.items += items;
+        self.changes += changes;
+        self.bytes += bytes;
+        begins
+    }
+}
+
+pub(super) fn deletions(deletions: Vec<Command>, part_bytes: usize) -> Vec<Command> {
+    let mut budget = Budget::new(part_bytes);
+    let mut batches: Vec<Vec<Command>> = Vec::new();
+    for deletion in deletions {
+        let text = match &deletion {
+            Command::DeleteQuota(quota) => quota.scope.as_str().len() + quota.resource.as_str().len(),
+            Command::DeleteScope(scope) => scope.path.as_str().len(),
+            _ => unreachable!("pruning deletes quotas and scopes"),
+        };
+        let begins = budget.overflows(1, 1, ITEM_BYTES + text);
+        match batches.last_mut().filter(|_| !begins) {
+            Some(batch) => batch.push(deletion),
+            None => batches.push(vec![deletion]),
+        }
+    }
+    let batch = |commands| Command::Batch(Batch::new(commands).expect("they are few enough"));
+    batches.into_iter().map(batch).collect()
+}
+
+pub(super) fn steps(steps: Steps, part_bytes: usize) -> Vec<Command> {
+    let mut budget = Budget::new(part_bytes);
+    let mut parts = Vec::new();
+    let mut part = Draft::default();
+    for resource in steps.resources {
+        if budget.overflows(1, 1, ITEM_BYTES + resource.name.as_str().len() + resource.unit.len()) {
+            parts.push(part.finish());
+        }
+        part.plan.resources.push(resource);
+    }
+    for template in steps.templates {
+        let quotas: usize = template.quotas.iter().map(|quota| quota_bytes(&quota.resource)).sum();
+        let text = template.name.as_str().len() + template.description.len();
+        if budget.overflows(1, 1, ITEM_BYTES + text + quotas) {
+            parts.push(part.finish());
+        }
+        part.plan.templates.push(template);
+    }
+    for step in steps.scopes {
+        let quotas = || step.scope.quotas.iter().chain(&step.ahead);
+        let bytes =
+            scope_bytes(&step.scope) + quotas().map(|quota| quota_bytes(&quota.resource)).sum::<usize>();
+        if budget.overflows(1 + quotas().count(), step.changes, bytes) {
+            parts.push(part.finish());
+        }
+        part.add(step);
+    }
+    if budget.items > 0 {
+        parts.push(part.finish());
+    }
+    parts
+}
+
+fn quota_bytes(resource: &Name) -> usize {
+    POLICY_BYTES + resource.as_str().len()
+}
+
+fn scope_bytes(scope: &PlannedScope) -> usize {
+    let names: usize = scope.kind.iter().chain(&scope.template).map(|name| name.as_str().len()).sum();
+    let labels = scope.labels.iter().flat_map(Labels::iter);
+    let labels: usize = labels.map(|(key, value)| ITEM_BYTES + key.len() + value.len()).sum();
+    let schema = scope.schema.as_ref().map_or(0, |schema| schema.to_string().len());
+    ITEM_BYTES + scope.path.as_str().len() + names + labels + schema
+}
+
+/// A part in the making. A plan names a scope once, so the steps of a scope are merged.
+#[derive(Default)]
+struct Draft {
+    plan: Plan,
+    positions: BTreeMap<Path, usize>,
+    /// By position.
+    ahead: Vec<Vec<PlannedQuota>>,
+}
+
+impl Draft {
+    fn add(&mut self, Step { scope: new, ahead, .. }: Step) {
+        let Some(&position) = self.positions.get(&new.path) else {
+            self.positions.insert(new.path.clone(), self.plan.scopes.len());
+            self.plan.scopes.push(new);
+            self.ahead.push(ahead);
+            return;
+        };
+        self.ahead[position].extend(ahead);
+        let scope = &mut self.plan.scopes[position];
+        scope.kind = new.kind.or(scope.kind.take());
+        scope.labels = new.labels.or(scope.labels.take());
+        scope.schema = new.schema.or(scope.schema.take());
+        scope.child_policy = new.child_policy.or(scope.child_policy);
+        scope.template = new.template.or(scope.template.take());
+        scope.quotas.extend(new.quotas);
+    }
+
+    fn finish(&mut self) -> Command {
+        let Self { mut plan, ahead, .. } = std::mem::take(self);
+        for (scope, ahead) in plan.scopes.iter_mut().zip(ahead) {
+            // Beside their template they would be recorded as overriding it; it sets them itself.
+            if scope.template.is_none() {
+                scope.quotas.extend(ahead);
+            }
+            scope.quotas.sort_by(|one, other| one.resource.cmp(&other.resource));
+            scope.quotas.dedup_by(|one, other| one.resource == other.resource);
+        }
+        Command::ApplyPlan(plan)
+    }
+}
