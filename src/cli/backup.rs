@@ -86,7 +86,7 @@ pub struct RestoreArgs {
     /// Roll forward up to this event [default: the last in the export]
     #[arg(long, value_name = "N", requires = "events")]
     to_revision: Option<u64>,
-    /// Roll forward up to this log time: UTC like 2026-11-21T12:00:00Z, or how long ago like 2h
+    /// Roll forward up to this log time: 2026-11-21T12:00:00Z, 2026-11-21, or how long ago like 2h
     #[arg(long, value_name = "TIME", requires = "events", conflicts_with = "to_revision")]
     to_time: Option<Bound>,
     /// The verifier key of a node whose signature is believed; may be given more than once

@@ -57,6 +57,10 @@ fn tree_event(body: &Body) -> Option<String> {
             Some(resource) => format!("registered resource {} in {}", resource.name, resource.unit),
             None => format!("registered resource number {}", registered.resource_id),
         },
+        Body::ResourceUpdated(updated) => format!(
+            "raised the decimals of {} from {} to {}",
+            updated.resource, updated.previous_decimals, updated.decimals
+        ),
         Body::ResourceDeleted(deleted) => format!("deleted resource {}", deleted.resource),
         Body::EventsCompacted(compacted) => {
             format!("removed the events up to {}", compacted.through_revision)
@@ -515,6 +519,7 @@ mod tests {
             Body::ScopeMoved(v1::ScopeMoved::default()),
             Body::ScopeDeleted(v1::ScopeDeleted { below: vec![1, 2], ..Default::default() }),
             Body::ResourceRegistered(v1::ResourceRegistered::default()),
+            Body::ResourceUpdated(v1::ResourceUpdated::default()),
             Body::ResourceDeleted(v1::ResourceDeleted::default()),
             Body::QuotaSet(v1::QuotaSet::default()),
             Body::QuotaDeleted(v1::QuotaDeleted::default()),

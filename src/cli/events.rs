@@ -82,7 +82,7 @@ struct FilterArgs {
     /// Only what answers this request
     #[arg(long, value_name = "UUID", value_parser = arguments::request_id)]
     request: Option<Uuid>,
-    /// Only from this log time on: UTC like 2026-11-21T12:00:00Z, or how long ago like 2h
+    /// Only from this log time on: 2026-11-21T12:00:00Z, 2026-11-21, or how long ago like 2h
     #[arg(long, value_name = "TIME")]
     since: Option<Bound>,
     /// Only before this log time, written the same way

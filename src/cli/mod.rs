@@ -41,6 +41,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::CommandFactory;
+use clap::FromArgMatches;
 use clap::Parser;
 use clap::Subcommand;
 use uuid::Uuid;
@@ -138,7 +139,7 @@ pub enum Command {
     /// Make, move, remove and show scopes, the nodes of the tree
     #[command(subcommand)]
     Scope(scope::ScopeCommand),
-    /// Make and show resources, the things that are counted
+    /// Make, change and show resources, the things that are counted
     #[command(subcommand)]
     Resource(resource::ResourceCommand),
     /// Set, schedule, lock, transfer and show quotas
@@ -206,10 +207,22 @@ pub struct CompletionsArgs {
     shell: clap_complete::Shell,
 }
 
+/// Every word that an option chooses from may be written in any letter case.
+fn in_any_case(command: clap::Command) -> clap::Command {
+    let in_any = |argument: clap::Arg| {
+        let takes_values = argument.get_action().takes_values();
+        argument.ignore_case(takes_values)
+    };
+    command.mut_args(in_any).mut_subcommands(in_any_case)
+}
+
 /// Reads the command line. Ends the program on `--help`, `--version` and usage errors.
 pub fn parse() -> (Global, Command) {
-    let CommandLine { mut global, command } =
-        CommandLine::try_parse().unwrap_or_else(|error| exit_with(&error));
+    let mut grammar = in_any_case(CommandLine::command());
+    let parsed = grammar.try_get_matches_from_mut(std::env::args_os()).and_then(|mut matches| {
+        CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut grammar))
+    });
+    let CommandLine { mut global, command } = parsed.unwrap_or_else(|error| exit_with(&error));
     global.invocation = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
     // Completed here and not by clap, so that it is not taken for a value that somebody gave. Only ASCII: a default
     // must work at every cluster version.
@@ -358,7 +371,12 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
 }
 
 fn discovery_is_on() -> Result<bool, Failure> {
-    match std::env::var_os("QUORATE_DISCOVERY").unwrap_or_default().to_string_lossy().as_ref() {
+    match std::env::var_os("QUORATE_DISCOVERY")
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_ascii_lowercase()
+        .as_str()
+    {
         "" | "on" => Ok(true),
         "off" => Ok(false),
         other => Err(Failure::Usage(format!("QUORATE_DISCOVERY is {other:?}: write on or off"))),

@@ -47,7 +47,8 @@ pub(super) struct PolicyArgs {
         value_name = "BOOL",
         num_args = 0..=1,
         require_equals = true,
-        default_missing_value = "true"
+        default_missing_value = "true",
+        value_parser = clap::builder::BoolishValueParser::new()
     )]
     allow_transfer: Option<bool>,
 }

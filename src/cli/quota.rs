@@ -86,7 +86,7 @@ pub struct SetArgs {
     /// Change only what is said here
     #[arg(long)]
     patch: bool,
-    /// When it takes effect: UTC like 2026-11-21T12:00:00Z, or from now like +2h [default: at once]
+    /// When it takes effect: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: at once]
     #[arg(long, value_name = "TIME")]
     at: Option<Moment>,
     #[command(flatten)]
@@ -130,7 +130,7 @@ pub struct OverrideArgs {
     /// The limit meanwhile: an amount or 'unlimited'
     #[arg(value_parser = arguments::limit_meanwhile)]
     limit: v1::Limit,
-    /// When it begins: UTC like 2026-11-21T12:00:00Z, or from now like +2h [default: at once]
+    /// When it begins: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: at once]
     #[arg(long, value_name = "TIME")]
     from: Option<Moment>,
     /// When the limit of the policy is back
@@ -164,7 +164,7 @@ pub struct TransferArgs {
     /// How much
     #[arg(value_parser = arguments::amount)]
     amount: String,
-    /// When it goes back: UTC like 2026-11-21T12:00:00Z, or from now like +2h [default: never]
+    /// When it goes back: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: never]
     #[arg(long, value_name = "TIME")]
     until: Option<Moment>,
     /// Only if the quota of FROM is at this version

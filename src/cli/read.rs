@@ -23,7 +23,7 @@ pub struct ReadArgs {
     /// Show what may be so old, such as 5s: a node that is new enough asks nobody
     #[arg(long, value_name = "DURATION", value_parser = span)]
     max_lag: Option<u64>,
-    /// Show how it was after a revision, or at a time: UTC like 2026-11-21T12:00:00Z, or back from now
+    /// Show how it was after a revision, or at a time: 2026-11-21T12:00:00Z, 2026-11-21, or back from now
     /// like -2h
     #[arg(long, value_name = "REVISION|TIME", allow_hyphen_values = true)]
     at: Option<At>,

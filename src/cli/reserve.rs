@@ -30,7 +30,7 @@ Exit codes: 0 granted, 3 denied or locked, 4 another sequence.";
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ReserveArgs {
-    /// SCOPE:RESOURCE=AMOUNT[@SEQUENCE], such as acme/ml:memory_gb=16; with @SEQUENCE only if the
+    /// SCOPE:RESOURCE=AMOUNT[@SEQUENCE], such as acme/ml:memory_gb=16 or =3Gi; with @SEQUENCE only if the
     /// quota is still at that sequence; with --partial also SCOPE:RESOURCE=LEAST..MOST
     #[arg(required = true, value_name = "LINE", value_parser = arguments::line)]
     lines: Vec<v1::Line>,

@@ -14,6 +14,7 @@ use super::pages::Extent;
 use super::pages::Page;
 use super::preview::Preview;
 use super::preview::Told;
+use super::preview::was_unchanged;
 use super::read::ReadArgs;
 use crate::client::Client;
 use crate::client::v1;
@@ -22,6 +23,8 @@ use crate::client::v1;
 pub enum ResourceCommand {
     /// Add a resource to the catalogue
     Register(RegisterArgs),
+    /// Raise the decimals of a resource; no amount changes its value
+    Update(UpdateResourceArgs),
     /// Remove a resource that no quota, template or hold refers to and of which nothing is used
     Delete(DeleteResourceArgs),
     /// Show the catalogue
@@ -40,7 +43,7 @@ pub struct ListResourcesArgs {
 pub struct RegisterArgs {
     /// Such as memory_gb or nvidia.com/gpu: without white space, ':' and '='
     name: String,
-    /// What one unit is, for people: GB, USD
+    /// What one unit is: GB, MiB, bytes, USD. Amounts such as 3Gi are converted into it
     #[arg(long)]
     unit: String,
     /// Digits allowed after the decimal point
@@ -49,6 +52,17 @@ pub struct RegisterArgs {
     /// Whether use comes back
     #[arg(long, value_enum, default_value_t = Kind::Capacity)]
     kind: Kind,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Debug, Args)]
+pub struct UpdateResourceArgs {
+    /// As in `quorate resource list`
+    name: String,
+    /// Digits allowed after the decimal point; never fewer than before
+    #[arg(long, value_parser = clap::value_parser!(u32).range(0..=18))]
+    decimals: u32,
     #[command(flatten)]
     preview: Preview,
 }
@@ -73,6 +87,7 @@ impl ResourceCommand {
     pub(super) fn has_request_id(&self) -> bool {
         match self {
             Self::Register(RegisterArgs { preview, .. })
+            | Self::Update(UpdateResourceArgs { preview, .. })
             | Self::Delete(DeleteResourceArgs { preview, .. }) => !preview.is_wanted(),
             Self::List(_) => false,
         }
@@ -81,6 +96,7 @@ impl ResourceCommand {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         match self {
             Self::Register(arguments) => arguments.run(context).await,
+            Self::Update(arguments) => arguments.run(context).await,
             Self::Delete(arguments) => arguments.run(context).await,
             Self::List(arguments) => arguments.run(context).await,
         }
@@ -128,6 +144,25 @@ impl RegisterArgs {
             let sentence = preview.sentence(&format!("registered: resource {name}"), &told);
             format!("{}{}", sentence.trim_end(), name_warnings(&response.name_warnings))
         })?;
+        Ok(())
+    }
+}
+
+impl UpdateResourceArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { name, decimals, preview } = self;
+        let done = format!("updated: resource {name} has {decimals} decimals");
+        let message = v1::UpdateResourceRequest {
+            resource: name,
+            decimals,
+            validate_only: preview.is_wanted(),
+            ..Default::default()
+        };
+        let response = context.send(message, Client::update_resource).await?;
+        let unchanged = was_unchanged(context, preview, response.revision).await;
+        context
+            .output
+            .show(&response, |response| preview.sentence(&done, &Told { unchanged, ..response.into() }))?;
         Ok(())
     }
 }

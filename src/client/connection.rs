@@ -139,15 +139,25 @@ fn connect(settings: &Endpoint, is_reached: &Arc<AtomicBool>) -> Channel {
     }))
 }
 
-/// How a client connects to the node at `address` (`host:port`).
+/// An endpoint without `http://` and a trailing slash, as members name each other.
+pub(super) fn bare(endpoint: &str) -> &str {
+    let address = endpoint.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("http"));
+    let address = address.map_or(endpoint, |(_, address)| address);
+    address.strip_suffix('/').unwrap_or(address)
+}
+
+/// How a client connects to the node at `address` (`host:port`, or `http://host:port/`).
 ///
 /// # Errors
 ///
 /// [`ClientError::Invalid`] when the address is not `host:port`.
 pub fn channel_settings(address: &str) -> Result<Endpoint, ClientError> {
     let form = "write host:port, for example 127.0.0.1:7101 or [::1]:7101";
-    if address.contains("://") {
-        return Err(invalid(address, &format!("it has a scheme: {form}")));
+    let address = bare(address);
+    if let Some((scheme, _)) = address.split_once("://") {
+        let is_tls = scheme.eq_ignore_ascii_case("https");
+        let problem = if is_tls { "nodes do not speak TLS" } else { "the only scheme is http://" };
+        return Err(invalid(address, &format!("{problem}: {form}")));
     }
     let Some((host, port)) = address.rsplit_once(':') else {
         return Err(invalid(address, &format!("the port is missing: {form}")));
@@ -185,7 +195,9 @@ mod tests {
 
     #[test]
     fn an_endpoint_is_a_host_and_a_port() {
-        for good in ["127.0.0.1:7101", "localhost:1", "[::1]:7101", "node-1.example.org:65535"] {
+        for good in
+            ["127.0.0.1:7101", "localhost:1", "HTTP://localhost:1/", "[::1]:7101", "node-1.example.org:65535"]
+        {
             assert!(channel_settings(good).is_ok(), "{good}");
         }
     }
@@ -198,7 +210,9 @@ mod tests {
             ("localhost:0", "not a port"),
             ("localhost:99999", "not a port"),
             ("localhost:x", "not a port"),
-            ("http://localhost:7101", "a scheme"),
+            ("https://localhost:7101", "TLS"),
+            ("tcp://localhost:7101", "scheme"),
+            ("http://localhost/", "the port is missing"),
             ("::1:7101", "not a host"),
             ("me@localhost:7101", "not a host"),
             ("a/b:7101", "not a host"),

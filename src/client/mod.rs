@@ -112,7 +112,7 @@ struct Inner {
 }
 
 impl Client {
-    /// A client of the nodes at `endpoints` (`host:port`), any of which it may talk to. Connects
+    /// A client of the nodes at `endpoints` (`host:port` or `http://host:port`), any of which it may talk to. Connects
     /// when it is first used, not here. When they fail it falls back on the other members: see
     /// [`Client::without_discovery`].
     ///

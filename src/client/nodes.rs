@@ -16,6 +16,7 @@ use tonic::transport::Channel;
 
 use super::ClientError;
 use super::connection::Connection;
+use super::connection::bare;
 use super::connection::invalid;
 
 /// No discovered node has this number.
@@ -61,7 +62,7 @@ impl Node {
 
 impl Nodes {
     pub(super) fn new(endpoints: &[String]) -> Result<Self, ClientError> {
-        Self::of(endpoints.iter().map(|text| Node::at(text.trim())).collect::<Result<_, _>>()?)
+        Self::of(endpoints.iter().map(|text| Node::at(bare(text.trim()))).collect::<Result<_, _>>()?)
     }
 
     pub(super) fn from_channels(channels: Vec<(String, Channel)>) -> Result<Self, ClientError> {

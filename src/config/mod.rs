@@ -204,13 +204,20 @@ impl Default for LogSettings {
 }
 
 /// How a line of the log is written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, clap::ValueEnum)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum LogFormat {
     /// One line of text for people.
     Text,
     /// One JSON object a line for machines.
     Json,
+}
+
+impl<'de> Deserialize<'de> for LogFormat {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let word = String::deserialize(deserializer)?;
+        clap::ValueEnum::from_str(&word, true)
+            .map_err(|_| serde::de::Error::unknown_variant(&word, &["text", "json"]))
+    }
 }
 
 /// Why a node cannot start with these settings. Each says where, what is wrong and what to do.

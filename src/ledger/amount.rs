@@ -137,6 +137,12 @@ impl Amount {
         Some(Self { low, high, ..self })
     }
 
+    /// The same value with at least as many decimals; `None` when that has too many digits.
+    pub(super) fn with_decimals(self, decimals: u8) -> Option<Self> {
+        let more = decimals.checked_sub(self.scale())?;
+        Self::zero(decimals).of_units(self.units().checked_mul(10i128.pow(more.into()))?)
+    }
+
     /// The amount times a ratio of 1 or more, cut toward zero; the greatest amount that can be
     /// counted when it would be more.
     pub fn times(self, ratio: Decimal) -> Self {

@@ -17,6 +17,7 @@ use super::command::NewPolicy;
 use super::command::Plan;
 use super::command::PlannedScope;
 use super::command::SetQuota;
+use super::command::UpdateResource;
 use super::command::UpdateScope;
 use super::cost::Cost;
 use super::decide;
@@ -38,6 +39,7 @@ use super::quota::Policy;
 use super::rejection::Malformed;
 use super::rejection::Rejection;
 use super::request::Request;
+use super::resource::Resource;
 use super::resource::ResourceId;
 use super::scope::Scope;
 use super::scope::ScopeId;
@@ -316,10 +318,7 @@ impl Parts<'_> {
 
     fn plan(&mut self, plan: &Plan) -> Done {
         for resource in &plan.resources {
-            let present = self.state.resource_id(&resource.name).map(|id| self.state.resource(id));
-            if present != Some(resource) {
-                self.run(&Command::RegisterResource(resource.clone()))?;
-            }
+            self.planned_resource(resource)?;
         }
         for (position, template) in plan.templates.iter().enumerate() {
             self.run(&Command::PutTemplate(template.clone()))
@@ -357,6 +356,21 @@ impl Parts<'_> {
             }
         }
         Ok(())
+    }
+
+    /// A plan names the least decimals that it needs, so it still applies after they were raised.
+    fn planned_resource(&mut self, planned: &Resource) -> Done {
+        let present = self.state.resource_id(&planned.name).map(|id| self.state.resource(id));
+        let can_rise = self.state.version() >= UpdateResource::SINCE;
+        match present.filter(|present| present.unit == planned.unit && present.kind == planned.kind) {
+            Some(present) if present.decimals == planned.decimals => Ok(()),
+            Some(present) if can_rise && present.decimals > planned.decimals => Ok(()),
+            Some(_) if can_rise => {
+                let update = UpdateResource::new(planned.name.clone(), planned.decimals.into());
+                self.run(&Command::UpdateResource(update.map_err(Rejection::Malformed)?))
+            }
+            _ => self.run(&Command::RegisterResource(planned.clone())),
+        }
     }
 
     /// Whether the present version of a template was applied to a scope.

@@ -31,6 +31,7 @@ use super::rejection::Blocking;
 use super::rejection::Rejection;
 use super::request::Fingerprint;
 use super::request::RequestId;
+use super::resource::Raised;
 use super::resource::Resource;
 use super::resource::ResourceId;
 use super::scope::ScopeId;
@@ -161,6 +162,8 @@ pub enum Body {
         /// What it is.
         resource: Resource,
     },
+    /// The decimals of a resource were raised.
+    ResourceUpdated(Raised),
     /// A resource was removed, with its counters, all of which were zero.
     ResourceDeleted {
         /// Its number, which is never used again.
@@ -405,6 +408,8 @@ pub enum Body {
         previous: Version,
         /// Request ids from this time on were refused without ever having been used, and are accepted again.
         reopened_from_ms: Option<u64>,
+        /// Of a new ledger: the built-in resources that it counts more finely.
+        raised: Vec<Raised>,
     },
     /// The ledger was restored or recovered: what followed the event before this one is lost.
     EpochStarted {
@@ -550,6 +555,7 @@ impl Event {
             | Body::ScopeMoved { .. }
             | Body::ScopeDeleted { .. }
             | Body::ResourceRegistered { .. }
+            | Body::ResourceUpdated(_)
             | Body::ResourceDeleted { .. }
             | Body::ScheduleFailed { .. }
             | Body::OverrideSwitched { .. }

@@ -172,7 +172,12 @@ impl State {
     }
 
     /// As [`State::change_account`], for what may change a policy: keeps what is promised above.
-    fn change_policy(&mut self, scope: ScopeId, resource: ResourceId, change: impl FnOnce(&mut Account)) {
+    pub(super) fn change_policy(
+        &mut self,
+        scope: ScopeId,
+        resource: ResourceId,
+        change: impl FnOnce(&mut Account),
+    ) {
         let before = self.promise(scope, resource);
         self.change_account(scope, resource, change);
         let after = self.promise(scope, resource);
@@ -218,6 +223,7 @@ impl State {
                 self.mark(RowKey::Resource(*id));
                 assert_eq!(self.add_resource(resource.clone()), *id, "resources are numbered in order");
             }
+            Body::ResourceUpdated(raised) => self.rescale(raised),
             Body::ResourceDeleted { id, .. } => self.delete_resource(*id),
             Body::TemplatePut { template } => self.put_template(template),
             Body::TemplateApplied { scope, template, version, quotas, .. } => {
@@ -247,7 +253,8 @@ impl State {
                 self.count_overruns(overruns);
             }
             Body::EventsCompacted { through, .. } => self.compacted_at = *through,
-            Body::ClusterUpgraded { version, reopened_from_ms, .. } => {
+            Body::ClusterUpgraded { version, reopened_from_ms, raised, .. } => {
+                raised.iter().for_each(|raised| self.rescale(raised));
                 self.mark(RowKey::Globals);
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
@@ -439,7 +446,7 @@ impl State {
         self.globals.deleted_resources.insert(resource);
     }
 
-    fn put_template(&mut self, template: &Arc<Template>) {
+    pub(super) fn put_template(&mut self, template: &Arc<Template>) {
         match self.template_ids.get(&template.name).copied() {
             Some(id) => {
                 self.mark(RowKey::Template(id));

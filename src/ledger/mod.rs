@@ -56,6 +56,7 @@ mod prune;
 pub mod quota;
 pub mod rejection;
 pub mod request;
+mod rescale;
 pub mod resource;
 mod rising;
 pub(crate) mod rollout;

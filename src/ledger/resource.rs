@@ -20,7 +20,7 @@ pub enum ResourceKind {
     Budget,
 }
 
-/// A kind of thing that quotas limit. It never changes once registered.
+/// A kind of thing that quotas limit. Once it is registered, only its decimals can change: they may rise.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resource {
     /// What it is called.
@@ -42,15 +42,31 @@ impl Resource {
         if unit.chars().any(char::is_control) {
             return Err(Malformed::new("resource.unit", "has a control character"));
         }
-        match u8::try_from(decimals) {
-            Ok(decimals) if decimals <= MAX_DECIMALS => Ok(Self { name, unit: unit.into(), decimals, kind }),
-            _ => Err(Malformed::new(
-                "resource.decimals",
-                format!("is {decimals}, at most {MAX_DECIMALS} are allowed"),
-            )),
-        }
+        Ok(Self { name, unit: unit.into(), decimals: checked_decimals("resource.decimals", decimals)?, kind })
     }
 }
+
+pub(super) fn checked_decimals(field: &str, decimals: u32) -> Result<u8, Malformed> {
+    let allowed = u8::try_from(decimals).ok().filter(|decimals| *decimals <= MAX_DECIMALS);
+    allowed.ok_or_else(|| Malformed::new(field, format!("is {decimals}, at most {MAX_DECIMALS} are allowed")))
+}
+
+/// A rise of a resource's decimals.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Raised {
+    /// The number of the resource.
+    pub id: ResourceId,
+    /// Its name.
+    pub name: Name,
+    /// To so many.
+    pub decimals: u8,
+    /// From so many.
+    pub previous: u8,
+}
+
+/// What the upgrade that forms a cluster raises. The catalogue itself must stay: old events are verified from it.
+pub(super) const NEW_LEDGER_DECIMALS: [(&str, u8); 3] =
+    [("storage_gb", 9), ("memory_gb", 9), ("cost_usd", 9)];
 
 /// The resources that every ledger begins with.
 pub(crate) fn catalogue() -> Vec<Resource> {

@@ -242,6 +242,9 @@ impl State {
             (RowKey::Globals, None) => self.globals = Globals::default(),
             (RowKey::Globals, Some(Row::Globals(globals))) => self.globals = globals,
             (RowKey::Resource(_), None) => self.pop_resource(),
+            (RowKey::Resource(id), Some(Row::Resource(_, resource))) => {
+                self.resources[id.0 as usize] = resource;
+            }
             (RowKey::Template(_), None) => {
                 let template = self.templates.pop().expect("a new template is the last one");
                 self.template_ids.remove(&template.name);

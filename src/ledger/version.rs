@@ -24,6 +24,7 @@ pub const NEWEST: Version = 13;
 pub struct UpgradeCluster {
     version: Version,
     unused: Option<UnusedIds>,
+    is_of_new_ledger: bool,
 }
 
 /// The request ids of some milliseconds just below the floor, under none of which anything was ever decided. The state
@@ -41,7 +42,7 @@ impl UpgradeCluster {
     /// an event that the older release cannot read.
     pub fn to(version: Version) -> Result<Self, Malformed> {
         if version > OLDEST && version <= NEWEST {
-            return Ok(Self { version, unused: None });
+            return Ok(Self { version, unused: None, is_of_new_ledger: false });
         }
         let problem =
             format!("is {version}; this release upgrades to versions above {OLDEST} and up to {NEWEST}");
@@ -59,6 +60,16 @@ impl UpgradeCluster {
             return Err(Malformed::new("unused_request_ids", "needs 0 < from_ms < to_ms"));
         }
         Ok(Self { unused: Some(unused), ..self })
+    }
+
+    /// As part of forming a cluster: also raises the decimals of memory, storage and cost.
+    pub fn of_new_ledger(self) -> Self {
+        Self { is_of_new_ledger: true, ..self }
+    }
+
+    /// Whether it is part of forming a cluster.
+    pub fn is_of_new_ledger(self) -> bool {
+        self.is_of_new_ledger
     }
 
     /// The ids to accept again.

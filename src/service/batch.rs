@@ -18,6 +18,8 @@ use super::Service;
 use super::command as single;
 use super::command::CommandResult;
 use super::lookalike::NameWarnings;
+use super::normalize::amounts;
+use super::normalize::amounts::Units;
 use super::response;
 use super::results::Results;
 use super::size;
@@ -32,6 +34,7 @@ use crate::ledger::Malformed;
 use crate::ledger::Outcome;
 use crate::ledger::Rejection;
 use crate::long_work::Aside;
+use crate::node;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::proto::v1;
@@ -123,7 +126,8 @@ impl Service {
 
     /// Has the commands of a batch decided each on its own, in order. When a node has too much to do for all of them, that
     /// is said once and of the call, which is then sent again like any other.
-    async fn run_independent(&self, caller: &Caller, each: Each) -> Result<Bytes, Failure> {
+    async fn run_independent(&self, caller: &Caller, mut each: Each) -> Result<Bytes, Failure> {
+        self.convert_waiting(caller, &mut each, in_batch).await;
         let (decided, warnings) = self.decide_each(each.requests, caller.deadline).await;
         let is_refused =
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
@@ -145,6 +149,27 @@ impl Service {
         (decided, warnings)
     }
 
+    /// Adds the commands that waited for the units of their resources.
+    async fn convert_waiting(&self, caller: &Caller, each: &mut Each, prefix: fn(usize) -> String) {
+        if each.waiting.is_empty() {
+            return;
+        }
+        let mut waiting = std::mem::take(&mut each.waiting);
+        let state = self.node.view(node::Read::Linearizable, caller.deadline).await;
+        for (sent, checked) in waiting.iter_mut().filter(|(_, checked)| checked.is_ok()) {
+            *checked = match (&state, message_of(sent)) {
+                (Ok(state), Some(message)) => each.units.convert(state, message),
+                (Ok(_), None) => Ok(()),
+                // Those without a suffix too: they may depend on the ones before them.
+                (Err(error), _) => Err(error.clone().into()),
+            };
+        }
+        drop(state);
+        for (sent, checked) in waiting {
+            each.add_converted(caller, sent, checked, prefix);
+        }
+    }
+
     /// What is told of some commands, by what was decided of those that are not malformed.
     fn results(&self, asked: Vec<Read>, decided: Vec<Decided>, mut warnings: NameWarnings) -> Results {
         let mut decided = decided.into_iter().enumerate();
@@ -152,7 +177,7 @@ impl Service {
         let mut explained = 0;
         let mut results = Results::with_capacity(asked.len(), self.node.epochs().get().hold_offset());
         for Read { tag, holders, answer } in asked {
-            let done = answer.map_err(|malformed| Failure::from(*malformed)).and_then(|shape| {
+            let done = answer.map_err(|failure| *failure).and_then(|shape| {
                 let (position, outcome) = decided.next().expect("every request has a result");
                 Ok((
                     shape,
@@ -178,8 +203,11 @@ impl Service {
         mut batch: v1::BatchRequest,
     ) -> Result<v1::BatchResponse, Failure> {
         self.normalize_batch_text(&mut batch)?;
-        let v1::BatchRequest { request_id, commands, validate_only, .. } = batch;
+        let v1::BatchRequest { request_id, mut commands, validate_only, .. } = batch;
         let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
+        if let Err(failure) = self.convert_all(caller, &mut commands).await {
+            return self.none_done(&asked, failure);
+        }
         let done = if validate_only {
             self.look_at_all(caller, &request_id, commands).await
         } else {
@@ -262,6 +290,7 @@ impl Service {
                 .into_iter()
                 .for_each(|(command, _)| each.add(&service, &caller, command, |_| String::new()));
             async move {
+                service.convert_waiting(&caller, &mut each, |_| String::new()).await;
                 let (decided, warnings) = service.decide_each(each.requests, caller.deadline).await;
                 service.results(each.asked, decided, warnings)
             }
@@ -334,27 +363,59 @@ struct Each {
     asked: Vec<Read>,
     /// Of those that are not malformed.
     requests: Vec<Prepared>,
+    units: Units,
+    /// From the first command on whose amounts need the state; they keep their order.
+    waiting: Vec<(Sent, Result<(), Failure>)>,
 }
 
 struct Read {
     tag: u64,
     holders: usize,
     /// How it is answered, unless it is malformed.
-    answer: Result<response::Shape, Box<Malformed>>,
+    answer: Result<response::Shape, Box<Failure>>,
 }
 
 impl Each {
     fn with_capacity(commands: usize) -> Self {
-        Self { asked: Vec::with_capacity(commands), requests: Vec::with_capacity(commands) }
+        Self {
+            asked: Vec::with_capacity(commands),
+            requests: Vec::with_capacity(commands),
+            units: Units::default(),
+            waiting: Vec::new(),
+        }
     }
 
     /// `prefix` names a command in errors, by its position.
-    fn add(&mut self, service: &Service, caller: &Caller, sent: Sent, prefix: fn(usize) -> String) {
+    fn add(&mut self, service: &Service, caller: &Caller, mut sent: Sent, prefix: fn(usize) -> String) {
+        let mut must_wait = !self.waiting.is_empty();
+        let checked = message_of(&mut sent).map_or(Ok(()), |message| {
+            service.normalize_text(message)?;
+            must_wait |= amounts::spell_out(message)?;
+            if !must_wait {
+                self.units.note(message);
+            }
+            Ok(())
+        });
+        if must_wait {
+            self.waiting.push((sent, checked));
+        } else {
+            self.add_converted(caller, sent, checked, prefix);
+        }
+    }
+
+    #[inline]
+    fn add_converted(
+        &mut self,
+        caller: &Caller,
+        sent: Sent,
+        converted: Result<(), Failure>,
+        prefix: fn(usize) -> String,
+    ) {
         let (tag, holders, request) = match sent {
-            Sent::Plain { tag, request } => (tag, 0, Ok(request)),
+            Sent::Plain { tag, request } => (tag, 0, converted.map(|()| request)),
             Sent::Message(message) => {
                 let Asked { tag, holders } = Asked::of(&message);
-                (tag, holders, request(service, caller, message.command, || prefix(self.asked.len())))
+                (tag, holders, request(caller, message.command, converted, || prefix(self.asked.len())))
             }
         };
         let answer = request.map_err(Box::new).map(|request| {
@@ -363,6 +424,13 @@ impl Each {
             shape
         });
         self.asked.push(Read { tag, holders, answer });
+    }
+}
+
+fn message_of(sent: &mut Sent) -> Option<&mut command::Message> {
+    match sent {
+        Sent::Plain { .. } => None,
+        Sent::Message(message) => message.command.as_mut(),
     }
 }
 
@@ -412,22 +480,24 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
 
 /// A request from a command of a batch or a stream; `prefix` names it in errors.
 fn request(
-    service: &Service,
     caller: &Caller,
     message: Option<command::Message>,
+    converted: Result<(), Failure>,
     prefix: impl Fn() -> String,
-) -> Result<Prepared, Malformed> {
-    let Some(mut message) = message else {
+) -> Result<Prepared, Failure> {
+    let Some(message) = message else {
         let prefix = prefix();
         return Err(Malformed::new(
             if prefix.is_empty() { "command" } else { &prefix },
             "says nothing to do",
-        ));
+        )
+        .into());
     };
     let field = command::field(&message);
-    service.normalize_text(&mut message).and_then(|()| single::request(caller, message)).map_err(|error| {
+    converted.and_then(|()| Ok(single::request(caller, message)?)).map_err(|failure| {
+        let Failure::Malformed(error) = failure else { return failure };
         let (prefix, error) = (prefix(), command::within(field, error));
-        if prefix.is_empty() { error } else { command::within(&prefix, error) }
+        Failure::Malformed(if prefix.is_empty() { error } else { command::within(&prefix, error) })
     })
 }
 

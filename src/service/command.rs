@@ -107,8 +107,9 @@ impl Service {
     }
 
     /// Has a command decided.
-    async fn decide(&self, caller: &Caller, message: Message) -> Result<CommandResult, Failure> {
+    async fn decide(&self, caller: &Caller, mut message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
+        self.convert(caller, &mut message).await?;
         let request = request(caller, message)?;
         self.decide_prepared(caller, request).await.map_err(|failure| self.explained(failure, holders))
     }
@@ -142,6 +143,7 @@ impl Service {
             "" => None,
             id => Some(command::request_id(id)?),
         };
+        self.convert(caller, &mut message).await?;
         let command = command::decode(message)?;
         let seen = self.look(caller, id, command).await;
         seen.map_err(|failure| self.explained(failure, holders))

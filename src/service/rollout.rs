@@ -17,6 +17,8 @@ use tokio::time::timeout_at;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::normalize::amounts;
+use super::normalize::amounts::Units;
 use super::size;
 use crate::codec::command;
 use crate::codec::command::Message;
@@ -125,7 +127,7 @@ impl Service {
         let rejected = |rejection| Failure::rejected(Box::new(rejection), revision, false);
         // The semaphore bounds it, so it takes none of the few threads that the node's own long work has.
         wait_aside(|| {
-            let message = self.normalized(request.plan)?;
+            let message = self.normalized(&state, request.plan)?;
             let command = plan::decode_command(message, request.prune, rollout::MAX_ITEMS)?;
             Ok(match request.diff {
                 true => {
@@ -138,9 +140,12 @@ impl Service {
     }
 
     /// The plan as `ApplyPlan` would read it.
-    fn normalized(&self, plan: Option<v1::Plan>) -> Result<v1::Plan, Failure> {
+    fn normalized(&self, state: &State, plan: Option<v1::Plan>) -> Result<v1::Plan, Failure> {
         let mut message = Message::ApplyPlan(v1::ApplyPlanRequest { plan, ..Default::default() });
         self.normalize_text(&mut message)?;
+        if amounts::spell_out(&mut message)? {
+            Units::atomic().convert(state, &mut message)?;
+        }
         let Message::ApplyPlan(request) = message else { unreachable!("it stays what it is") };
         Ok(request.plan.unwrap_or_default())
     }

@@ -43,7 +43,7 @@ impl Service {
             let raised = async {
                 let times = self.leader_times(caller).await?;
                 check_members(&nodes, version)?;
-                self.raise(caller, UpgradeCluster::to(version)?, times, 0).await
+                self.raise(caller, UpgradeCluster::to(version)?.of_new_ledger(), times, 0).await
             };
             raised.await.map_err(|failure| {
                 let problem = format!(
@@ -64,6 +64,9 @@ impl Service {
         let version = supported("version", request.version)?.unwrap_or(NEWEST);
         if request.unused_request_ids.is_some() {
             return Err(Malformed::new("unused_request_ids", "is for events; leave it out").into());
+        }
+        if request.new_ledger {
+            return Err(Malformed::new("new_ledger", "is for events; leave it out").into());
         }
         // This also makes the list of members current.
         let mut times = self.leader_times(caller).await?;

@@ -4,7 +4,7 @@ use super::unit;
 use super::unit::Ratio;
 
 /// Longer than any amount that can be counted.
-const MAX_TEXT: usize = 64;
+pub(crate) const MAX_TEXT: usize = 64;
 
 /// The most digits, before or after the point, of an amount that can be counted.
 const MAX_DIGITS: u32 = 29;
@@ -23,7 +23,6 @@ pub(crate) struct Quantity<'a> {
 }
 
 /// What a quantity is converted into.
-#[allow(dead_code)]
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Target<'a> {
     pub resource: &'a str,
@@ -86,7 +85,6 @@ impl<'a> Quantity<'a> {
     }
 
     /// As a plain decimal in the unit of a resource.
-    #[allow(dead_code)]
     pub(crate) fn convert(&self, target: Target<'_>) -> Result<String, String> {
         let Target { resource, unit, decimals } = target;
         let ratio = unit::ratio(self.suffix, unit)

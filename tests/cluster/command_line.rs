@@ -95,7 +95,7 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
     shell.failure("scope create acme", 4, &["scope acme is there already"]).await;
     shell.failure("scope get nowhere", 1, &["nowhere"]).await;
     shell.failure("reserve acme/ml:gravity=1", 1, &["gravity"]).await;
-    shell.failure("reserve acme/ml:memory_gb=0.0001", 2, &["lines[0].amount", "3"]).await;
+    shell.failure("reserve acme/ml:memory_gb=0.0000000001", 2, &["lines[0].amount", "9"]).await;
     shell.failure("reserve acme/ml:memory_gb=0", 2, &["lines[0].amount", "zero"]).await;
     shell.failure("reserve acme/ml", 2, &["SCOPE:RESOURCE=AMOUNT"]).await;
     shell.failure("reserve acme/ml:memory_gb=1@0", 4, &["sequence", "acme/ml"]).await;

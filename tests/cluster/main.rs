@@ -51,6 +51,7 @@ mod rules;
 mod snapshots;
 mod standard_clients;
 mod upgrade;
+mod values;
 #[path = "../store/wal.rs"]
 mod wal;
 mod watches;

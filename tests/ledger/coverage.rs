@@ -54,7 +54,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource DeleteResource SetQuota AdjustQuota DeleteQuota
+    Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
         ApplyAndPrune
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch;
@@ -70,7 +70,7 @@ kinds! {
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
         RequestIdExpired PreconditionFailed PartFailed;
     Rule: HardLimit BurstLimit BurstEnded SoftLimit;
-    Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceDeleted QuotaSet QuotaDeleted
+    Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted;

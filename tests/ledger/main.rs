@@ -18,11 +18,12 @@
 //! move_scope PATH NEW_PATH [force]
 //! compact REVISION                  lets go of the events up to it
 //! restore | recover                 an epoch begins
-//! upgrade VERSION                   every script begins at cluster version 12
+//! upgrade VERSION [new]             every script begins at cluster version 12
 //!   [unused_from=DURATION unused_to=DURATION]   reopens the request ids made between so long ago
 //! delete_scope PATH [recursive]
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! delete_resource NAME
+//! update_resource NAME DECIMALS
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -175,6 +176,8 @@ scripts! {
     plans_and_templates_declare_the_lasting_limit: "lasting_limit",
     a_resize_corrects_committed_budget: "correction",
     a_root_is_renamed_with_its_holds: "rename_root",
+    decimals_rise_and_no_amount_changes: "update_resource",
+    a_new_ledger_counts_to_the_byte: "new_ledger",
 }
 
 #[test]

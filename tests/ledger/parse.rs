@@ -44,6 +44,14 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
         "reserve" | "commit" | "release" | "renew" | "resize" => hold(name, arguments),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
+        "update_resource" => {
+            let update = command::UpdateResource::new(arguments.name(0)?, arguments.word(1)?.parse()?);
+            Ok(update.map(Command::UpdateResource))
+        }
+        "upgrade" if arguments.word(1).is_ok_and(|word| word == "new") => {
+            let upgrade = UpgradeCluster::to(arguments.word(0)?.parse()?);
+            Ok(upgrade.map(|upgrade| Command::UpgradeCluster(upgrade.of_new_ledger())))
+        }
         "delete_resource" => Ok(Ok(Command::DeleteResource(arguments.name(0)?))),
         "upgrade" => Ok(upgrade(arguments, now)?.map(Command::UpgradeCluster)),
         "template" => Ok(template(arguments)?.map(Command::PutTemplate)),

@@ -186,6 +186,12 @@ impl World {
                 Command::DeleteScope(DeleteScope { path, recursive: *recursive })
             }
             Wish::Compact(age) => Command::CompactEvents(self.revision.saturating_add_signed(-age)),
+            Wish::UpdateResource(text, more) => {
+                let decimals = self.kind(text).map_or(0, |kind| kind.decimals).checked_add_signed(*more)?;
+                Command::UpdateResource(
+                    quorate::ledger::command::UpdateResource::new(name(text), decimals).ok()?,
+                )
+            }
             Wish::DeleteResource(text) => Command::DeleteResource(name(text)),
             Wish::Upgrade => Command::UpgradeCluster(UpgradeCluster::to(13).ok()?),
             Wish::Register(text, other) => Command::RegisterResource(resource(text, *other)?),

@@ -90,6 +90,7 @@ const KINDS: &[&str] = &[
     "ScopeDeleted",
     "ResourceRegistered",
     "ResourceDeleted",
+    "ResourceUpdated",
     "QuotaSet",
     "QuotaDeleted",
     "QuotaLocked",

@@ -139,6 +139,8 @@ pub enum Wish {
     Compact(i64),
     Upgrade,
     DeleteResource(&'static str),
+    /// By so many decimals.
+    UpdateResource(&'static str, i32),
     Set {
         target: Target,
         policy: PolicyWish,

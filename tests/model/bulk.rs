@@ -264,6 +264,15 @@ impl World {
         for resource in &plan.resources {
             match self.kind(resource.name.as_str()) {
                 Some(kind) if *kind == kind_of(resource) => {}
+                Some(kind)
+                    if self.version >= 13
+                        && *kind == (super::Kind { decimals: kind.decimals, ..kind_of(resource) }) =>
+                {
+                    if kind.decimals < resource.decimals.into() {
+                        let done = self.update_resource(resource.name.as_str(), resource.decimals.into());
+                        work.add(self.log.len(), done)?;
+                    }
+                }
                 _ => {
                     let done = self.register_resource(resource);
                     work.add(self.log.len(), done)?;

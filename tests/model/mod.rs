@@ -18,10 +18,12 @@
 //! | `room` | whether something fits, and why not |
 //! | `hold` | reservations |
 //! | `bulk` | several commands as one |
+//! | `decimals` | raising the decimals of a resource |
 //! | `seen` | the other ledger in the terms of the model |
 //! | `time` | what happens by itself |
 
 mod bulk;
+mod decimals;
 mod hold;
 mod ids;
 mod number;
@@ -142,6 +144,13 @@ impl Model {
         if world.version < 13 && world.next_scope > 0 {
             world.skip(world.revision + 1);
         }
+        if command.is_of_new_ledger() && world.version < command.version() {
+            for name in ["memory_gb", "storage_gb", "cost_usd"] {
+                if let Some(finer) = world.with_decimals(name, 9) {
+                    *world = finer;
+                }
+            }
+        }
         world.version = command.version();
         let before = world.counters();
         world.happen(Happened::new("ClusterUpgraded"), &[], &before);
@@ -174,6 +183,9 @@ impl World {
             Command::MoveScope(command) => self.move_scope(command),
             Command::DeleteScope(command) => self.delete_scope(command),
             Command::RegisterResource(resource) => self.register_resource(resource),
+            Command::UpdateResource(command) => {
+                self.update_resource(command.resource().as_str(), command.decimals().into())
+            }
             Command::DeleteResource(name) => self.delete_resource(name.as_str()),
             Command::SetQuota(command) => self.set_quota(command, actor),
             Command::AdjustQuota(command) => self.adjust_quota(command),
@@ -226,7 +238,10 @@ fn needs_version_13(command: &Command) -> bool {
         command if format!("{command:?}").contains('Ü') => true,
         Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
         Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
-        command => matches!(command, Command::ApplyAndPrune(_) | Command::DeleteResource(_)),
+        command => matches!(
+            command,
+            Command::ApplyAndPrune(_) | Command::DeleteResource(_) | Command::UpdateResource(_)
+        ),
     }
 }
 

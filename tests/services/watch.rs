@@ -187,7 +187,7 @@ async fn a_watch_that_cannot_begin_there_says_why() {
     let refused = bench.refused_watch(v1::WatchRequest { filter: of_kind("reserve"), ..now() }).await;
     assert!(
         refused.message().ends_with(
-            "time_refused rejected unchanged events_compacted cluster_upgraded resource_deleted epoch_started"
+            "time_refused rejected unchanged events_compacted cluster_upgraded resource_deleted epoch_started resource_updated"
         ),
         "{refused:?}"
     );

@@ -361,6 +361,11 @@ impl Keeper {
                 }),
                 ..Default::default()
             }),
+            23 if self.put_off == 0 => Command::UpdateResource(quorate::client::v1::UpdateResourceRequest {
+                resource: pick(random, &RESOURCES[1..]).into(),
+                decimals: random.random_range(0..10),
+                ..Default::default()
+            }),
             22 if self.put_off == 0 => Command::DeleteResource(DeleteResourceRequest {
                 resource: pick(random, &RESOURCES[3..]).into(),
                 ..Default::default()

@@ -60,7 +60,7 @@ pub(super) fn value(of: &EnumDescriptor, text: &str) -> Result<i32, String> {
     let name = text.to_ascii_uppercase().replace('-', "_");
     let by_number = || of.get_value(text.parse().ok()?);
     let found = of
-        .get_value_by_name(text)
+        .get_value_by_name(&name)
         .or_else(|| of.get_value_by_name(&format!("{}{name}", prefix(of))))
         .or_else(by_number);
     found.map(|value| value.number()).ok_or_else(|| {

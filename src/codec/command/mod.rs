@@ -29,6 +29,7 @@ use crate::ledger::Path;
 use crate::ledger::RequestId;
 use crate::ledger::command::Batch;
 use crate::ledger::command::MAX_BATCH;
+use crate::ledger::command::UpdateResource;
 use crate::ledger::version::UnusedIds;
 use crate::ledger::version::UpgradeCluster;
 pub(super) use crate::proto::storage::v1::request::Command as Logged;
@@ -153,6 +154,10 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         Message::MoveScope(message) => tree::move_scope(&message),
         Message::DeleteScope(message) => tree::delete_scope(&message),
         Message::RegisterResource(message) => tree::register_resource(&message),
+        Message::UpdateResource(message) => {
+            UpdateResource::new(name("resource", &message.resource)?, message.decimals)
+                .map(Command::UpdateResource)
+        }
         Message::DeleteResource(message) => name("resource", &message.resource).map(Command::DeleteResource),
         Message::SetQuota(message) => policy::set_quota(&message),
         Message::AdjustQuota(message) => policy::adjust_quota(&message),
@@ -176,6 +181,7 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
 
 fn upgrade(message: v1::UpgradeClusterRequest) -> Result<UpgradeCluster, Malformed> {
     let command = UpgradeCluster::to(message.version)?;
+    let command = if message.new_ledger { command.of_new_ledger() } else { command };
     match message.unused_request_ids {
         Some(v1::UnusedRequestIds { from_ms, to_ms }) => command.reopening(UnusedIds { from_ms, to_ms }),
         None => Ok(command),
@@ -199,6 +205,11 @@ pub fn encode(command: &Command) -> Message {
         Command::RegisterResource(resource) => {
             Message::RegisterResource(tree::encode_register_resource(resource))
         }
+        Command::UpdateResource(command) => Message::UpdateResource(v1::UpdateResourceRequest {
+            resource: command.resource().to_string(),
+            decimals: command.decimals().into(),
+            ..Default::default()
+        }),
         Command::DeleteResource(name) => Message::DeleteResource(v1::DeleteResourceRequest {
             resource: name.to_string(),
             ..Default::default()
@@ -227,6 +238,7 @@ pub fn encode(command: &Command) -> Message {
             Message::UpgradeCluster(v1::UpgradeClusterRequest {
                 version: command.version(),
                 unused_request_ids,
+                new_ledger: command.is_of_new_ledger(),
             })
         }
         Command::Batch(_) => unreachable!("a batch is no part of a batch"),

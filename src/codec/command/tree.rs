@@ -137,6 +137,7 @@ pub(in crate::codec) fn schema(field: &str, text: &str) -> Result<Option<Schema>
     if text.is_empty() {
         return Ok(None);
     }
+    let text = if text.eq_ignore_ascii_case("free") { "free" } else { text };
     Schema::parse(text).map(Some).map_err(|error| Malformed::new(field, error.problem))
 }
 

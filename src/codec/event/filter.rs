@@ -46,7 +46,7 @@ impl Filter {
         let scope = said(&scope).map(|scope| command::path("filter.scope", scope)).transpose()?;
         let resource = said(&resource).map(|name| command::name("filter.resource", name)).transpose()?;
         let known = |(position, given): (usize, &String)| {
-            KINDS.into_iter().find(|kind| kind == given).ok_or_else(|| {
+            KINDS.into_iter().find(|kind| kind.eq_ignore_ascii_case(given)).ok_or_else(|| {
                 let field = format!("filter.kinds[{position}]");
                 Malformed::new(field, format!("is no kind of event; these are: {}", KINDS.join(" ")))
             })

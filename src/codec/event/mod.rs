@@ -167,6 +167,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::Resized { .. } => hold::encode(&event.body),
+        Body::ResourceUpdated(raised) => Message::ResourceUpdated(tree::encode_raised(raised)),
         Body::ResourceDeleted { id, name } => {
             Message::ResourceDeleted(v1::ResourceDeleted { resource_id: id.0, resource: name.to_string() })
         }
@@ -176,11 +177,12 @@ fn encode_body(event: &Event) -> Message {
         Body::EventsCompacted { through, previous } => {
             Message::EventsCompacted(v1::EventsCompacted { through_revision: *through, previous: *previous })
         }
-        Body::ClusterUpgraded { version, previous, reopened_from_ms } => {
+        Body::ClusterUpgraded { version, previous, reopened_from_ms, raised } => {
             Message::ClusterUpgraded(v1::ClusterUpgraded {
                 version: *version,
                 previous: *previous,
                 reopened_from_ms: reopened_from_ms.unwrap_or(0),
+                updated_resources: raised.iter().map(tree::encode_raised).collect(),
             })
         }
         Body::EpochStarted { epoch, id, cause } => {
@@ -223,6 +225,7 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Expired(_)
         | Message::Renewed(_)
         | Message::Resized(_) => hold::decode(message, revision, decimals),
+        Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body::ResourceUpdated),
         Message::ResourceDeleted(body) => Ok(Body::ResourceDeleted {
             id: ResourceId(body.resource_id),
             name: name("resource", &body.resource).map_err(Corrupt::from_malformed(WHAT))?,
@@ -234,7 +237,9 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         Message::ClusterUpgraded(body) => {
             let version = UpgradeCluster::to(body.version).map_err(Corrupt::from_malformed(WHAT))?.version();
             let reopened_from_ms = Some(body.reopened_from_ms).filter(|ms| *ms > 0);
-            Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms })
+            let raised = body.updated_resources.iter().map(|raised| tree::decode_raised(raised, decimals));
+            let raised = raised.collect::<Result<_, _>>()?;
+            Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms, raised })
         }
         Message::EpochStarted(body) => {
             let cause = decode_epoch_cause(body.cause)?;

@@ -25,6 +25,8 @@ use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
+use crate::ledger::amount::MAX_DECIMALS;
+use crate::ledger::resource::Raised;
 use crate::ledger::template::Template;
 use crate::ledger::tree::Schema;
 use crate::ledger::tree::TreeRules;
@@ -119,6 +121,26 @@ pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, C
         },
         _ => unreachable!("the body is of another family"),
     })
+}
+
+pub(super) fn encode_raised(raised: &Raised) -> v1::ResourceUpdated {
+    v1::ResourceUpdated {
+        resource_id: raised.id.0,
+        resource: raised.name.to_string(),
+        decimals: raised.decimals.into(),
+        previous_decimals: raised.previous.into(),
+    }
+}
+
+pub(super) fn decode_raised(message: &v1::ResourceUpdated, known: Decimals<'_>) -> Result<Raised, Corrupt> {
+    let id = ResourceId(message.resource_id);
+    let previous = known(id).filter(|known| u32::from(*known) == message.previous_decimals);
+    match previous.zip(u8::try_from(message.decimals).ok()) {
+        Some((previous, decimals)) if previous < decimals && decimals <= MAX_DECIMALS => {
+            Ok(Raised { id, name: decode_name(&message.resource)?, decimals, previous })
+        }
+        _ => Err(Corrupt::new(WHAT, "it does not raise the decimals of a resource")),
+    }
 }
 
 /// The message of what holds for a tree.

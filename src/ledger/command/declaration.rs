@@ -22,6 +22,7 @@ use super::Resize;
 use super::SetQuota;
 use super::TransferQuota;
 use super::UnlockQuota;
+use super::UpdateResource;
 use super::UpdateScope;
 use crate::ledger::HoldId;
 use crate::ledger::Name;
@@ -153,6 +154,14 @@ commands! {
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::tree::register_resource,
+    }
+    /// Raises the decimals of a resource.
+    UpdateResource(command: UpdateResource) {
+        since: UpdateResource::SINCE,
+        subject: Subject::Resource(command.resource()),
+        cost: Cost::Ledger,
+        grows: Grows::Always,
+        decide: decide::decimals::update_resource,
     }
     /// Removes a resource that nothing refers to.
     DeleteResource(name: Name) {

@@ -14,6 +14,7 @@ mod declaration;
 pub mod hold;
 pub mod plan;
 pub mod policy;
+mod resource;
 pub mod template;
 pub mod tree;
 
@@ -43,6 +44,7 @@ pub use policy::OverrideQuota;
 pub use policy::SetQuota;
 pub use policy::TransferQuota;
 pub use policy::UnlockQuota;
+pub use resource::UpdateResource;
 pub use template::ApplyTemplate;
 pub use template::PutTemplate;
 pub use template::TemplateQuota;

@@ -16,7 +16,8 @@ use crate::ledger::tree::Schema;
 /// What there should be. What it does not name stays as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Plan {
-    /// Resources to be registered; one that is registered must be the same.
+    /// Resources to be registered; one that is registered must have the same unit and kind, and gets at least these
+    /// decimals (at cluster version 12: must have them).
     pub resources: Vec<Resource>,
     /// Templates; one that says the same already stays at its version.
     pub templates: Vec<PutTemplate>,

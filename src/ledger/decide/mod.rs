@@ -12,11 +12,13 @@
 //! | `template` | templates |
 //! | `charge` | what lines cost at every scope of their paths, and whether there is room |
 //! | `explain` | why there is none, and when there will be |
+//! | `decimals` | raising the decimals of a resource |
 //! | `reserve`, `settle` | holds, and what becomes of them |
 //!
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
 mod charge;
+pub(super) mod decimals;
 mod explain;
 mod lasting;
 mod place;
@@ -103,7 +105,9 @@ pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
     if version == previous && reopened_from_ms.is_none() {
         return Ok(unchanged("UpgradeCluster", 0));
     }
-    Ok(Decision::plain(Body::ClusterUpgraded { version, previous, reopened_from_ms }))
+    let is_new = command.is_of_new_ledger() && version > previous;
+    let raised = if is_new { decimals::of_new_ledger(cx.state) } else { Vec::new() };
+    Ok(Decision::plain(Body::ClusterUpgraded { version, previous, reopened_from_ms, raised }))
 }
 
 /// What happens on a quota or a transfer, since its time has come.

@@ -67,7 +67,10 @@ pub(super) struct Before {
 impl Before {
     pub(super) fn of(state: &State, plan: &Plan) -> Self {
         let present = |resource: &Resource| state.resource_id(&resource.name).map(|id| state.resource(id));
-        let changed = plan.resources.iter().filter(|resource| present(resource) != Some(*resource));
+        let changed = plan
+            .resources
+            .iter()
+            .filter(|resource| present(resource).is_none_or(|present| present.decimals < resource.decimals));
         let roots = plan.scopes.iter().filter(|planned| planned.child_policy.is_some());
         let policies = roots.filter_map(|planned| {
             Some((planned.path.clone(), state.scope_at(&planned.path)?.rules.as_ref()?.child_policy))

@@ -43,6 +43,18 @@ pub const LADDERS: &[Ladder] = &[
         ],
     },
     Ladder {
+        of: "UpdateResource",
+        setup: "upgrade 13
+            scope acme
+            quota acme vcpus 1000000000000",
+        rungs: &[
+            ("UnknownResources", "update_resource seats 0"),
+            ("Malformed", "update_resource vcpus 0"),
+            ("PreconditionFailed", "update_resource vcpus 18"),
+            ("granted", "update_resource vcpus 9"),
+        ],
+    },
+    Ladder {
         of: "DeleteResource",
         setup: "upgrade 13
             scope acme",

@@ -97,6 +97,12 @@ fn body(state: &State, event: &Event) -> String {
             "resource {} registered: {} in {}, {} decimals, {:?}",
             id.0, resource.name, resource.unit, resource.decimals, resource.kind
         ),
+        Body::ResourceUpdated(raised) => {
+            format!(
+                "resource {} updated: {}, {} → {} decimals",
+                raised.id.0, raised.name, raised.previous, raised.decimals
+            )
+        }
         Body::ResourceDeleted { id, name } => format!("resource {} deleted: {name}", id.0),
         Body::TemplatePut { template } => {
             format!("template {} is now version {}", template.name, template.version)
@@ -111,9 +117,13 @@ fn body(state: &State, event: &Event) -> String {
         Body::EventsCompacted { through, previous } => {
             format!("events up to {through} removed; up to {previous} they were before")
         }
-        Body::ClusterUpgraded { version, previous, reopened_from_ms } => {
+        Body::ClusterUpgraded { version, previous, reopened_from_ms, raised } => {
+            let raised: String = raised
+                .iter()
+                .map(|raised| format!("; {} at {} decimals", raised.name, raised.decimals))
+                .collect();
             let reopened = reopened_from_ms.map(|ms| format!("; request ids reopened from {}", time(ms)));
-            format!("cluster version {previous} → {version}{}", reopened.unwrap_or_default())
+            format!("cluster version {previous} → {version}{raised}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
         Body::Rejected { command, .. } => format!("{command} rejected"),

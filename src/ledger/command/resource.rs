@@ -1,0 +1,33 @@
+//! Commands on resources.
+
+use crate::ledger::name::Name;
+use crate::ledger::rejection::Malformed;
+use crate::ledger::resource::checked_decimals;
+use crate::ledger::version::Version;
+
+/// Raises the decimals of a resource.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UpdateResource {
+    resource: Name,
+    decimals: u8,
+}
+
+impl UpdateResource {
+    /// The first cluster version at which decimals can rise.
+    pub(in crate::ledger) const SINCE: Version = 13;
+
+    /// Refuses more decimals than a resource may have.
+    pub fn new(resource: Name, decimals: u32) -> Result<Self, Malformed> {
+        Ok(Self { resource, decimals: checked_decimals("decimals", decimals)? })
+    }
+
+    /// Which resource.
+    pub fn resource(&self) -> &Name {
+        &self.resource
+    }
+
+    /// How many decimals it is to have.
+    pub fn decimals(&self) -> u8 {
+        self.decimals
+    }
+}

@@ -1,0 +1,147 @@
+//! Raising the decimals of a resource.
+//!
+//! No amount changes its value. Only an effective limit can: limit × overcommit is cut to the decimals, and less of
+//! it is cut afterwards. It rises by less than one former unit, so no use crosses it and no clock changes.
+
+use super::Context;
+use super::Decided;
+use super::Decision;
+use super::unchanged;
+use crate::ledger::amount::Amount;
+use crate::ledger::command::UpdateResource;
+use crate::ledger::event::Body;
+use crate::ledger::name::Name;
+use crate::ledger::quota::Limit;
+use crate::ledger::quota::Planned;
+use crate::ledger::quota::Policy;
+use crate::ledger::rejection::Malformed;
+use crate::ledger::rejection::Rejection;
+use crate::ledger::resource::NEW_LEDGER_DECIMALS;
+use crate::ledger::resource::Raised;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::scope::Account;
+use crate::ledger::scope::Scope;
+use crate::ledger::state::State;
+use crate::ledger::tree::ChildPolicy;
+
+/// Most obstacles that a refusal names.
+const MOST_NAMED: usize = 32;
+
+pub(in crate::ledger) fn update_resource(cx: Context<'_>, command: &UpdateResource) -> Decided {
+    let (state, name, decimals) = (cx.state, command.resource(), command.decimals());
+    let id = state.resource_id(name).ok_or_else(|| Rejection::UnknownResources(vec![name.clone()]))?;
+    let previous = state.resource(id).decimals;
+    if decimals < previous {
+        let problem = format!("is {decimals}, but {name} has {previous}, and decimals are never lowered");
+        return Err(Rejection::Malformed(Malformed::new("decimals", problem)));
+    }
+    if decimals == previous {
+        return Ok(unchanged("UpdateResource", 0));
+    }
+    let violations = Finer { state, id, decimals }.obstacles();
+    if !violations.is_empty() {
+        return Err(Rejection::PreconditionFailed { reason: "DECIMALS_CONFLICT".into(), violations });
+    }
+    Ok(Decision::plain(Body::ResourceUpdated(Raised { id, name: name.clone(), decimals, previous })))
+}
+
+/// What a new ledger counts more finely than the first release did.
+pub(super) fn of_new_ledger(state: &State) -> Vec<Raised> {
+    let raise = |(name, decimals): (&str, u8)| {
+        let name = Name::parse(name).expect("catalogue names are names");
+        let id = state.resource_id(&name)?;
+        let previous = state.resource(id).decimals;
+        // A client may have been quicker than the upgrade.
+        let is_possible = previous < decimals && Finer { state, id, decimals }.obstacles().is_empty();
+        is_possible.then_some(Raised { id, name, decimals, previous })
+    };
+    NEW_LEDGER_DECIMALS.into_iter().filter_map(raise).collect()
+}
+
+/// A resource with more decimals.
+struct Finer<'a> {
+    state: &'a State,
+    id: ResourceId,
+    decimals: u8,
+}
+
+impl Finer<'_> {
+    fn obstacles(&self) -> Vec<String> {
+        let state = self.state;
+        let templates = state.templates().filter_map(|template| {
+            Some(format!("template {} {}", template.name, self.policy_problem(template.policy(self.id)?)?))
+        });
+        let scopes = || state.trees().flat_map(|root| state.subtree(root.id));
+        // The lines of holds are counted in the accounts of their scopes.
+        let accounts = scopes().filter_map(|scope| {
+            Some(format!("{} {}", scope.path, self.account_problem(scope, scope.account(self.id)?)?))
+        });
+        let obstacles: Vec<_> = templates.chain(accounts).take(MOST_NAMED).collect();
+        if !obstacles.is_empty() {
+            return obstacles;
+        }
+        scopes().filter_map(|scope| self.nesting_problem(scope)).take(MOST_NAMED).collect()
+    }
+
+    fn too_large(&self, amounts: impl IntoIterator<Item = Amount>) -> Option<String> {
+        let amount = amounts.into_iter().find(|amount| amount.with_decimals(self.decimals).is_none())?;
+        Some(format!("has {amount}, which has too many digits at {} decimals: choose fewer", self.decimals))
+    }
+
+    fn account_problem(&self, scope: &Scope, account: &Account) -> Option<String> {
+        let loans = self.state.loans(scope.id, self.id).map(|loan| loan.amount);
+        self.too_large(loans.chain([account.taken()])).or_else(|| {
+            let quota = account.quota.as_ref()?;
+            let scheduled = |plan: &Planned| match plan {
+                Planned::Change { policy, .. } => self.policy_problem(policy),
+                Planned::Override { limit, .. } => self.too_large(quota.policy.effective_of(*limit)),
+            };
+            self.policy_problem(&quota.policy)
+                .or_else(|| quota.schedule().iter().find_map(|item| scheduled(&item.plan)))
+        })
+    }
+
+    fn policy_problem(&self, policy: &Policy) -> Option<String> {
+        let terms = policy.terms();
+        self.too_large([policy.effective(), terms.soft, terms.burst].into_iter().flatten()).or_else(|| {
+            let (burst, (before, after)) = (self.amount(terms.burst?), self.effective(policy)?);
+            (before <= burst && burst < after).then(|| {
+                format!("would have an effective limit of {after}, over its burst of {burst}: raise the burst first")
+            })
+        })
+    }
+
+    fn amount(&self, amount: Amount) -> Amount {
+        amount.with_decimals(self.decimals).expect("its size was checked first")
+    }
+
+    /// The effective limit as it is and as it would be, both at the new decimals.
+    fn effective(&self, policy: &Policy) -> Option<(Amount, Amount)> {
+        let Limit::Amount(hard) = policy.limit else { return None };
+        Some((self.amount(policy.effective()?), policy.effective_of(Limit::Amount(self.amount(hard)))?))
+    }
+
+    /// Whether the nearest limits below a scope fit its own now, and would no longer.
+    fn nesting_problem(&self, scope: &Scope) -> Option<String> {
+        let limit = |scope: &Scope| self.effective(&scope.quota(self.id)?.policy);
+        let (ceiling_before, ceiling) = limit(scope)?;
+        let join: fn(i128, i128) -> i128 = match self.state.rules(scope.id).child_policy {
+            ChildPolicy::Unchecked => return None,
+            ChildPolicy::EachWithinParent => i128::max,
+            ChildPolicy::SumWithinParent => i128::saturating_add,
+        };
+        let below =
+            self.state.subtree_pruned(scope.id, |below| below.id == scope.id || limit(below).is_none());
+        let (before, after) = below
+            .skip(1)
+            .filter_map(limit)
+            .fold((0, 0), |all, (before, after)| (join(all.0, before.units()), join(all.1, after.units())));
+        (before <= ceiling_before.units() && after > ceiling.units()).then(|| {
+            format!(
+                "the limits below {} would exceed its {ceiling}, since less is cut off limit × overcommit: raise its \
+                 limit first",
+                scope.path
+            )
+        })
+    }
+}

@@ -1,0 +1,263 @@
+//! Amounts become plain decimals in the unit of their resource before a command is decoded, so that the log, the
+//! fingerprint and the rules never see a spelling.
+//!
+//! `1e3` needs no state. `3Gi` needs the resource's unit, and a linearizable read to learn it: this node may not have
+//! applied the registration yet. A resource never changes its unit, so a retry is converted in the same way.
+
+use std::collections::BTreeMap;
+
+use crate::codec::command;
+use crate::codec::command::Message;
+use crate::ledger::Malformed;
+use crate::ledger::Rejection;
+use crate::ledger::State;
+use crate::proto::v1;
+use crate::service::Caller;
+use crate::service::Failure;
+use crate::service::Service;
+use crate::values::quantity;
+use crate::values::quantity::Quantity;
+use crate::values::quantity::Target;
+
+/// An amount in a message that is no plain decimal.
+struct Spelled<'a> {
+    text: &'a mut String,
+    /// None for a ratio.
+    resource: Option<&'a str>,
+    field: String,
+}
+
+impl Spelled<'_> {
+    fn malformed(&self, problem: &str) -> Malformed {
+        Malformed::new(&self.field, format!("{:?} {problem}", self.text))
+    }
+}
+
+/// Rewrites the amounts that have no suffix, and says whether any is left for [`Units::convert`].
+pub(in crate::service) fn spell_out(message: &mut Message) -> Result<bool, Malformed> {
+    let mut has_suffixes = false;
+    for spelled in spelled(message) {
+        let quantity = Quantity::parse(spelled.text).map_err(|problem| spelled.malformed(&problem))?;
+        match (quantity.has_suffix(), spelled.resource) {
+            (false, _) => *spelled.text = quantity.number().map_err(|problem| spelled.malformed(&problem))?,
+            (true, Some(_)) => has_suffixes = true,
+            (true, None) => return Err(spelled.malformed("is not a number like 1.5: a ratio has no unit")),
+        }
+    }
+    Ok(has_suffixes)
+}
+
+/// What the commands of one call say of resources, which the state does not show yet.
+#[derive(Default)]
+pub(in crate::service) struct Units {
+    /// Whether they take effect together: then a registration holds for the commands after it, or none is applied.
+    is_atomic: bool,
+    declared: BTreeMap<String, Declared>,
+}
+
+#[derive(Default)]
+struct Declared {
+    unit: Option<String>,
+    decimals: u32,
+    /// Registered with two units.
+    is_contested: bool,
+}
+
+impl Units {
+    pub(in crate::service) fn atomic() -> Self {
+        Self { is_atomic: true, ..Self::default() }
+    }
+
+    /// Takes note of the resources that a command registers or updates.
+    pub(in crate::service) fn note(&mut self, message: &Message) {
+        let registered = match message {
+            Message::RegisterResource(request) => request.resource.as_slice(),
+            Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
+            | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => &plan.resources,
+            Message::UpdateResource(request) => {
+                let declared = self.declared.entry(request.resource.clone()).or_default();
+                declared.decimals = declared.decimals.max(request.decimals);
+                return;
+            }
+            _ => return,
+        };
+        for v1::Resource { name, unit, decimals, .. } in registered {
+            let declared = self.declared.entry(name.clone()).or_default();
+            declared.is_contested |= declared.unit.replace(unit.clone()).is_some_and(|first| first != *unit);
+            declared.decimals = declared.decimals.max(*decimals);
+        }
+    }
+
+    /// Converts what [`spell_out`] has left of the next command.
+    pub(in crate::service) fn convert(
+        &mut self,
+        state: &State,
+        message: &mut Message,
+    ) -> Result<(), Failure> {
+        self.note(message);
+        for spelled in spelled(message) {
+            let Some(resource) = spelled.resource else { continue };
+            let target = self.target(state, resource, &spelled)?;
+            let plain = Quantity::parse(spelled.text).and_then(|quantity| quantity.convert(target));
+            *spelled.text = plain.map_err(|problem| spelled.malformed(&problem))?;
+        }
+        Ok(())
+    }
+
+    fn target<'a>(
+        &'a self,
+        state: &'a State,
+        resource: &'a str,
+        spelled: &Spelled<'_>,
+    ) -> Result<Target<'a>, Failure> {
+        let problem =
+            |error: Malformed| spelled.malformed(&format!("is of a resource whose name {}", error.problem));
+        let name = command::name("resource", resource).map_err(problem)?;
+        let live = state.resource_id(&name).map(|id| state.resource(id));
+        let declared = self.declared.get(resource);
+        let decimals = declared.map_or(0, |declared| declared.decimals);
+        if let Some(Declared { unit: Some(unit), is_contested, .. }) = declared {
+            if !self.is_atomic && (*is_contested || live.is_some_and(|live| live.unit != *unit)) {
+                let problem = format!("is ambiguous: this call registers {resource} anew with another unit");
+                return Err(spelled.malformed(&problem).into());
+            }
+            let decimals = decimals.max(live.map_or(0, |live| live.decimals.into()));
+            return Ok(Target { resource, unit, decimals });
+        }
+        // A deleted one too: the retry of a command that was decided before must get its first outcome.
+        match live.or_else(|| state.resources().iter().rfind(|known| known.name == name)) {
+            Some(known) => {
+                Ok(Target { resource, unit: &known.unit, decimals: decimals.max(known.decimals.into()) })
+            }
+            None => Err(Failure::not_found(Rejection::UnknownResources(vec![name]), state.revision())),
+        }
+    }
+}
+
+impl Service {
+    /// Converts the amounts of a command on its own.
+    pub(in crate::service) async fn convert(
+        &self,
+        caller: &Caller,
+        message: &mut Message,
+    ) -> Result<(), Failure> {
+        if !spell_out(message)? {
+            return Ok(());
+        }
+        // Boxed: it would make the future of every command large.
+        let state = Box::pin(self.view(caller, None)).await?;
+        Units::atomic().convert(&state, message)
+    }
+
+    /// Converts the amounts of an atomic batch.
+    pub(in crate::service) async fn convert_all(
+        &self,
+        caller: &Caller,
+        commands: &mut [v1::BatchCommand],
+    ) -> Result<(), Failure> {
+        let mut has_suffixes = false;
+        for (index, message) in messages(commands) {
+            has_suffixes |= spell_out(message).map_err(|error| of_part(index, message, error.into()))?;
+        }
+        if !has_suffixes {
+            return Ok(());
+        }
+        let state = self.view(caller, None).await?;
+        let mut units = Units::atomic();
+        messages(commands).try_for_each(|(index, message)| {
+            units.convert(&state, message).map_err(|failure| of_part(index, message, failure))
+        })
+    }
+}
+
+fn messages(commands: &mut [v1::BatchCommand]) -> impl Iterator<Item = (u32, &mut Message)> {
+    (0..).zip(commands).filter_map(|(index, command)| Some((index, command.command.as_mut()?)))
+}
+
+/// As the codec and the ledger report a failed part of an atomic batch.
+fn of_part(index: u32, message: &Message, failure: Failure) -> Failure {
+    let field = command::field(message);
+    match failure {
+        Failure::Malformed(error) => command::within(&format!("commands[{index}].{field}"), error).into(),
+        Failure::Rejected { rejection, revision, .. } => {
+            Failure::not_found(Rejection::PartFailed { index, command: field.into(), rejection }, revision)
+        }
+        failure => failure,
+    }
+}
+
+/// The amounts of a message that are no plain decimals; usually none, and then nothing is allocated.
+fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
+    let mut found = Found(Vec::new());
+    match message {
+        Message::Reserve(request) => {
+            for (at, v1::Line { resource, amount, minimum, .. }) in request.lines.iter_mut().enumerate() {
+                found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
+                found.amount(minimum, Some(resource), || format!("lines[{at}].minimum"));
+            }
+        }
+        Message::Commit(v1::CommitRequest { lines, .. })
+        | Message::Release(v1::ReleaseRequest { lines, .. })
+        | Message::Resize(v1::ResizeRequest { lines, .. }) => {
+            for (at, v1::HoldAmount { resource, amount, .. }) in lines.iter_mut().enumerate() {
+                found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
+            }
+        }
+        Message::SetQuota(request) => {
+            let v1::SetQuotaRequest { resource, policy, .. } = &mut **request;
+            found.policy(policy, resource, String::new);
+        }
+        Message::AdjustQuota(v1::AdjustQuotaRequest { resource, delta, .. }) => {
+            found.amount(delta, Some(resource), || "delta".to_owned());
+        }
+        Message::OverrideQuota(v1::OverrideQuotaRequest { resource, limit, .. }) => {
+            found.limit(limit, resource, String::new);
+        }
+        Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. }) => {
+            found.amount(amount, Some(resource), || "amount".to_owned());
+        }
+        Message::PutTemplate(request) => found.quotas(&mut request.quotas, String::new),
+        Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
+        | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
+            for (at, template) in plan.templates.iter_mut().enumerate() {
+                found.quotas(&mut template.quotas, || format!("plan.templates[{at}]."));
+            }
+            for (at, scope) in plan.scopes.iter_mut().enumerate() {
+                found.quotas(&mut scope.quotas, || format!("plan.scopes[{at}]."));
+            }
+        }
+        _ => {}
+    }
+    found.0
+}
+
+struct Found<'a>(Vec<Spelled<'a>>);
+
+impl<'a> Found<'a> {
+    fn amount(&mut self, text: &'a mut String, resource: Option<&'a str>, field: impl Fn() -> String) {
+        // The codec says what is wrong with one that is missing or too long to be shown.
+        if (1..=quantity::MAX_TEXT).contains(&text.len()) && !quantity::is_plain(text) {
+            self.0.push(Spelled { text, resource, field: field() });
+        }
+    }
+
+    fn limit(&mut self, limit: &'a mut Option<v1::Limit>, resource: &'a str, prefix: impl Fn() -> String) {
+        if let Some(v1::Limit { limit: Some(v1::limit::Limit::Amount(amount)) }) = limit {
+            self.amount(amount, Some(resource), || format!("{}limit.amount", prefix()));
+        }
+    }
+
+    fn policy(&mut self, policy: &'a mut Option<v1::Policy>, resource: &'a str, prefix: impl Fn() -> String) {
+        let Some(v1::Policy { limit, soft, burst, overcommit, .. }) = policy else { return };
+        self.limit(limit, resource, || format!("{}policy.", prefix()));
+        self.amount(soft, Some(resource), || format!("{}policy.soft", prefix()));
+        self.amount(burst, Some(resource), || format!("{}policy.burst", prefix()));
+        self.amount(overcommit, None, || format!("{}policy.overcommit", prefix()));
+    }
+
+    fn quotas(&mut self, quotas: &'a mut [v1::ResourcePolicy], prefix: impl Fn() -> String) {
+        for (at, v1::ResourcePolicy { resource, policy }) in quotas.iter_mut().enumerate() {
+            self.policy(policy, resource, || format!("{}quotas[{at}].", prefix()));
+        }
+    }
+}
