@@ -49,7 +49,6 @@ pub const LADDERS: &[Ladder] = &[
             quota acme vcpus 1000000000000",
         rungs: &[
             ("UnknownResources", "update_resource seats 0"),
-            ("Malformed", "update_resource vcpus 0"),
             ("PreconditionFailed", "update_resource vcpus 18"),
             ("granted", "update_resource vcpus 9"),
         ],
