@@ -15,7 +15,7 @@ readonly REQUIREMENTS=$QUORATE_ROOT/scripts/tools-requirements.txt
 install_python() {
     local venv=$PREFIX/venv
     if ! cmp -s "$REQUIREMENTS" "$venv/installed" || [[ ! -x $venv/bin/python ]]; then
-        echo "Installing for the tests: grpcio and ruff"
+        echo "Installing for the tests: grpcio, PyYAML and ruff"
         python3 -m venv --clear "$venv" || die "the tests need Python 3 with venv (Debian: python3-venv)"
         "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: \
             --requirement "$REQUIREMENTS" || die "pip could not install $REQUIREMENTS"

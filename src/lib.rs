@@ -68,4 +68,6 @@ pub mod store;
 #[cfg(feature = "server")]
 pub mod telemetry;
 #[cfg(feature = "server")]
+mod text_file;
+#[cfg(feature = "server")]
 mod values;

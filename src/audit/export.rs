@@ -23,6 +23,7 @@ use crate::proof::merkle;
 use crate::proof::merkle::Hash;
 use crate::proto::v1;
 use crate::proto::v1::export_record::Record;
+use crate::text_file::Decoder;
 
 /// A chunk has so many bytes, or one record more.
 const CHUNK: usize = 1 << 20;
@@ -131,11 +132,15 @@ impl Chunk {
         let mut records = Vec::with_capacity(self.ends.len());
         let mut begin = 0;
         for (number, &end) in (self.first..).zip(&self.ends) {
-            match parse(self.form, number, &self.bytes[begin..end]) {
+            let bytes = &self.bytes[begin..end];
+            begin = end;
+            if self.form == Form::Json && bytes.trim_ascii().is_empty() {
+                continue;
+            }
+            match parse(self.form, number, bytes) {
                 Ok(parsed) => records.push(parsed),
                 Err(problem) => return (records, Some(problem)),
             }
-            begin = end;
         }
         (records, None)
     }
@@ -193,25 +198,38 @@ fn exported(bytes: Vec<u8>, claimed: Vec<u8>) -> Result<Parsed, Corrupt> {
 }
 
 /// Cuts a file into chunks. Its form is seen by how it begins.
-struct Chunks<R> {
-    reader: R,
+struct Chunks<'a> {
+    reader: Box<dyn BufRead + 'a>,
     form: Form,
     next: u64,
 }
 
-impl<R: BufRead> Chunks<R> {
-    fn new(mut reader: R) -> Result<Self, AuditError> {
-        let problem = |error: io::Error| unreadable(Form::Json, 1, error);
-        let start = reader.fill_buf().map_err(problem)?;
-        if start.first() == Some(&b'{') {
-            return Ok(Self { reader, form: Form::Json, next: 1 });
+impl<'a> Chunks<'a> {
+    fn new(mut reader: impl BufRead + 'a) -> Result<Self, AuditError> {
+        let mut start = Vec::new();
+        let read = reader.by_ref().take(MAGIC.len() as u64).read_to_end(&mut start);
+        read.map_err(|error| unreadable(Form::Json, 1, error))?;
+        if start == MAGIC {
+            return Ok(Self { reader: Box::new(reader), form: Form::Protobuf, next: 1 });
         }
-        let mut magic = Vec::new();
-        reader.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic).map_err(problem)?;
-        if magic != MAGIC {
-            return Err(unreadable(Form::Json, 1, "this is no export of events: it begins like none"));
+        let text = Decoder::new(io::Cursor::new(start).chain(reader));
+        let mut text = text.map_err(|error| unreadable(Form::Json, 1, error))?;
+        let mut next = 1;
+        loop {
+            match text.fill_buf().map_err(|error| unreadable(Form::Json, next, error))?.first() {
+                Some(b'{') => return Ok(Self { reader: Box::new(text), form: Form::Json, next }),
+                Some(b'\n') => next += 1,
+                Some(b' ' | b'\t') => {}
+                _ => {
+                    return Err(unreadable(
+                        Form::Json,
+                        next,
+                        "this is no export of events: it begins like none",
+                    ));
+                }
+            }
+            text.consume(1);
         }
-        Ok(Self { reader, form: Form::Protobuf, next: 1 })
     }
 
     /// The next chunk; nothing at the end. What cannot be read is the end, too, and why.
@@ -221,15 +239,16 @@ impl<R: BufRead> Chunks<R> {
         let mut problem = None;
         while chunk.bytes.len() + chunk.ends.len() * OVERHEAD < CHUNK {
             let read = match self.form {
-                Form::Json => self.line(&mut chunk.bytes),
-                Form::Protobuf => self.message(&mut chunk.bytes),
+                Form::Json => self.object(&mut chunk.bytes),
+                Form::Protobuf => self.message(&mut chunk.bytes).map(usize::from),
             };
             match read {
-                Ok(true) => {
-                    self.next += 1;
-                    chunk.ends.push(chunk.bytes.len());
+                Ok(0) => break,
+                // The further lines of an indented record count as blank ones.
+                Ok(lines) => {
+                    self.next += lines as u64;
+                    chunk.ends.extend(std::iter::repeat_n(chunk.bytes.len(), lines));
                 }
-                Ok(false) => break,
                 Err(error) => {
                     problem = Some(unreadable(self.form, self.next, error));
                     break;
@@ -237,6 +256,22 @@ impl<R: BufRead> Chunks<R> {
             }
         }
         ((!chunk.ends.is_empty()).then_some(chunk), problem)
+    }
+
+    /// Adds the next line to `bytes`, or all lines of a record that `jq` has indented. Returns how many.
+    fn object(&mut self, bytes: &mut Vec<u8>) -> io::Result<usize> {
+        let start = bytes.len();
+        let mut lines = usize::from(self.line(bytes)?);
+        let mut is_open = bytes[start..] == *b"{\n";
+        while is_open {
+            if bytes.len() - start + lines * OVERHEAD > LONGEST {
+                return Err(io::Error::other(format!("it is longer than {LONGEST} bytes")));
+            }
+            let line = bytes.len();
+            is_open = self.line(bytes)? && bytes[line] != b'}';
+            lines += 1;
+        }
+        Ok(lines)
     }
 
     /// Adds the next line to `bytes`, if there is one.

@@ -44,12 +44,16 @@ use crate::proof::signed_note::Checkpoint;
 use crate::proof::signed_note::NoteError;
 use crate::proof::signed_note::NoteVerifier;
 use crate::proof::signed_note::SignedNote;
+use crate::text_file;
 
 /// So many pages of an export are put into words while others come.
 const PAGES_UNDER_WAY: usize = 2;
 
 /// How much of an export is read at a time.
 const READ_BYTES: usize = 1 << 20;
+
+/// Far more than a checkpoint with all its signatures.
+const CHECKPOINT_MIB: usize = 1;
 
 const EXPORT_HELP: &str = "\
 The export has all events from --from on, a signed checkpoint, and what connects the two, so that
@@ -382,7 +386,10 @@ impl VerifyArgs {
     pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
         let older = self.checkpoint.iter().map(|path| {
             let bad = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
-            let text = std::fs::read_to_string(path).map_err(|error| bad(error.to_string()))?;
+            let text =
+                File::open(path).and_then(|file| text_file::read(BufReader::new(file), CHECKPOINT_MIB));
+            // Blank lines around a note are not signed.
+            let text = format!("{}\n", text.map_err(|error| bad(error.to_string()))?.trim());
             text.parse::<SignedNote>().map_err(|error| bad(error.to_string()))
         });
         let older = older.collect::<Result<Vec<_>, _>>()?;

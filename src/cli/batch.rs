@@ -13,6 +13,7 @@ use uuid::Uuid;
 use super::Context;
 use super::Failure;
 use super::document;
+use super::document::Commands;
 use super::failure::rejected_code;
 use super::failure::worst;
 use super::output::name_warnings;
@@ -35,9 +36,6 @@ const CHUNK: usize = 1_000;
 /// How many bytes they may take together; servers take 4 MiB unless they are told otherwise.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// How many bytes one of them may take on any server.
-const COMMAND_BYTES: usize = 4 << 20;
-
 /// What the server says of a command that was not carried out because another was not.
 const NOT_APPLIED: &str = "NOT_APPLIED";
 
@@ -46,7 +44,7 @@ const UNTRIED: [&str; 3] = ["OVERLOADED", "NOT_TRIED", "DISK_NEARLY_FULL"];
 
 const HELP: &str = "\
 Each line of the file is one command as JSON, as in the message BatchCommand of
-proto/quorate/v1/command.proto; empty lines are skipped:
+proto/quorate/v1/command.proto. Indented objects, a JSON array and a YAML list are read too:
 
   {\"reserve\": {\"lines\": [{\"scope\": \"acme/ml\", \"resource\": \"vcpus\", \"amount\": 16}]}}
   {\"release\": {\"hold_id\": 17}}
@@ -105,8 +103,13 @@ impl BatchArgs {
     }
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let named = |problem| Failure::Usage(format!("{}, {problem}", self.file.display()));
-        let Lines { mut commands, numbers } = lines(&document::text_of(&self.file)?).map_err(named)?;
+        let file = document::name_of(&self.file);
+        let named = |problem| Failure::Usage(format!("{file}, {problem}"));
+        let Commands { mut commands, numbers } = Commands::read(&self.file)?;
+        let located = |error: ClientError| {
+            Failure::from(error)
+                .located(|rejection| Some(format!("{file}, line {}", line_of(rejection, &numbers)?)))
+        };
         let mut shown = Shown::default();
         if self.atomic {
             let message = v1::BatchRequest {
@@ -115,8 +118,9 @@ impl BatchArgs {
                 validate_only: self.preview.preview,
                 ..Default::default()
             };
-            let response = context.send(message, Client::batch).await?;
+            let response = context.send(message, Client::batch).await.map_err(located)?;
             show(context, 0, &commands, &response.results, &mut shown)?;
+            note_malformed(context, &file, &numbers, &response.results);
             self.preview.note(context, &response)?;
         } else {
             // Numbered over all chunks, so that a repeat of the file is a repeat of each command.
@@ -129,6 +133,7 @@ impl BatchArgs {
                 match context.client.batch(context.request_id, message).await {
                     Ok(response) => {
                         show(context, sent, chunk, &response.results, &mut shown)?;
+                        note_malformed(context, &file, &numbers[sent..], &response.results);
                         sent += chunk.len();
                         // What comes later may be decided by what is not known yet, or not done.
                         if shown.unknown > 0 || shown.untried > 0 {
@@ -156,7 +161,7 @@ impl BatchArgs {
                         let request_id = Some(context.request_id);
                         return Err(ClientError::Unknown { request_id, last }.into());
                     }
-                    Err(error) => return Err(error.into()),
+                    Err(error) => return Err(located(error)),
                 }
             }
         }
@@ -221,31 +226,25 @@ impl Shown {
     }
 }
 
-/// The commands of a file, and in which line each is.
-#[derive(Debug, Default)]
-struct Lines {
-    commands: Vec<v1::BatchCommand>,
-    numbers: Vec<usize>,
+/// The line of the command that a refusal of a whole batch is about.
+fn line_of(rejection: &v1::Rejection, numbers: &[u32]) -> Option<u32> {
+    let index = match rejection.reason.as_ref()? {
+        Reason::Malformed(malformed) => {
+            malformed.field.strip_prefix("commands[")?.split(']').next()?.parse().ok()?
+        }
+        Reason::PartFailed(part) => part.index as usize,
+        _ => return None,
+    };
+    numbers.get(index).copied()
 }
 
-fn lines(text: &str) -> Result<Lines, String> {
-    let mut lines = Lines::default();
-    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
-        let command: v1::BatchCommand =
-            document::parse_json(line).map_err(|problem| format!("line {number}: {problem}"))?;
-        if command.command.is_none() {
-            return Err(format!("line {number}: there is no command in it"));
+/// Names on standard error the line of each command that the server found malformed.
+fn note_malformed(context: &Context<'_>, file: &str, numbers: &[u32], results: &[v1::BatchResult]) {
+    for (line, result) in numbers.iter().zip(results) {
+        if result.code == Code::InvalidArgument as i32 {
+            context.output.note(&one_line(&format!("{file}, line {line}: {}", result.message)));
         }
-        let bytes = command.encoded_len();
-        if bytes > COMMAND_BYTES {
-            return Err(format!(
-                "line {number}: the command takes {bytes} bytes, and at most {COMMAND_BYTES} are possible"
-            ));
-        }
-        lines.commands.push(command);
-        lines.numbers.push(number);
     }
-    if lines.commands.is_empty() { Err("line 1: there are no commands".to_owned()) } else { Ok(lines) }
 }
 
 fn show(
@@ -326,7 +325,12 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::document::COMMAND_BYTES;
     use crate::describe::tests::denied;
+
+    fn lines(text: &str) -> Result<Commands, String> {
+        Commands::parse(text)
+    }
 
     fn failed(code: Code, reason: &str) -> v1::BatchResult {
         v1::BatchResult { code: code as i32, reason: reason.into(), ..Default::default() }
@@ -336,7 +340,7 @@ mod tests {
     fn each_line_is_a_command() {
         let text =
             "{\"release\": {\"hold_id\": 17}}\n\n{\"tag\": 9, \"renew\": {\"hold_id\": 3, \"ttl_ms\": 5}}\n";
-        let Lines { commands, numbers } = lines(text).expect("two commands");
+        let Commands { commands, numbers } = lines(text).expect("two commands");
         assert_eq!(numbers, [1, 3]);
         assert_eq!(commands[1].tag, 9);
     }

@@ -50,12 +50,26 @@ pub(super) enum Failure {
     /// Nothing could be measured.
     #[error(transparent)]
     Bench(#[from] BenchError),
+    /// A refusal of something that stands in a file, at `FILE:LINE`.
+    #[error("{place}: {failure}")]
+    Located { place: String, failure: Box<Self> },
     /// The answer was shown, and it says itself what is wrong.
     #[error("exit code {0}")]
     Answered(u8),
 }
 
 impl Failure {
+    /// Adds to a rejection the place that `find` knows for it.
+    pub(super) fn located(self, find: impl FnOnce(&v1::Rejection) -> Option<String>) -> Self {
+        let Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) = &self else {
+            return self;
+        };
+        match find(rejection) {
+            Some(place) => Self::Located { place, failure: Box::new(self) },
+            None => self,
+        }
+    }
+
     pub(super) fn exit_code(&self) -> u8 {
         match self {
             Self::Client(ClientError::Rejected { status, rejection }) => {
@@ -67,6 +81,7 @@ impl Failure {
             }
             Self::Answered(code) => *code,
             Self::Interrupted { cause, .. } => cause.exit_code(),
+            Self::Located { failure, .. } => failure.exit_code(),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => USAGE,
         }
     }
@@ -81,6 +96,9 @@ impl Failure {
                  repeat the command to apply the rest\n",
                 cause.explain(invocation, now_ms)
             ),
+            Self::Located { place, failure } => {
+                failure.explain(invocation, now_ms).replacen(": ", &format!(": {}: ", one_line(place)), 1)
+            }
             Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
                 explain(rejection, now_ms)
             }
@@ -141,6 +159,11 @@ impl Failure {
             });
             return Some(whole.to_string());
         }
+        if let Self::Located { place, failure } = self {
+            let mut json: serde_json::Value = serde_json::from_str(&failure.json()?).ok()?;
+            json["error"]["location"] = json!(place);
+            return Some(json.to_string());
+        }
         let mut error = json!({ "code": self.code(), "message": self.to_string(), "rejection": null });
         match self {
             Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
@@ -171,6 +194,7 @@ impl Failure {
             Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
             Self::Untried { .. } => "NOT_TRIED",
             Self::Interrupted { cause, .. } => cause.code(),
+            Self::Located { failure, .. } => failure.code(),
             Self::Output(_)
             | Self::Bench(_)
             | Self::Backup(BackupError::Store(_) | BackupError::Failed(_))

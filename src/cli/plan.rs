@@ -8,7 +8,8 @@ use super::Context;
 use super::Failure;
 use super::arguments;
 use super::document;
-use super::document::DocumentArgs;
+use super::document::LoadedPlan;
+use super::document::PlanFiles;
 use super::failure::DIFFERS;
 use super::output::name_warnings;
 use super::output::replayed;
@@ -49,7 +50,7 @@ interruption, repeat the command: it applies what is left.";
 #[command(after_help = PLAN_HELP)]
 pub struct ApplyArgs {
     #[command(flatten)]
-    document: DocumentArgs,
+    files: PlanFiles,
     /// Also delete the scopes and quotas that the plan does not name, at and below its topmost scopes
     #[arg(long)]
     prune: bool,
@@ -67,7 +68,7 @@ Exit codes: 0 no difference, 5 there is one; 3 and 4 when applying it would be r
 #[command(after_help = DIFF_HELP)]
 pub struct DiffArgs {
     #[command(flatten)]
-    document: DocumentArgs,
+    files: PlanFiles,
     /// Also show what `apply --prune` would delete
     #[arg(long)]
     prune: bool,
@@ -100,8 +101,9 @@ pub struct ExportArgs {
 
 impl ApplyArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let plan: v1::Plan = self.document.read()?;
-        let response = Box::pin(apply(context, plan, self.prune)).await?;
+        let LoadedPlan { plan, places } = Box::pin(self.files.load(&context.client)).await?;
+        let response =
+            Box::pin(apply(context, plan, self.prune)).await.map_err(|error| places.locate(error))?;
         context.output.show(&response, |response| {
             let v1::ApplyPlanResponse { changed, revision, replayed: again, parts, .. } = response;
             let what = match (changed, parts) {
@@ -140,8 +142,10 @@ async fn apply(
 
 impl DiffArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let plan: v1::Plan = self.document.read()?;
-        let response = Box::pin(context.client.diff_plan(&plan, self.prune)).await?;
+        let LoadedPlan { plan, places } = Box::pin(self.files.load(&context.client)).await?;
+        let response = Box::pin(context.client.diff_plan(&plan, self.prune))
+            .await
+            .map_err(|error| places.locate(error))?;
         let differs = response.changed > 0;
         if context.output.is_json() {
             rollout::write_json(context.output, response)?;

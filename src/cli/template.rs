@@ -134,17 +134,18 @@ impl TemplateCommand {
 
 impl PutArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let template: v1::PlannedTemplate = self.document.read()?;
+        let (template, source) = self.document.read::<v1::PlannedTemplate>()?;
         let name = template.name.clone();
         let message = v1::PutTemplateRequest {
             name: template.name,
             description: template.description,
-            quotas: template.quotas,
+            quotas: template.quotas.clone(),
             if_version: self.if_version.or(template.if_version),
             validate_only: self.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.send(message, Client::put_template).await?;
+        let response = context.send(message, Client::put_template).await;
+        let response = response.map_err(|error| source.locate(&template.quotas, error))?;
         let unchanged = was_unchanged(context, self.preview, response.revision).await;
         context.output.show(&response, |response| {
             let done = format!("put: template {name}, now version {},", response.version);

@@ -7,6 +7,7 @@
 pub(crate) mod backup;
 mod check;
 mod dev;
+mod source;
 
 use std::fmt;
 use std::path::Path;
@@ -274,10 +275,9 @@ pub fn load(args: &StartArgs) -> Result<Config, ConfigError> {
 /// As [`load`], with the optional sections.
 pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
     let path = &args.config;
-    let text =
-        std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
+    let text = source::read(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
     let mut file: File = toml::from_str(&text)
-        .map_err(|error| ConfigError::Parse { path: path.clone(), problem: error.to_string() })?;
+        .map_err(|error| ConfigError::Parse { path: path.clone(), problem: source::explain(&error) })?;
     let backup = file.backup.take();
     let config = file.overridden(args);
 
@@ -286,8 +286,13 @@ pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
     if problems.is_empty() {
         return Ok(Settings { node: config, backup });
     }
-    let located =
-        |(key, problem): (String, String)| Problem { origin: origin(args, path, &key), key, problem };
+    let located = |(key, mut problem): (String, String)| {
+        let origin = origin(args, path, &key);
+        if let Some(line) = source::line(&text, &key).filter(|_| !origin.starts_with("--")) {
+            problem = format!("{problem} (line {line})");
+        }
+        Problem { origin, key, problem }
+    };
     Err(ConfigError::Invalid(problems.into_iter().map(located).collect()))
 }
 

@@ -332,3 +332,15 @@ fn a_misspelt_log_level_is_refused_instead_of_silencing_the_log() {
     let directives = VALID.replace("\"info\"", "\"info,quorate::raft=debug\"");
     assert!(load_text(&directives, StartArgs::default()).is_ok());
 }
+
+#[test]
+fn a_file_from_windows_is_read_and_problems_name_their_line() {
+    let windows = format!("\u{feff}{}", VALID.replace('\n', "\r\n"));
+    let directory = tempfile::tempdir().expect("make a temporary directory");
+    let config = directory.path().join("node.toml");
+    let bytes: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(&config, bytes).expect("write the configuration");
+    assert_eq!(load(&StartArgs { config, ..StartArgs::default() }).expect("it is valid").cluster, "local");
+    assert_tells(&message("heartbeat_ms", "hartbeat_ms"), &["line 23", "did you mean `heartbeat_ms`?"]);
+    assert_tells(&message("127.0.0.1:7202", "nowhere"), &["members[1].peer_address", "(line 20)"]);
+}

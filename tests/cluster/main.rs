@@ -25,6 +25,7 @@ mod deadlines;
 mod dev;
 mod discovery;
 mod disks;
+mod files;
 mod forwarder;
 // Shared with tests/chaos, which uses more of them.
 #[allow(dead_code)]

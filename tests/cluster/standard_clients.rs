@@ -14,7 +14,7 @@ use crate::harness::Settings;
 use crate::harness::eventually;
 
 /// Runs a program that `scripts/tools.sh` has installed. Returns whether it succeeded, and all that it said.
-async fn tool(name: &str, arguments: &[String]) -> (bool, String) {
+pub async fn tool(name: &str, arguments: &[String]) -> (bool, String) {
     let beside = || Path::new(env!("CARGO_TARGET_TMPDIR")).join("../tools/bin");
     let program = std::env::var_os("QUORATE_TOOLS").map_or_else(beside, PathBuf::from).join(name);
     assert!(

@@ -8,40 +8,69 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `shape` | where a document has groups, lists, text or nothing |
-//! | `read` | a message from a document |
-//! | `write` | a document from a message |
+//! | `syntax`, `json_syntax` | text to events with positions |
+//! | `tree` | events to trees: aliases, merge keys |
+//! | `limits` | size, nesting and alias expansion |
+//! | `read` | trees to messages |
 //! | `words` | what people write for something that is longer in the protocol |
-//!
-//! Knows nothing of what a document says.
+//! | `problem`, `source_map` | where something is wrong; the line of every field |
+//! | `merge` | one plan from several documents; the place of what the server refuses |
+//! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
+//! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
+//! | `commands` | batch files |
+//! | `write`, `emit` | a plan as JSON and YAML |
 
+mod commands;
+mod emit;
+#[cfg(test)]
+mod format_tests;
+mod json_syntax;
+mod ledger_view;
+mod limits;
+mod manifest;
+mod merge;
+mod plan_files;
+mod problem;
 mod read;
-mod shape;
+mod source_map;
+mod syntax;
+mod table;
 #[cfg(test)]
 pub(super) mod tests;
+mod tree;
 mod words;
 mod write;
 
 use std::fmt::Display;
+use std::fs::File;
 use std::io;
-use std::io::Read;
+use std::io::BufRead;
+use std::io::BufReader;
 use std::path::Path;
 use std::path::PathBuf;
 
 use clap::Args;
-use serde::Deserializer;
-use serde::Serialize as _;
-use serde::de::DeserializeSeed as _;
+use prost_reflect::MessageDescriptor;
 
-use self::read::Plain;
-use self::read::Reader;
-use self::shape::Shape;
-use self::write::Written;
+#[cfg(test)]
+pub(super) use self::commands::COMMAND_BYTES;
+pub(super) use self::commands::Commands;
+pub(super) use self::plan_files::LoadedPlan;
+pub(super) use self::plan_files::PlanFiles;
+use self::problem::Problem;
+use self::read::Encoder;
+use self::source_map::SourceMap;
+use self::tree::Documents;
+pub(super) use self::write::json;
+pub(super) use self::write::yaml;
 use super::Failure;
 use super::output::Described;
 use super::output::descriptor;
-use super::output::dynamic;
 use crate::client::v1;
+use crate::client::v1::rejection::Reason;
+use crate::codec::fields::Writer;
+use crate::text_file;
+use crate::text_file::Decoder;
 
 #[derive(Debug, Args)]
 pub(super) struct DocumentArgs {
@@ -50,28 +79,71 @@ pub(super) struct DocumentArgs {
     file: PathBuf,
 }
 
+/// Where the fields of a message stand in its file.
+#[derive(Debug)]
+pub(super) struct Source {
+    message: MessageDescriptor,
+    map: SourceMap,
+}
+
 impl DocumentArgs {
     /// Reads and understands the document.
-    pub(super) fn read<M: Described>(&self) -> Result<M, Failure> {
-        let text = text_of(&self.file)?;
-        parse(&text).map_err(|problem| Failure::Usage(format!("{}: {problem}", self.file.display())))
+    pub(super) fn read<M: Described>(&self) -> Result<(M, Source), Failure> {
+        let (name, message) = (name_of(&self.file), descriptor::<M>()?);
+        let text = text_file::utf8(bytes_of(&self.file)?).map_err(|error| unreadable(&self.file, &error))?;
+        let Encoder { bytes, map, .. } =
+            encode(&name, &text, &message).map_err(|problem| problem.in_file(&name))?;
+        Ok((M::decode(bytes.as_slice()).map_err(io::Error::other)?, Source { message, map }))
     }
 }
 
-/// The text of a file, or of standard input for `-`.
-pub(super) fn text_of(file: &Path) -> Result<String, Failure> {
-    let read = if file == Path::new("-") {
-        let mut text = String::new();
-        io::stdin().read_to_string(&mut text).map(|_| text)
+impl Source {
+    /// Adds to a refusal of the message, or of a request with the same fields, the place that it is about.
+    pub(super) fn locate(&self, quotas: &[v1::ResourcePolicy], failure: impl Into<Failure>) -> Failure {
+        failure.into().located(|rejection| {
+            let field = match rejection.reason.as_ref()? {
+                Reason::Malformed(malformed) => malformed.field.clone(),
+                Reason::UnknownResources(unknown) => {
+                    let index =
+                        quotas.iter().position(|quota| unknown.resources.contains(&quota.resource))?;
+                    format!("quotas[{index}].resource")
+                }
+                _ => return None,
+            };
+            self.map.follow(None, &self.message, &field).map(|mark| self.map.place(mark))
+        })
+    }
+}
+
+/// What messages call a file.
+pub(super) fn name_of(file: &Path) -> String {
+    if file == Path::new("-") { "<stdin>".to_owned() } else { file.display().to_string() }
+}
+
+/// A file, or standard input for `-`.
+fn open(file: &Path) -> io::Result<Box<dyn BufRead>> {
+    Ok(if file == Path::new("-") {
+        Box::new(io::stdin().lock())
     } else {
-        std::fs::read_to_string(file)
-    };
-    read.map_err(|error| Failure::Usage(format!("{} cannot be read: {error}", file.display())))
+        Box::new(BufReader::with_capacity(64 << 10, File::open(file)?))
+    })
+}
+
+fn bytes_of(file: &Path) -> Result<Vec<u8>, Failure> {
+    let bytes =
+        open(file).and_then(Decoder::new).and_then(|text| text_file::read_bytes(text, limits::FILE_MIB));
+    bytes.map_err(|error| unreadable(file, &error))
+}
+
+fn unreadable(file: &Path, error: &io::Error) -> Failure {
+    Failure::Usage(format!("{} cannot be read: {error}", name_of(file)))
 }
 
 /// A plan from a document, as `quorate apply` reads it.
 pub fn plan_from_document(text: &str) -> Result<v1::Plan, String> {
-    parse(text)
+    let message = descriptor::<v1::Plan>().map_err(in_words)?;
+    let encoder = encode("", text.trim_start_matches('\u{feff}'), &message).map_err(in_words)?;
+    merge::merge(encoder).map(|(plan, _)| plan).map_err(|(_, problem)| problem.to_string())
 }
 
 /// A plan as a document, as `quorate export` writes it.
@@ -84,44 +156,33 @@ pub fn command_from_json(text: &str) -> Result<v1::BatchCommand, String> {
     parse_json(text)
 }
 
-/// A message from YAML, of which JSON is a part.
-fn parse<M: Described>(text: &str) -> Result<M, String> {
-    let shape: Shape = yaml_serde::from_str(text).map_err(in_words)?;
-    message(&shape, Plain::ToTheLetter, yaml_serde::Deserializer::from_str(text))
+/// All documents of a text, as one message.
+fn encode(file: &str, text: &str, message: &MessageDescriptor) -> Result<Encoder, Problem> {
+    let (mut documents, mut encoder) = (Documents::new(syntax::any(text), text.len()), Encoder::default());
+    encoder.map.enter_file(file);
+    while documents.next_document()?.is_some() {
+        if !documents.enter_mapping()? {
+            return Err(read::expected(&format!("the fields of {}", message.name()), &documents.value()?));
+        }
+        let first = documents.next_key()?;
+        encoder.document(&mut documents, message, first)?;
+    }
+    if encoder.documents == 0 { Err(read::nothing_in_it()) } else { Ok(encoder) }
 }
 
 /// A message from one JSON value.
-pub(super) fn parse_json<M: Described>(text: &str) -> Result<M, String> {
-    let shape: Shape = serde_json::from_str(text).map_err(in_words)?;
-    message(&shape, Plain::AsNumber, &mut serde_json::Deserializer::from_str(text))
-}
-
-fn message<'de, M: Described, D: Deserializer<'de>>(
-    shape: &Shape,
-    plain: Plain,
-    deserializer: D,
-) -> Result<M, String> {
-    if *shape == Shape::Nothing {
-        return Err("there is nothing in it".to_owned());
-    }
-    let descriptor = descriptor::<M>().map_err(in_words)?;
-    let dynamic = Reader::new(&descriptor, shape, plain).deserialize(deserializer).map_err(in_words)?;
-    dynamic.transcode_to().map_err(in_words)
+fn parse_json<M: Described>(text: &str) -> Result<M, String> {
+    let message = descriptor::<M>().map_err(in_words)?;
+    let (mut documents, mut bytes) = (Documents::new(syntax::json(text.as_bytes()), 0), Vec::new());
+    let mut read = || {
+        documents.next_document()?.ok_or_else(read::nothing_in_it)?;
+        Encoder::default().message(&message, &documents.value()?, 0, &mut Writer(&mut bytes))?;
+        documents.next_document()?.map_or(Ok(()), |at| Err(at.problem("there is more than one value")))
+    };
+    read().map_err(in_words)?;
+    M::decode(bytes.as_slice()).map_err(in_words)
 }
 
 fn in_words(error: impl Display) -> String {
     error.to_string()
-}
-
-/// A message as a YAML document.
-pub(super) fn yaml<M: Described>(message: &M) -> io::Result<String> {
-    yaml_serde::to_string(&Written(&dynamic(message)?)).map_err(io::Error::other)
-}
-
-/// A message as a JSON document, for people too: with line breaks.
-pub(super) fn json<M: Described>(message: &M) -> io::Result<String> {
-    let mut buffer = Vec::new();
-    let mut serializer = serde_json::Serializer::pretty(&mut buffer);
-    Written(&dynamic(message)?).serialize(&mut serializer).map_err(io::Error::other)?;
-    String::from_utf8(buffer).map(|text| text + "\n").map_err(io::Error::other)
 }

@@ -1,359 +1,306 @@
-//! Reading a document: field by field as its message is described, so that every problem is told with
-//! its place.
+//! From a tree to the protobuf encoding of a message, field by field as its descriptor says.
 //!
-//! A field that is not there, that is said twice or that has nothing behind it is refused: whoever
-//! wrote it meant something.
+//! A field that is unknown, said twice or left empty is refused: whoever wrote it meant something.
 
 use std::collections::HashMap;
-use std::fmt;
-use std::marker::PhantomData;
+use std::collections::HashSet;
 
-use prost_reflect::DynamicMessage;
+use prost::Message as _;
 use prost_reflect::FieldDescriptor;
 use prost_reflect::Kind;
-use prost_reflect::MapKey;
 use prost_reflect::MessageDescriptor;
-use prost_reflect::Value;
-use serde::Deserializer;
-use serde::de::DeserializeSeed;
-use serde::de::Error;
-use serde::de::MapAccess;
-use serde::de::SeqAccess;
-use serde::de::Visitor;
 
-use super::shape::Shape;
+use super::limits;
+use super::problem::Position;
+use super::problem::Problem;
+use super::problem::excerpt;
+use super::source_map::ITEM;
+use super::source_map::Mark;
+use super::source_map::SourceMap;
+use super::tree::Documents;
+use super::tree::Key;
+use super::tree::Node;
+use super::tree::Value;
 use super::words;
 use crate::cli::arguments;
 use crate::cli::times;
+use crate::client::v1;
+use crate::codec::fields::Writer;
+use crate::text_file::closest;
 
 const NOTHING: &str = "has nothing behind it: write what it shall be, or leave it out";
 const TWICE: &str = "is said twice";
 
-/// How text that stands without quotes is read.
+/// An item of a top-level list. Its bytes are a whole message of the document's type, with that item alone.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Plain {
-    /// As it is written.
-    ToTheLetter,
-    /// As a number, when it is one: fractions would not be exact.
-    AsNumber,
+pub(super) struct Item {
+    pub(super) mark: Mark,
+    /// Where its bytes end.
+    pub(super) end: usize,
+    /// Which document it is of.
+    pub(super) document: usize,
 }
 
-/// A part of a document, or the whole: what it shall be, and how it is read.
-#[derive(Clone, Copy)]
-pub(super) struct Reader<'a, T> {
-    what: T,
-    shape: &'a Shape,
-    plain: Plain,
+/// Encodes documents one after the other. Concatenation merges them, as protobuf defines it.
+#[derive(Debug, Default)]
+pub(super) struct Encoder {
+    pub(super) bytes: Vec<u8>,
+    pub(super) items: Vec<Item>,
+    pub(super) map: SourceMap,
+    pub(super) documents: usize,
+    /// The top-level fields that are no lists, on which documents must agree.
+    singular: HashMap<u32, (Mark, Vec<u8>)>,
+    /// Items of lists at any level.
+    pub(super) listed: usize,
 }
 
-impl<'a, T> Reader<'a, T> {
-    pub(super) fn new(what: T, shape: &'a Shape, plain: Plain) -> Self {
-        Self { what, shape, plain }
-    }
-
-    /// The same place, for something else.
-    fn of<P>(&self, what: P) -> Reader<'a, P> {
-        Reader { what, shape: self.shape, plain: self.plain }
-    }
-
-    fn part<P>(&self, what: P, position: usize) -> Reader<'a, P> {
-        Reader { what, shape: self.shape.part(position), plain: self.plain }
-    }
-}
-
-/// A whole message.
-impl<'de> DeserializeSeed<'de> for Reader<'_, &MessageDescriptor> {
-    type Value = DynamicMessage;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<DynamicMessage, D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Reader<'_, &MessageDescriptor> {
-    type Value = DynamicMessage;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "the fields of {}", self.what.name())
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut group: A) -> Result<DynamicMessage, A::Error> {
-        let mut message = DynamicMessage::new(self.what.clone());
-        let mut said: Vec<FieldDescriptor> = Vec::new();
-        let mut position = 0;
-        while let Some(name) = group.next_key::<String>()? {
-            let Some((field, in_words)) = words::field(self.what, &name) else {
-                let (of, names) = (self.what.name(), words::names(self.what));
-                return group
-                    .next_value_seed(Refuse::because(format!("is no field of {of}, which has {names}")));
-            };
-            let same = |other: &&FieldDescriptor| {
-                other.number() == field.number()
-                    || field.containing_oneof().is_some_and(|one| other.containing_oneof() == Some(one))
-            };
-            if let Some(other) = said.iter().find(same) {
-                let problem = match other.number() == field.number() {
-                    true => TWICE.to_owned(),
-                    false => format!("stands beside {}: only one of them can be", other.name()),
-                };
-                return group.next_value_seed(Refuse::because(problem));
+impl Encoder {
+    /// Reads the entered document, from this key on.
+    pub(super) fn document(
+        &mut self,
+        documents: &mut Documents<'_>,
+        message: &MessageDescriptor,
+        mut next: Option<Key>,
+    ) -> Result<(), Problem> {
+        self.documents += 1;
+        let mut said = Vec::new();
+        while let Some(key) = next {
+            // A place for anchors, as in Compose and GitLab files.
+            if key.name.starts_with("x-") || key.name.starts_with('.') {
+                documents.value()?;
+            } else {
+                self.top_level(documents, message, &key, &mut said)
+                    .map_err(|problem| problem.under(&key.name))?;
             }
-            let value = group.next_value_seed(self.part(Field { field: &field, in_words }, position))?;
-            message.set_field(&field, value);
-            said.push(field);
-            position += 1;
+            next = documents.next_key()?;
         }
-        Ok(message)
+        Ok(())
     }
-}
 
-/// A field of a message.
-#[derive(Clone, Copy)]
-struct Field<'a> {
-    field: &'a FieldDescriptor,
-    /// A length of time, with its unit.
-    in_words: bool,
-}
+    fn top_level(
+        &mut self,
+        documents: &mut Documents<'_>,
+        message: &MessageDescriptor,
+        key: &Key,
+        said: &mut Vec<FieldDescriptor>,
+    ) -> Result<(), Problem> {
+        let (field, in_words) = field_of(message, key, said).map_err(|mut problem| {
+            if documents.value().is_ok() && documents.has_anchor_from(key.at) {
+                problem.text.push_str("; a key that only holds anchors must begin with x-");
+            }
+            problem
+        })?;
+        let mark = self.map.mark(field.number(), 0, key.at);
+        if field.is_list() {
+            let other = documents.each_item(|item| self.top_level_item(&field, item))?;
+            return other.map_or(Ok(()), |other| Err(expected("a list", &other)));
+        }
+        let mut bytes = Vec::new();
+        self.field(&field, in_words, &documents.value()?, 1, &mut Writer(&mut bytes))?;
+        self.bytes.extend_from_slice(&bytes);
+        match self.singular.insert(field.number(), (mark, bytes.clone())) {
+            Some((other, before)) if before != bytes => Err(key.at.problem(format!(
+                "conflicts with {}: the documents of a file are merged into one {}",
+                self.map.place(other),
+                message.name()
+            ))),
+            _ => Ok(()),
+        }
+    }
 
-impl<'de> DeserializeSeed<'de> for Reader<'_, Field<'_>> {
-    type Value = Value;
+    /// Adds an item to a list of the current document.
+    pub(super) fn top_level_item(&mut self, field: &FieldDescriptor, item: &Node) -> Result<(), Problem> {
+        let (mark, mut bytes) = (self.map.next_mark(), std::mem::take(&mut self.bytes));
+        self.item(field, item, 1, &mut Writer(&mut bytes))?;
+        self.items.push(Item { mark, end: bytes.len(), document: self.documents });
+        self.bytes = bytes;
+        Ok(())
+    }
 
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        let Field { field, in_words } = self.what;
-        let kind = field.kind();
-        if *self.shape == Shape::Nothing {
-            Refuse::because(NOTHING).deserialize(deserializer)
-        } else if in_words {
-            Scalar { plain: self.plain, read: |text: &str| times::span(text).map(Value::U64) }
-                .deserialize(deserializer)
+    /// The resources that the documents of a plan have declared so far.
+    pub(super) fn planned_resources(&self) -> impl Iterator<Item = v1::Resource> {
+        let starts = std::iter::once(0).chain(self.items.iter().map(|item| item.end));
+        let parts =
+            starts.zip(&self.items).map(|(start, item)| v1::Plan::decode(&self.bytes[start..item.end]));
+        // Merging reports an item that cannot be decoded.
+        parts.flatten().flat_map(|part| part.resources)
+    }
+
+    /// Writes the fields of a message.
+    pub(super) fn message(
+        &mut self,
+        message: &MessageDescriptor,
+        node: &Node,
+        depth: u8,
+        to: &mut Writer<'_>,
+    ) -> Result<(), Problem> {
+        let Value::Mapping(entries) = &node.value else {
+            return Err(expected(&format!("the fields of {}", message.name()), node));
+        };
+        let mut said = Vec::new();
+        for (key, value) in entries.iter() {
+            let written = field_of(message, key, &mut said).and_then(|(field, in_words)| {
+                self.map.mark(field.number(), depth, key.at);
+                self.field(&field, in_words, value, depth + 1, to)
+            });
+            written.map_err(|problem| problem.under(&key.name))?;
+        }
+        Ok(())
+    }
+
+    fn field(
+        &mut self,
+        field: &FieldDescriptor,
+        in_words: bool,
+        node: &Node,
+        depth: u8,
+        to: &mut Writer<'_>,
+    ) -> Result<(), Problem> {
+        if in_words {
+            let ms = times::span(text_of(node)?).map_err(|problem| node.at.problem(problem))?;
+            write_number(to, field.number(), ms);
+            Ok(())
         } else if field.is_map() {
-            let values = kind.as_message().map(MessageDescriptor::map_entry_value_field);
-            let values = values.expect("a map is described by its entries").kind();
-            deserializer.deserialize_map(self.of(Pairs(&values)))
+            pairs(field.number(), node, to)
         } else if field.is_list() {
-            deserializer.deserialize_seq(self.of(Items(&kind)))
+            let Value::List(items) = &node.value else { return Err(expected("a list", node)) };
+            let mut items = items.iter().enumerate();
+            items.try_for_each(|(index, item)| {
+                self.item(field, item, depth, to).map_err(|bad| bad.at_index(index))
+            })
         } else {
-            self.of(&kind).deserialize(deserializer)
+            self.single(field, node, depth, to)
+        }
+    }
+
+    fn item(
+        &mut self,
+        field: &FieldDescriptor,
+        node: &Node,
+        depth: u8,
+        to: &mut Writer<'_>,
+    ) -> Result<(), Problem> {
+        self.listed += 1;
+        if self.listed > limits::PLAN_ITEMS {
+            return Err(limits::too_many_items(node.at));
+        }
+        self.map.mark(ITEM, depth, node.at);
+        self.single(field, node, depth + 1, to)
+    }
+
+    fn single(
+        &mut self,
+        field: &FieldDescriptor,
+        node: &Node,
+        depth: u8,
+        to: &mut Writer<'_>,
+    ) -> Result<(), Problem> {
+        let (kind, number) = (field.kind(), field.number());
+        match (&kind, &node.value) {
+            (Kind::Message(message), Value::Mapping(entries)) if words::is_labels(message) => {
+                match &entries[..] {
+                    [(_, Node { value: Value::Mapping(_), .. })] => {
+                        to.message(number, |to| self.message(message, node, depth, to))
+                    }
+                    _ => to.message(number, |to| pairs(1, node, to)),
+                }
+            }
+            (Kind::Message(message), value)
+                if matches!(value, Value::Mapping(_))
+                    || !(words::is_limit(message) || words::is_field_mask(message)) =>
+            {
+                to.message(number, |to| self.message(message, node, depth, to))
+            }
+            _ => scalar(&kind, number, text_of(node)?, to).map_err(|problem| node.at.problem(problem)),
         }
     }
 }
 
-/// One value.
-impl<'de> DeserializeSeed<'de> for Reader<'_, &Kind> {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        let kind = self.what;
-        match (kind, self.shape) {
-            (_, Shape::Nothing) => Refuse::because(NOTHING).deserialize(deserializer),
-            (Kind::Message(message), Shape::Group(parts)) => {
-                let wrapped = matches!(parts.as_slice(), [Shape::Group(_)]);
-                let message = if words::is_labels(message) && !wrapped {
-                    plain_labels(self.of(message), deserializer)
-                } else {
-                    self.of(message).deserialize(deserializer)
-                };
-                message.map(Value::Message)
-            }
-            (Kind::Message(message), _) if !words::is_limit(message) && !words::is_field_mask(message) => {
-                self.of(message).deserialize(deserializer).map(Value::Message)
-            }
-            _ => {
-                Scalar { plain: self.plain, read: |text: &str| scalar(kind, text) }.deserialize(deserializer)
-            }
-        }
-    }
-}
-
-/// Labels without the field of their message: nothing else is in it.
-fn plain_labels<'de, D: Deserializer<'de>>(
-    reader: Reader<'_, &MessageDescriptor>,
-    deserializer: D,
-) -> Result<DynamicMessage, D::Error> {
-    let pairs = deserializer.deserialize_map(reader.of(Pairs(&Kind::String)))?;
-    let mut labels = DynamicMessage::new(reader.what.clone());
-    labels.set_field_by_name("labels", pairs);
-    Ok(labels)
-}
-
-/// A value that is written as text.
-fn scalar(kind: &Kind, text: &str) -> Result<Value, String> {
-    fn number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
-        text.parse().map_err(|_| format!("{text:?} is not a whole number, or out of its range"))
-    }
-    Ok(match kind {
-        Kind::String => Value::String(text.to_owned()),
-        Kind::Bool => Value::Bool(text.parse().map_err(|_| format!("{text:?} is neither true nor false"))?),
-        Kind::Uint64 => Value::U64(number(text)?),
-        Kind::Uint32 => Value::U32(number(text)?),
-        Kind::Int64 => Value::I64(number(text)?),
-        Kind::Int32 => Value::I32(number(text)?),
-        Kind::Enum(of) => Value::EnumNumber(words::value(of, text)?),
-        Kind::Message(message) if words::is_limit(message) => message_of(message, &arguments::limit(text)?),
-        Kind::Message(message) if words::is_field_mask(message) => {
-            let paths = text.split(',').map(|path| snake_case(path.trim())).collect();
-            message_of(message, &crate::proto::FieldMask { paths })
-        }
-        other => return Err(format!("is text and should be {other:?}")),
-    })
-}
-
-/// The names of a mask are written as in JSON too: `graceMs`.
-fn snake_case(name: &str) -> String {
-    let part = |c: char| match c.is_ascii_uppercase() {
-        true => vec!['_', c.to_ascii_lowercase()],
-        false => vec![c],
+/// The field that a key names, and whether its value is a duration in words.
+fn field_of(
+    message: &MessageDescriptor,
+    key: &Key,
+    said: &mut Vec<FieldDescriptor>,
+) -> Result<(FieldDescriptor, bool), Problem> {
+    let Some((field, in_words)) = words::field(message, &key.name) else {
+        let names = words::names(message);
+        let hint = closest(&key.name, names.split(", ")).map(|name| format!("; did you mean {name}?"));
+        let (of, hint) = (message.name(), hint.unwrap_or_default());
+        return Err(key.at.problem(format!("is no field of {of}, which has {names}{hint}")));
     };
-    name.chars().flat_map(part).collect()
-}
-
-fn message_of(described: &MessageDescriptor, message: &impl prost::Message) -> Value {
-    let mut dynamic = DynamicMessage::new(described.clone());
-    dynamic.transcode_from(message).expect("it is the message that is described");
-    Value::Message(dynamic)
-}
-
-/// The items of a list.
-struct Items<'a>(&'a Kind);
-
-impl<'de> Visitor<'de> for Reader<'_, Items<'_>> {
-    type Value = Value;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a list")
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Value, A::Error> {
-        let mut items = Vec::new();
-        while let Some(item) = list.next_element_seed(self.part(self.what.0, items.len()))? {
-            items.push(item);
+    let oneof = field.containing_oneof();
+    for other in said.iter() {
+        if other.number() == field.number() {
+            return Err(key.at.problem(TWICE));
         }
-        Ok(Value::List(items))
-    }
-}
-
-/// Names with a value each.
-struct Pairs<'a>(&'a Kind);
-
-impl<'de> Visitor<'de> for Reader<'_, Pairs<'_>> {
-    type Value = Value;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("names with a value each")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut group: A) -> Result<Value, A::Error> {
-        let mut pairs = HashMap::new();
-        while let Some(name) = group.next_key::<String>()? {
-            let name = MapKey::String(name);
-            if pairs.contains_key(&name) {
-                return group.next_value_seed(Refuse::because(TWICE));
-            }
-            let value = group.next_value_seed(self.part(self.what.0, pairs.len()))?;
-            pairs.insert(name, value);
-        }
-        Ok(Value::Map(pairs))
-    }
-}
-
-/// Something that is written as text or as a number.
-struct Scalar<F> {
-    plain: Plain,
-    read: F,
-}
-
-impl<'de, F: FnOnce(&str) -> Result<Value, String>> DeserializeSeed<'de> for Scalar<F> {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        match self.plain {
-            Plain::ToTheLetter => deserializer.deserialize_str(self),
-            Plain::AsNumber => deserializer.deserialize_any(self),
+        if oneof.is_some() && other.containing_oneof() == oneof {
+            return Err(key.at.problem(format!("stands beside {}: only one of them can be", other.name())));
         }
     }
+    said.push(field.clone());
+    Ok((field, in_words))
 }
 
-impl<'de, F: FnOnce(&str) -> Result<Value, String>> Visitor<'de> for Scalar<F> {
-    type Value = Value;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("text or a number")
-    }
-
-    fn visit_str<E: Error>(self, text: &str) -> Result<Value, E> {
-        (self.read)(text).map_err(E::custom)
-    }
-
-    fn visit_bool<E: Error>(self, yes: bool) -> Result<Value, E> {
-        self.visit_str(if yes { "true" } else { "false" })
-    }
-
-    fn visit_u64<E: Error>(self, number: u64) -> Result<Value, E> {
-        self.visit_str(&number.to_string())
-    }
-
-    fn visit_i64<E: Error>(self, number: i64) -> Result<Value, E> {
-        self.visit_str(&number.to_string())
-    }
-
-    fn visit_f64<E: Error>(self, _: f64) -> Result<Value, E> {
-        Err(E::custom("a fraction is not read exactly: write it as text, in quotes"))
-    }
+pub(super) fn expected(wanted: &str, found: &Node) -> Problem {
+    let kind = match &found.value {
+        Value::Null => return found.at.problem(NOTHING),
+        Value::Text(text) => format!("the text \"{}\"", excerpt(text)),
+        Value::List(_) => "a list".to_owned(),
+        Value::Mapping(_) => "a mapping".to_owned(),
+    };
+    found.at.problem(format!("invalid type: expected {wanted}, found {kind}"))
 }
 
-/// Refuses whatever is there, so that its place is told.
-struct Refuse<T>(String, PhantomData<T>);
-
-impl<T> Refuse<T> {
-    fn because(problem: impl Into<String>) -> Self {
-        Self(problem.into(), PhantomData)
-    }
+pub(super) fn text_of(node: &Node) -> Result<&str, Problem> {
+    node.text().ok_or_else(|| expected("text or a number", node))
 }
 
-impl<'de, T> DeserializeSeed<'de> for Refuse<T> {
-    type Value = T;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<T, D::Error> {
-        deserializer.deserialize_any(self)
-    }
+pub(super) fn nothing_in_it() -> Problem {
+    Position::default().problem("there is nothing in it")
 }
 
-impl<'de, T> Visitor<'de> for Refuse<T> {
-    type Value = T;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("something else")
+/// A map from text to text, the only kind in the protocol.
+fn pairs(field: u32, node: &Node, to: &mut Writer<'_>) -> Result<(), Problem> {
+    let Value::Mapping(entries) = &node.value else { return Err(expected("names with a value each", node)) };
+    let mut names = HashSet::new();
+    for (key, value) in entries.iter() {
+        if !names.insert(&key.name) {
+            return Err(key.at.problem(TWICE).under(&key.name));
+        }
+        let value = text_of(value).map_err(|problem| problem.under(&key.name))?;
+        to.message(field, |to| {
+            to.text(1, &key.name);
+            to.text(2, value);
+        });
     }
+    Ok(())
+}
 
-    fn visit_bool<E: Error>(self, _: bool) -> Result<T, E> {
-        Err(E::custom(self.0))
-    }
+/// Defaults are written too: the field may have presence.
+fn write_number(to: &mut Writer<'_>, field: u32, number: u64) {
+    to.varint(u64::from(field) << 3);
+    to.varint(number);
+}
 
-    fn visit_i64<E: Error>(self, _: i64) -> Result<T, E> {
-        Err(E::custom(self.0))
-    }
-
-    fn visit_u64<E: Error>(self, _: u64) -> Result<T, E> {
-        Err(E::custom(self.0))
-    }
-
-    fn visit_f64<E: Error>(self, _: f64) -> Result<T, E> {
-        Err(E::custom(self.0))
-    }
-
-    fn visit_str<E: Error>(self, _: &str) -> Result<T, E> {
-        Err(E::custom(self.0))
-    }
-
-    fn visit_unit<E: Error>(self) -> Result<T, E> {
-        Err(E::custom(self.0))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, _: A) -> Result<T, A::Error> {
-        Err(A::Error::custom(self.0))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, _: A) -> Result<T, A::Error> {
-        Err(A::Error::custom(self.0))
-    }
+fn scalar(kind: &Kind, field: u32, text: &str, to: &mut Writer<'_>) -> Result<(), String> {
+    let mut delimited = |bytes: &[u8]| {
+        to.message(field, |to| to.0.extend_from_slice(bytes));
+        Ok(())
+    };
+    let number = match kind {
+        Kind::String => return delimited(text.as_bytes()),
+        Kind::Message(message) if words::is_limit(message) => {
+            return delimited(&arguments::limit(text)?.encode_to_vec());
+        }
+        Kind::Message(_) => return delimited(&words::field_mask(text).encode_to_vec()),
+        Kind::Bool => words::boolean(text)?.into(),
+        Kind::Uint64 => words::whole::<u64>(text)?,
+        Kind::Uint32 => words::whole::<u32>(text)?.into(),
+        Kind::Int64 => words::whole::<i64>(text)?.cast_unsigned(),
+        Kind::Int32 => i64::from(words::whole::<i32>(text)?).cast_unsigned(),
+        Kind::Enum(of) => i64::from(words::value(of, text)?).cast_unsigned(),
+        other => return Err(format!("is text and should be {other:?}")),
+    };
+    write_number(to, field, number);
+    Ok(())
 }

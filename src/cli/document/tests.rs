@@ -37,6 +37,10 @@ scopes:
           enforcement: ENFORCEMENT_WARN
 ";
 
+fn parse<M: Described>(text: &str) -> Result<M, String> {
+    M::decode(prost::Message::encode_to_vec(&plan_from_document(text)?).as_slice()).map_err(in_words)
+}
+
 pub(in crate::cli) fn plan() -> v1::Plan {
     parse(PLAN).expect("a plan")
 }
@@ -87,9 +91,8 @@ fn amounts_are_read_digit_by_digit() {
     assert_eq!(policy(&format!("{{limit: {exact}}}")).expect("a policy").limit, amount(exact));
     assert_eq!(policy(&format!("{{limit: {{amount: {exact}}}}}")).expect("a policy").limit, amount(exact));
     let line = r#"{"set_quota": {"scope": "a", "policy": {"limit": 64, "soft": 0.5}}}"#;
-    let problem = parse_json::<v1::BatchCommand>(line).expect_err("a fraction");
-    assert!(problem.contains("in quotes"), "{problem}");
-    assert!(parse_json::<v1::BatchCommand>(&line.replace("0.5", "\"0.5\"")).is_ok());
+    let command = |soft: &str| command_from_json(&line.replace("0.5", soft)).expect("a command");
+    assert_eq!(command(exact), command(&format!("\"{exact}\"")));
 }
 
 #[test]
@@ -162,8 +165,6 @@ fn what_is_no_field_is_refused_with_its_place_and_what_there_is() {
         let problem = policy(text).expect_err(text);
         assert!(problem.contains(said), "{text}: {problem}");
     }
-    let problem = parse::<v1::Plan>("scopes: []\n---\nscopes: []\n").expect_err("two documents");
-    assert!(problem.contains("more than one document"), "{problem}");
     assert!(parse_json::<v1::BatchCommand>(r#"{"tag":1} {"tag":2}"#).is_err());
 }
 
@@ -228,8 +229,8 @@ fn the_shipped_examples_are_plans() {
     for entry in std::fs::read_dir(&folder).expect("examples") {
         let path = entry.expect("an entry").path();
         if path.extension().is_some_and(|extension| extension == "yaml") {
-            let plan: v1::Plan = DocumentArgs { file: path.clone() }
-                .read()
+            let (plan, _) = DocumentArgs { file: path.clone() }
+                .read::<v1::Plan>()
                 .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
             assert!(!plan.scopes.is_empty(), "{}", path.display());
             let text = std::fs::read_to_string(&path).expect("the example");

@@ -5,9 +5,12 @@ use prost_reflect::EnumDescriptor;
 use prost_reflect::FieldDescriptor;
 use prost_reflect::MessageDescriptor;
 
+use super::problem::excerpt;
 use crate::cli::arguments;
 use crate::cli::policy::limit_text;
 use crate::client::v1;
+use crate::proto::FieldMask;
+use crate::values::quantity::Quantity;
 
 /// The end of the name of a field with milliseconds.
 const MS: &str = "_ms";
@@ -65,7 +68,7 @@ pub(super) fn value(of: &EnumDescriptor, text: &str) -> Result<i32, String> {
         .or_else(by_number);
     found.map(|value| value.number()).ok_or_else(|| {
         let words: Vec<_> = of.values().skip(1).filter_map(|value| word(of, value.number())).collect();
-        format!("{text:?} is none of {}", words.join(", "))
+        format!("\"{}\" is none of {}", excerpt(text), words.join(", "))
     })
 }
 
@@ -84,4 +87,29 @@ fn prefix(of: &EnumDescriptor) -> String {
 pub(super) fn limit(said: &v1::Limit) -> Option<String> {
     let word = limit_text(Some(said));
     (arguments::limit(&word).as_ref() == Ok(said)).then_some(word)
+}
+
+/// The booleans of YAML 1.1, in any letter case; spreadsheets write `TRUE`.
+pub(super) fn boolean(text: &str) -> Result<bool, String> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" => Ok(true),
+        "false" | "no" | "off" => Ok(false),
+        _ => Err(format!("\"{}\" is neither true nor false", excerpt(text))),
+    }
+}
+
+/// An integer, also as programs that know only floating point write it: `12.0`, `1e3`.
+pub(super) fn whole<T: std::str::FromStr>(text: &str) -> Result<T, String> {
+    let spelled = || {
+        let quantity = Quantity::parse(text).ok().filter(|quantity| !quantity.has_suffix())?;
+        quantity.number().ok()?.parse().ok()
+    };
+    let number = text.parse().ok().or_else(spelled);
+    number.ok_or_else(|| format!("\"{}\" is not a whole number, or out of its range", excerpt(text)))
+}
+
+/// Names between commas, also as JSON writes them: `graceMs`.
+pub(super) fn field_mask(text: &str) -> FieldMask {
+    let part = |c: char| c.is_ascii_uppercase().then_some('_').into_iter().chain([c.to_ascii_lowercase()]);
+    FieldMask { paths: text.split(',').map(|path| path.trim().chars().flat_map(part).collect()).collect() }
 }

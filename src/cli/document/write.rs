@@ -3,6 +3,8 @@
 //! What has no such word (there are amounts that no command takes) is written as in the protocol, so
 //! that everything can be read back as what it was.
 
+use std::io;
+
 use prost_reflect::DynamicMessage;
 use prost_reflect::FieldDescriptor;
 use prost_reflect::Kind;
@@ -12,12 +14,68 @@ use serde::Serializer;
 use serde::ser::Error;
 use serde::ser::SerializeMap as _;
 
+use super::emit;
 use super::words;
+use crate::cli::output::Described;
+use crate::cli::output::dynamic;
 use crate::cli::times;
 use crate::client::v1;
 
+/// A plan with more scopes has each on one line of JSON: indented, it could outgrow the limit on files.
+const MOST_INDENTED: usize = 8_192;
+
+/// A plan as YAML. Like the JSON, it is written item by item: only the text is as large as the plan.
+pub(in crate::cli) fn yaml(plan: &v1::Plan) -> io::Result<String> {
+    let mut text = String::new();
+    each_item(plan, |list, index, item| {
+        if index == 0 {
+            text.extend([list, ":\n"]);
+        }
+        emit::item(&serde_json::to_value(item)?, 0, &mut text);
+        Ok(())
+    })?;
+    Ok(if text.is_empty() { "{}\n".to_owned() } else { text })
+}
+
+/// A plan as JSON, for people too: with line breaks.
+pub(in crate::cli) fn json(plan: &v1::Plan) -> io::Result<String> {
+    let mut text = String::new();
+    each_item(plan, |list, index, item| {
+        match index {
+            0 => text.extend([if text.is_empty() { "{" } else { "\n  ]," }, "\n  \"", list, "\": ["]),
+            _ => text.push(','),
+        }
+        let item = match plan.scopes.len() > MOST_INDENTED {
+            true => serde_json::to_string(item)?,
+            false => serde_json::to_string_pretty(item)?,
+        };
+        text.extend(item.split('\n').flat_map(|line| ["\n    ", line]));
+        Ok(())
+    })?;
+    text.push_str(if text.is_empty() { "{}\n" } else { "\n  ]\n}\n" });
+    Ok(text)
+}
+
+/// Hands out every item with the name of its list and its index there.
+fn each_item(
+    plan: &v1::Plan,
+    mut take: impl FnMut(&str, usize, &Written<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    fn list<M: Described>(
+        name: &str,
+        items: &[M],
+        take: &mut impl FnMut(&str, usize, &Written<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        items.iter().enumerate().try_for_each(|(index, item)| take(name, index, &Written(&dynamic(item)?)))
+    }
+    let v1::Plan { resources, templates, scopes } = plan;
+    list("resources", resources, &mut take)?;
+    list("templates", templates, &mut take)?;
+    list("scopes", scopes, &mut take)
+}
+
 /// A message as a document shows it.
-pub(super) struct Written<'a>(pub(super) &'a DynamicMessage);
+struct Written<'a>(&'a DynamicMessage);
 
 impl Serialize for Written<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -78,7 +136,8 @@ impl Serialize for Said<'_> {
 /// An amount: without quotes where that is exact everywhere.
 fn amount<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
     match text.parse::<u64>() {
-        Ok(number) if number.to_string() == text => serializer.serialize_u64(number),
+        // Readers that have only floating point round what is larger.
+        Ok(number) if number < 1 << 53 && number.to_string() == text => serializer.serialize_u64(number),
         _ => serializer.serialize_str(text),
     }
 }

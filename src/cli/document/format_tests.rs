@@ -1,0 +1,179 @@
+//! The forms that people's files have, and the limits on them.
+
+use std::fmt::Write as _;
+
+use super::*;
+
+fn plan(text: &str) -> v1::Plan {
+    plan_from_document(text).unwrap_or_else(|problem| panic!("{text}: {problem}"))
+}
+
+#[track_caller]
+fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, parts: &[&str]) {
+    let problem = result.expect_err("it is refused");
+    assert!(parts.iter().all(|part| problem.contains(part)), "{parts:?} is not in: {problem}");
+}
+
+const TWO_QUOTAS: &str = "scopes: [{path: a/🦀, quotas: [{resource: r, policy: {limit: 0.10, allow_transfer: true}}, \
+                          {resource: s, policy: {limit: 8, allow_transfer: true}}]}]";
+
+#[test]
+fn documents_merge_keys_and_any_json_give_the_same_plan() {
+    for text in [
+        "---\n---\nscopes:\n- path: a/🦀\n  quotas: [{resource: r, policy: {limit: 0.10, allow_transfer: True}}]\n---\n\
+         # again\nscopes:\n- path: a/🦀\n  quotas:\n  - {resource: r, policy: {limit: 0.10, allow_transfer: TRUE}}\n  \
+         - {resource: s, policy: {limit: 8, allow_transfer: yes}}\n---\n",
+        "x-a: &a {limit: 0.10, allow_transfer: true}\nx-b: &b {allow_transfer: false}\nx-top: &top\n  scopes:\n  \
+         - path: a/🦀\n    quotas: [{resource: r, policy: *a}, {resource: s, policy: {limit: 8, <<: [*a, *b]}}]\n<<: *top\n",
+        "{\n\t\"scopes\"\n:[{\"path\":\"a\\/\\ud83e\\udd80\",\"quotas\":[\n\t{\"resource\":\"r\",\"policy\":{\"limit\":0.10,\
+         \"allowTransfer\":true,\"grace_ms\":0e0}},{\"resource\":\"s\",\"policy\":{\"limit\":\"8\",\"allow_transfer\":true}}]}]}\
+         \n{\"scopes\": []}",
+    ] {
+        assert_eq!(plan(text), plan(TWO_QUOTAS), "{text}");
+    }
+}
+
+#[test]
+fn a_conflict_names_both_places() {
+    let scope = |rest: &str| format!("scopes:\n- path: a\n  {rest}\n");
+    let quota = |limit: u32| scope(&format!("quotas: [{{resource: r, policy: {{limit: {limit}}}}}]"));
+    let both = |first: String, second: String| plan_from_document(&format!("{first}---\n{second}"));
+    assert_refused(both(quota(1), quota(2)), &["line 7: the quota a:r conflicts with line 3"]);
+    assert_refused(both(scope("kind: x"), scope("kind: y")), &["line 6", "kind", "line 2"]);
+    assert_refused(
+        plan_from_document("scopes:\n- path: a\n- path: a/\n"),
+        &["line 3", "second time", "line 2"],
+    );
+    let template = descriptor::<v1::PlannedTemplate>().unwrap();
+    assert_refused(encode("f", "name: a\n---\nname: b\n", &template).map_err(in_words), &["line 3", "f:1"]);
+}
+
+#[test]
+fn a_mistake_is_named_with_its_cause() {
+    for (text, said) in [
+        ("\n\nscopes:\n\n- pth: a", "line 5, column 3: scopes[0].pth"),
+        ("scopes:\n- pth: a", "did you mean path?"),
+        ("defaults: &a {limit: 1}", "must begin with x-"),
+        ("{\"a\\u001b[31m\\n\": 1}", "a\\u{1b}[31m\\n: is no field"),
+        ("```yaml\nscopes: []\n```", "code fence"),
+        ("scopes: [{path: !Ref a}]", "tag !Ref"),
+        ("x-a: &a [*a]", "contains it"),
+    ] {
+        assert_refused(plan_from_document(text), &[said]);
+    }
+}
+
+#[test]
+fn a_field_of_a_server_error_has_its_line() {
+    let text = "scopes:\n- path: a\n---\nscopes:\n- path: b\n- path: a\n  quotas:\n  - resource: r\n    policy:\n      \
+                limit: 1\n      grace: 1h\n";
+    let (_, places) = merge::merge(encode("f", text, &descriptor::<v1::Plan>().unwrap()).unwrap()).unwrap();
+    let place = |field: &str| places.of_field(field).unwrap();
+    assert_eq!(place("plan.scopes[0].quotas[0].policy.grace_ms"), "f:11");
+    assert_eq!(place("plan.scopes[0].quotas[0].policy.soft"), "f:9");
+    assert_eq!(place("plan.scopes[1].path"), "f:5");
+}
+
+#[test]
+fn size_nesting_and_aliases_are_limited() {
+    let deep = format!("{{\"scopes\":{}{}}}", "[".repeat(9_999), "]".repeat(9_999));
+    let mut laughs = "x-0: &0 [a, a, a, a, a, a, a, a, a, a]\n".to_owned();
+    let mut chain = "x-0: &0 []\n".to_owned();
+    for level in 1..40 {
+        let _ = writeln!(laughs, "x-{level}: &{level} [{}]", format!("*{}, ", level - 1).repeat(10));
+        let _ = writeln!(chain, "x-{level}: &{level} [*{}]", level - 1);
+    }
+    let wide = format!("x-a: &a [{}]\n{}", "a,".repeat(1_000), "x-b: *a\n".repeat(1_000));
+    let long = format!("x-a: &a {}\n{}", "a".repeat(1 << 16), "x-b: *a\n".repeat(1_000));
+    for (text, said) in [
+        (deep.replace('"', "").replace(':', ": "), "nested deeper"),
+        (deep, "nested deeper"),
+        (chain, "nested deeper"),
+        (laughs, "aliases"),
+        (wide, "aliases expand"),
+        (long, "aliases expand"),
+    ] {
+        assert_refused(plan_from_document(&text), &[said, "limit"]);
+    }
+    let endless = io::Read::chain(&b"{\"tag\":\""[..], io::repeat(b'1'));
+    let mut documents = Documents::new(syntax::json(BufReader::new(endless)), 0);
+    assert_refused(documents.value().map_err(in_words), &["16 MiB"]);
+}
+
+#[test]
+fn a_batch_may_be_lines_an_array_indented_or_yaml() {
+    let one = r#"{"renew": {"hold_id": 1, "ttl": "1s"}}"#;
+    let expected = vec![command_from_json(one).unwrap(); 2];
+    for (text, lines) in [
+        (format!("{one}\n \n\u{feff}{one}"), [1, 3]),
+        (format!("[\n{one},\n{one}\n]"), [2, 3]),
+        (one.replace(": ", ":\n\t").replace("1,", "1.0,").repeat(2), [1, 4]),
+        ("- &a {renew: {hold_id: 1, ttl_ms: 1e3}}\n---\nrenew: {hold_id: 1, ttl: 1s}".to_owned(), [1, 3]),
+    ] {
+        let Commands { commands, numbers } = Commands::parse(&text).expect(&text);
+        assert_eq!((commands, numbers), (expected.clone(), lines.to_vec()), "{text}");
+    }
+    for (bad, said) in [("{\"tag\": NaN}", "NaN"), ("{\"tag\": 1", "closing }"), ("{\"tag\" 1}", "colon")] {
+        assert_refused(Commands::parse(&format!("{one}\n\n{bad}")), &["line 3", said]);
+    }
+}
+
+/// Each row as `LINE SCOPE RESOURCE SETTING=VALUE…`.
+fn rows(text: &str) -> Result<Vec<String>, String> {
+    let mut rows = Vec::new();
+    let read = table::read(text, &mut Vec::new(), |row| {
+        let policy: Vec<_> =
+            row.policy.iter().map(|(name, node)| format!("{name}={}", node.text().unwrap())).collect();
+        rows.push(format!("{} {} {} {}", row.at.line, row.scope, row.resource, policy.join(" ")));
+        Ok(())
+    });
+    read.map(|()| rows).map_err(in_words)
+}
+
+#[test]
+fn a_table_is_read_as_spreadsheets_save_it() {
+    for (text, line) in [
+        ("a/b,r,12.5", 1),
+        ("a/b;r;12,5;\n;;;", 1),
+        ("\n\n,a/b,r,12.5,\n", 3),
+        ("sep=|\nscope|resource|limit\na/b|r|12.5", 3),
+        ("Quotas, 2026\n\nHard Limit\t\t RESOURCE \tScope\tOwner\tsoft\n\n\n12,5\t\tr\ta/b\tpat\t\n", 6),
+        ("\"scope\", \"resource\", \"limit\"\n \n\"a/b\", \"r\", \"12.5\"\n", 3),
+    ] {
+        assert!(table::is_table(Path::new("-"), text.as_bytes()), "{text}");
+        assert_eq!(rows(text), Ok(vec![format!("{line} a/b r limit=12.5")]), "{text}");
+    }
+    for yaml in [TWO_QUOTAS, "# a, b, c\nscopes:\n", "---\n", "{\"a\":1,\"b\":2}"] {
+        assert!(!table::is_table(Path::new("-"), yaml.as_bytes()), "{yaml}");
+    }
+}
+
+#[test]
+fn a_table_is_not_guessed_at() {
+    for (text, said) in [
+        ("a,r,\"1,000\"", "line 1: limit: \"1,000\" is ambiguous: write 1000 or 1.0"),
+        ("a;r;1.500", "write 1500 or 1.5"),
+        ("a\tr\t1.500\nb\tr\t2,5", "line 1: \"1.500\" is ambiguous"),
+        ("a;r;1.234,5", "without thousands separators"),
+        ("a,r,1,000", "4 cells"),
+        ("scope,resource,limit,note\na,r,1,000,", "5 cells"),
+        ("scope,resource,limit\nTotal,,5", "line 2: resource: is empty"),
+        ("scope,resource,limit,sofft\na,r,1,1", "did you mean soft?"),
+        ("scope,resource,limit,unit\na,r,1,TB", "column of units"),
+        ("scope,resource,limit,note\na,r,1,\"x\nb,r,2,\n", "line 2: the closing quote"),
+        ("scope,limit\na,1", "no column resource"),
+        ("scope,resource,limit,quota\na,r,1,2", "second column"),
+        ("scope,resource,limit\n", "no rows"),
+    ] {
+        assert_refused(rows(text), &[said]);
+    }
+}
+
+#[test]
+fn a_plan_too_large_to_indent_is_read_back() {
+    let scope = |index| v1::PlannedScope { path: format!("a/{index}"), ..Default::default() };
+    let large = v1::Plan { scopes: (0..8_193).map(scope).collect(), ..Default::default() };
+    let text = json(&large).unwrap();
+    assert_eq!(text.lines().count(), large.scopes.len() + 4);
+    assert!(plan(&text) == large);
+}

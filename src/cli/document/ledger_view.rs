@@ -1,0 +1,205 @@
+//! What rows of tables and manifests need from the ledger: its resources, the settings that a row leaves as they are,
+//! and which ancestors are missing.
+
+use std::collections::BTreeMap;
+use std::collections::HashSet;
+
+use tonic::Code;
+
+use super::plan_files::LoadedPlan;
+use super::plan_files::Rows;
+use super::plan_files::note;
+use super::problem::excerpt;
+use crate::client::Client;
+use crate::client::ClientError;
+use crate::client::v1;
+
+const PAGE: u32 = 1_000;
+
+/// With rows in more trees than this, one listing of the ledger is cheaper than one for each.
+const MOST_LISTINGS: usize = 32;
+
+/// No scope is deeper, so no more ancestors are made: the server refuses the path.
+const MOST_LEVELS: usize = 16;
+
+/// The number of `ResourcePolicy.policy`.
+const POLICY: u32 = 2;
+
+pub(super) async fn resources(client: &Client) -> Result<Vec<v1::Resource>, ClientError> {
+    let (mut resources, mut token) = (Vec::new(), String::new());
+    loop {
+        let page = client.list_resources(PAGE, &token).await?;
+        resources.extend(page.resources);
+        token = page.next_page_token;
+        if token.is_empty() {
+            return Ok(resources);
+        }
+    }
+}
+
+/// Makes whole policies of the rows, and adds the ancestors that they need.
+pub(super) async fn complete(
+    client: &Client,
+    loaded: &mut LoadedPlan,
+    rows: &Rows,
+) -> Result<(), ClientError> {
+    let (mut existing, mut kept) = (HashSet::new(), Vec::new());
+    for top in tops(rows) {
+        if list_scopes(client, top, &mut existing).await? {
+            keep_settings(client, top, loaded, rows, &mut kept).await?;
+            existing.extend(ancestors(top).map(str::to_owned));
+            continue;
+        }
+        for ancestor in ancestors(top) {
+            if found(client.get_scope(ancestor).await)?.is_some() {
+                existing.insert(ancestor.to_owned());
+            }
+        }
+    }
+    match &kept[..] {
+        [] => {}
+        [one] => note(&format!("the quota {one} keeps the settings that the file does not give")),
+        [first, rest @ ..] => {
+            note(&format!(
+                "{first} and {} more quotas keep the settings that the file does not give",
+                rest.len()
+            ));
+        }
+    }
+    add_ancestors(loaded, rows, &existing);
+    Ok(())
+}
+
+/// From the root down.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').take(MOST_LEVELS).map(|(end, _)| &path[..end]).filter(|path| !path.is_empty())
+}
+
+/// The deepest scope of each tree that has all of its rows at or below it; "" is the whole ledger.
+fn tops(rows: &Rows) -> Vec<&str> {
+    let mut tops = BTreeMap::new();
+    for path in &rows.scopes {
+        let top = tops.entry(path.split('/').next()).or_insert(path.as_str());
+        while !path.strip_prefix(*top).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
+            *top = top.rsplit_once('/').map_or("", |(parent, _)| parent);
+        }
+    }
+    if tops.len() > MOST_LISTINGS { vec![""] } else { tops.into_values().collect() }
+}
+
+/// A malformed path is not there either: the refusal of the plan names its line.
+fn found<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match result {
+        Err(ClientError::Rejected { status, rejection: Some(_) })
+            if matches!(status.code(), Code::NotFound | Code::InvalidArgument) =>
+        {
+            Ok(None)
+        }
+        other => other.map(Some),
+    }
+}
+
+/// Returns whether `top` exists.
+async fn list_scopes(client: &Client, top: &str, paths: &mut HashSet<String>) -> Result<bool, ClientError> {
+    let mut request = v1::ListScopesRequest { path: top.to_owned(), page_size: PAGE, ..Default::default() };
+    let Some(mut page) = found(client.list_scopes(request.clone()).await)? else { return Ok(false) };
+    loop {
+        paths.extend(page.scopes.into_iter().map(|scope| scope.path));
+        if page.next_page_token.is_empty() {
+            return Ok(true);
+        }
+        request.page_token = page.next_page_token;
+        page = client.list_scopes(request.clone()).await?;
+    }
+}
+
+/// Adds to `kept` the quotas that keep a setting.
+async fn keep_settings(
+    client: &Client,
+    top: &str,
+    loaded: &mut LoadedPlan,
+    rows: &Rows,
+    kept: &mut Vec<String>,
+) -> Result<(), ClientError> {
+    let LoadedPlan { plan, places } = loaded;
+    let mut token = String::new();
+    loop {
+        let page = client.list_quotas(top, PAGE, &token).await?;
+        for quota in page.quotas {
+            let row =
+                places.quota_index(&quota.scope, &quota.resource).filter(|(.., mark)| rows.contains(*mark));
+            let (Some((scope, index, mark)), Some(present)) = (row, quota.policy) else { continue };
+            let policy = places.map.field(Some(mark), POLICY).next();
+            let given: Vec<u32> = places.map.children(policy).map(|(_, field)| field).collect();
+            if inherit_settings(
+                plan.scopes[scope].quotas[index].policy.get_or_insert_default(),
+                present,
+                &given,
+            ) {
+                kept.push(format!("{}:{}", excerpt(&quota.scope), excerpt(&quota.resource)));
+            }
+        }
+        token = page.next_page_token;
+        if token.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+/// Takes from `present` the fields whose numbers are not given. Returns whether one of them was set.
+fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u32]) -> bool {
+    fn keep<T>(field: &mut T, present: T, is_given: bool) {
+        if !is_given {
+            *field = present;
+        }
+    }
+    if present.enforcement() == v1::Enforcement::Enforce {
+        present.set_enforcement(v1::Enforcement::Unspecified);
+    }
+    if present.on_reduce() == v1::OnReduce::Freeze {
+        present.set_on_reduce(v1::OnReduce::Unspecified);
+    }
+    let (before, has) = (policy.clone(), |number| given.contains(&number));
+    // No `..`: a new setting must be added here.
+    let v1::Policy {
+        limit: _,
+        soft,
+        grace_ms,
+        burst,
+        max_burst_ms,
+        overcommit,
+        enforcement,
+        on_reduce,
+        default_ttl_ms,
+        max_ttl_ms,
+        allow_transfer,
+    } = present;
+    keep(&mut policy.soft, soft, has(2));
+    // A timer goes with its threshold.
+    keep(&mut policy.grace_ms, grace_ms, has(3) || policy.soft.is_empty());
+    keep(&mut policy.burst, burst, has(4));
+    keep(&mut policy.max_burst_ms, max_burst_ms, has(5) || policy.burst.is_empty());
+    keep(&mut policy.overcommit, overcommit, has(6));
+    keep(&mut policy.enforcement, enforcement, has(7));
+    keep(&mut policy.on_reduce, on_reduce, has(8));
+    keep(&mut policy.default_ttl_ms, default_ttl_ms, has(9));
+    keep(&mut policy.max_ttl_ms, max_ttl_ms, has(10));
+    keep(&mut policy.allow_transfer, allow_transfer, has(11));
+    *policy != before
+}
+
+/// An existing ancestor above all that the files name is left out: it would be a root of the plan, and `--prune`
+/// would remove its other children.
+fn add_ancestors(loaded: &mut LoadedPlan, rows: &Rows, existing: &HashSet<String>) {
+    let LoadedPlan { plan, places } = loaded;
+    for index in 0..plan.scopes.len() {
+        let Some(path) = rows.scopes.get(&plan.scopes[index].path) else { continue };
+        let mut is_in_plan = false;
+        for ancestor in ancestors(path) {
+            is_in_plan = is_in_plan || places.scope_index(ancestor).is_some() || !existing.contains(ancestor);
+            if is_in_plan {
+                places.add_ancestor(plan, ancestor, index);
+            }
+        }
+    }
+}

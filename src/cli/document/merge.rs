@@ -1,0 +1,283 @@
+//! One plan from the items of several documents, and the place of each thing in it.
+
+use std::collections::HashMap;
+
+use indexmap::IndexMap;
+use prost::Message as _;
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::problem::Problem;
+use super::problem::excerpt;
+use super::read::Encoder;
+use super::read::Item;
+use super::source_map::Mark;
+use super::source_map::SourceMap;
+use super::source_map::first_step;
+use crate::cli::Failure;
+use crate::cli::output::descriptor;
+use crate::client::v1;
+use crate::client::v1::rejection::Reason;
+
+/// The number of `PlannedScope.quotas`.
+const QUOTAS: u32 = 7;
+
+/// The number of `PlannedTemplate.quotas`.
+const TEMPLATE_QUOTAS: u32 = 3;
+
+/// Where a thing of the plan was first named.
+#[derive(Debug, Clone, Copy)]
+struct Origin {
+    mark: Mark,
+    /// The last document that named it.
+    document: usize,
+}
+
+/// Finds the `FILE:LINE` of the things of a plan. The maps are in the order of the plan's lists.
+#[derive(Debug, Default)]
+pub(in crate::cli) struct Places {
+    pub(super) map: SourceMap,
+    resources: IndexMap<Box<str>, Origin>,
+    templates: IndexMap<Box<str>, Origin>,
+    scopes: IndexMap<Box<str>, Origin>,
+    /// By the index of the scope and the resource; with its index in the scope.
+    quotas: HashMap<(usize, Box<str>), (Origin, usize)>,
+    /// The first quota on each resource.
+    resource_uses: HashMap<String, Mark>,
+    /// The first scope with each template.
+    template_uses: HashMap<String, Mark>,
+}
+
+/// A problem, and the file that it is in.
+pub(super) type Conflict = (String, Problem);
+
+/// A path as the ledger spells it.
+pub(super) fn canonical(path: &str) -> String {
+    let path = path.strip_suffix('/').unwrap_or(path);
+    if path.is_ascii() { path.to_owned() } else { path.nfc().collect() }
+}
+
+/// Decodes the items. Documents may name the same thing as long as they agree; one document may not.
+pub(super) fn merge(encoder: Encoder) -> Result<(v1::Plan, Places), Conflict> {
+    let Encoder { bytes, items, map, .. } = encoder;
+    let (mut plan, mut places) = (v1::Plan::default(), Places { map, ..Places::default() });
+    let mut start = 0;
+    for Item { mark, end, document } in items {
+        let origin = Origin { mark, document };
+        let part =
+            v1::Plan::decode(&bytes[start..end]).map_err(|error| places.conflict(mark, error.to_string()))?;
+        start = end;
+        for resource in part.resources {
+            let name = resource.name.clone();
+            add(&mut plan.resources, &mut places.resources, resource, &name, origin).map_err(|first| {
+                places.repeated(&format!("the resource {}", excerpt(&name)), first, origin)
+            })?;
+        }
+        for template in part.templates {
+            for (quota, mark) in template.quotas.iter().zip(places.map.items(Some(mark), TEMPLATE_QUOTAS)) {
+                note_use(&mut places.resource_uses, &quota.resource, mark);
+            }
+            let name = template.name.clone();
+            add(&mut plan.templates, &mut places.templates, template, &name, origin).map_err(|first| {
+                places.repeated(&format!("the template {}", excerpt(&name)), first, origin)
+            })?;
+        }
+        for scope in part.scopes {
+            places.add_scope(&mut plan.scopes, scope, origin)?;
+        }
+    }
+    Ok((plan, places))
+}
+
+/// Adds a thing unless another document has the same. Fails with the origin of the first of its name.
+fn add<T: PartialEq>(
+    things: &mut Vec<T>,
+    origins: &mut IndexMap<Box<str>, Origin>,
+    thing: T,
+    name: &str,
+    origin: Origin,
+) -> Result<(), Origin> {
+    match origins.get_full(name) {
+        Some((index, _, first)) if first.document == origin.document || things[index] != thing => Err(*first),
+        Some(_) => Ok(()),
+        None => {
+            origins.insert(name.into(), origin);
+            things.push(thing);
+            Ok(())
+        }
+    }
+}
+
+fn note_use(uses: &mut HashMap<String, Mark>, name: &str, mark: Mark) {
+    if !uses.contains_key(name) {
+        uses.insert(name.to_owned(), mark);
+    }
+}
+
+/// Takes a setting that only one side has. False if both have it and differ.
+fn combine<T: PartialEq + Default>(first: &mut T, second: T) -> bool {
+    if *first == T::default() {
+        *first = second;
+        return true;
+    }
+    second == T::default() || *first == second
+}
+
+impl Places {
+    fn conflict(&self, mark: Mark, text: String) -> Conflict {
+        (self.map.file(mark).to_owned(), self.map.position(mark).problem(text))
+    }
+
+    fn repeated(&self, what: &str, first: Origin, second: Origin) -> Conflict {
+        let place = self.map.place(first.mark);
+        let text = match first.document == second.document {
+            true => format!("names {what} a second time, after {place}: keep one"),
+            false => format!("{what} conflicts with {place}: make them agree, or keep one"),
+        };
+        self.conflict(second.mark, text)
+    }
+
+    fn add_scope(
+        &mut self,
+        scopes: &mut Vec<v1::PlannedScope>,
+        mut scope: v1::PlannedScope,
+        origin: Origin,
+    ) -> Result<(), Conflict> {
+        let (path, quotas) = (canonical(&scope.path), std::mem::take(&mut scope.quotas));
+        note_use(&mut self.template_uses, &scope.template, origin.mark);
+        let index = match self.scopes.get_full(path.as_str()) {
+            None => {
+                self.scopes.insert(path.as_str().into(), origin);
+                scopes.push(v1::PlannedScope { quotas: Vec::with_capacity(quotas.len()), ..scope });
+                scopes.len() - 1
+            }
+            Some((index, _, &first)) => {
+                if first.document == origin.document {
+                    return Err(self.repeated(&format!("the scope {}", excerpt(&path)), first, origin));
+                }
+                let known = &mut scopes[index];
+                let settings = [
+                    ("kind", combine(&mut known.kind, scope.kind)),
+                    ("labels", combine(&mut known.labels, scope.labels)),
+                    ("schema", combine(&mut known.schema, scope.schema)),
+                    ("child_policy", combine(&mut known.child_policy, scope.child_policy)),
+                    ("template", combine(&mut known.template, scope.template)),
+                ];
+                if let Some((field, _)) = settings.iter().find(|(_, agrees)| !agrees) {
+                    return Err(self.repeated(
+                        &format!("the field {field} of {}", excerpt(&path)),
+                        first,
+                        origin,
+                    ));
+                }
+                self.scopes[index].document = origin.document;
+                index
+            }
+        };
+        let known = &mut scopes[index].quotas;
+        for (quota, mark) in quotas.into_iter().zip(self.map.items(Some(origin.mark), QUOTAS)) {
+            let (key, origin) = ((index, quota.resource.as_str().into()), Origin { mark, ..origin });
+            note_use(&mut self.resource_uses, &quota.resource, mark);
+            match self.quotas.get(&key) {
+                Some(&(first, at)) if first.document == origin.document || known[at] != quota => {
+                    let what = format!("the quota {}:{}", excerpt(&path), excerpt(&quota.resource));
+                    return Err(self.repeated(&what, first, origin));
+                }
+                Some(_) => {}
+                None => {
+                    self.quotas.insert(key, (origin, known.len()));
+                    known.push(quota);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn scope_index(&self, path: &str) -> Option<usize> {
+        self.scopes.get_index_of(canonical(path).as_str())
+    }
+
+    /// The index of a quota's scope, its index there, and its mark.
+    pub(super) fn quota_index(&self, path: &str, resource: &str) -> Option<(usize, usize, Mark)> {
+        let scope = self.scope_index(path)?;
+        self.quotas.get(&(scope, resource.into())).map(|(origin, index)| (scope, *index, origin.mark))
+    }
+
+    /// Adds a scope that no file names, with the place of the scope that needs it.
+    pub(super) fn add_ancestor(&mut self, plan: &mut v1::Plan, path: &str, needed_by: usize) {
+        if !self.scopes.contains_key(path) {
+            self.scopes.insert(path.into(), self.scopes[needed_by]);
+            plan.scopes.push(v1::PlannedScope { path: path.to_owned(), ..Default::default() });
+        }
+    }
+
+    fn within<M: prost::Name + Default>(&self, mark: Mark, path: &str) -> Option<String> {
+        let mark = self.map.follow(Some(mark), &descriptor::<M>().ok()?, path)?;
+        Some(self.map.place(mark))
+    }
+
+    /// The place of a field of the whole plan, such as `plan.scopes[3].quotas[0].policy.limit`.
+    pub(in crate::cli) fn of_field(&self, field: &str) -> Option<String> {
+        let (list, Some(index), rest) = first_step(field.strip_prefix("plan.").unwrap_or(field)) else {
+            return None;
+        };
+        match (list, first_step(rest)) {
+            ("resources", _) => self.within::<v1::Resource>(self.resources.get_index(index)?.1.mark, rest),
+            ("templates", _) => {
+                self.within::<v1::PlannedTemplate>(self.templates.get_index(index)?.1.mark, rest)
+            }
+            (_, ("quotas", Some(at), rest)) => {
+                let (_, (origin, _)) =
+                    self.quotas.iter().find(|(key, value)| (key.0, value.1) == (index, at))?;
+                self.within::<v1::ResourcePolicy>(origin.mark, rest)
+            }
+            _ => self.within::<v1::PlannedScope>(self.scopes.get_index(index)?.1.mark, rest),
+        }
+    }
+
+    /// The place of a scope, or of a field of it.
+    pub(in crate::cli) fn of_scope(&self, path: &str, field: &str) -> Option<String> {
+        self.within::<v1::PlannedScope>(self.scopes[self.scope_index(path)?].mark, field)
+    }
+
+    /// The place of a quota, or of a field of it such as `policy.limit`; else that of its scope's template.
+    pub(in crate::cli) fn of_quota(&self, path: &str, resource: &str, field: &str) -> Option<String> {
+        match self.quota_index(path, resource) {
+            Some((.., mark)) => self.within::<v1::ResourcePolicy>(mark, field),
+            None => self.of_scope(path, "template"),
+        }
+    }
+
+    /// Adds to a refusal of the plan the place that it is about.
+    pub(in crate::cli) fn locate(&self, failure: impl Into<Failure>) -> Failure {
+        failure.into().located(|rejection| self.of_rejection(rejection))
+    }
+
+    fn of_rejection(&self, rejection: &v1::Rejection) -> Option<String> {
+        let quota = |name: &v1::QuotaName| self.of_quota(&name.scope, &name.resource, "policy.limit");
+        let named = |origins: &IndexMap<Box<str>, Origin>, name: &str| {
+            origins.get(name).map(|origin| self.map.place(origin.mark))
+        };
+        match rejection.reason.as_ref()? {
+            Reason::Malformed(malformed) => self.of_field(&malformed.field),
+            Reason::UnknownScopes(unknown) => {
+                let below = format!("{}/", unknown.scopes.first()?);
+                self.of_scope(self.scopes.keys().find(|path| path.starts_with(&below))?, "path")
+            }
+            Reason::UnknownResources(unknown) => self.within::<v1::ResourcePolicy>(
+                *self.resource_uses.get(unknown.resources.first()?)?,
+                "resource",
+            ),
+            Reason::UnknownTemplate(unknown) => {
+                self.within::<v1::PlannedScope>(*self.template_uses.get(&unknown.template)?, "template")
+            }
+            Reason::Exists(exists) => named(&self.resources, &exists.name),
+            Reason::TemplateVersionMismatch(mismatch) => named(&self.templates, &mismatch.template),
+            Reason::SchemaConflict(conflict) => self.of_scope(&conflict.scope, ""),
+            Reason::LimitConflict(conflict) => conflict.quota.iter().chain(&conflict.other).find_map(quota),
+            Reason::ScheduleConflict(conflict) => quota(conflict.quota.as_ref()?),
+            Reason::BelowUse(below) => quota(below.taken.as_ref()?.quota.as_ref()?),
+            Reason::Uncountable(uncountable) => uncountable.quotas.iter().find_map(quota),
+            _ => None,
+        }
+    }
+}

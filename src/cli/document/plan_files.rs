@@ -1,0 +1,268 @@
+//! The `-f` and `--under` arguments of `apply` and `diff`: one plan from plans, tables and manifests.
+
+use std::collections::HashMap;
+use std::collections::HashSet;
+use std::io::Write as _;
+use std::ops::Range;
+use std::path::Path;
+use std::path::PathBuf;
+
+use clap::Args;
+use indexmap::IndexMap;
+use prost_reflect::FieldDescriptor;
+use prost_reflect::MessageDescriptor;
+
+use super::ledger_view;
+use super::manifest;
+use super::manifest::HardLimit;
+use super::manifest::Manifests;
+use super::merge;
+use super::merge::Places;
+use super::merge::canonical;
+use super::problem::Position;
+use super::problem::Problem;
+use super::read::Encoder;
+use super::read::expected;
+use super::read::nothing_in_it;
+use super::source_map::Mark;
+use super::syntax;
+use super::table;
+use super::table::Row;
+use super::tree::Documents;
+use super::tree::Node;
+use super::tree::Value;
+use crate::cli::Failure;
+use crate::cli::output::descriptor;
+use crate::client::Client;
+use crate::client::v1;
+use crate::describe::escape;
+use crate::text_file;
+
+/// Further notes of one file are only counted.
+const MOST_NOTES: usize = 10;
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct PlanFiles {
+    /// A plan (YAML or JSON), a CSV of scope, resource and limit, or Kubernetes ResourceQuota manifests; '-' is
+    /// standard input. Several are merged
+    #[arg(short, long, value_name = "FILE", required = true)]
+    file: Vec<PathBuf>,
+    /// The scope below which the namespaces of manifests and the scopes of a CSV lie
+    #[arg(long, value_name = "SCOPE")]
+    under: Option<String>,
+}
+
+/// A plan, and where its parts stand in the files.
+#[derive(Debug)]
+pub(in crate::cli) struct LoadedPlan {
+    pub(in crate::cli) plan: v1::Plan,
+    pub(in crate::cli) places: Places,
+}
+
+impl PlanFiles {
+    /// Reads the files. Only for tables and manifests is the ledger asked what it has.
+    pub(in crate::cli) async fn load(&self, client: &Client) -> Result<LoadedPlan, Failure> {
+        let mut loader = Loader::new(self.under.as_deref())?;
+        for file in &self.file {
+            loader.file(file)?;
+        }
+        if !loader.hard_limits.is_empty() {
+            loader.add_hard_limits(ledger_view::resources(client).await?)?;
+        }
+        let Loader { encoder, rows, .. } = loader;
+        if self.under.is_some() && rows.is_empty() {
+            let problem = "--under is for a CSV or for manifests: a plan names whole paths, so leave it out";
+            return Err(Failure::Usage(problem.to_owned()));
+        }
+        let (plan, places) = merge::merge(encoder).map_err(|(file, problem)| problem.in_file(&file))?;
+        let mut loaded = LoadedPlan { plan, places };
+        if !rows.is_empty() {
+            ledger_view::complete(client, &mut loaded, &rows).await?;
+        }
+        Ok(loaded)
+    }
+}
+
+/// Tells on standard error what was assumed or left out. Also for scripts: their logs should have it.
+pub(super) fn note(text: &str) {
+    // There is nowhere to report that standard error is closed.
+    drop(writeln!(std::io::stderr(), "note: {}", escape::line(text)));
+}
+
+/// What rows of tables and manifests have added to a plan.
+#[derive(Debug, Default)]
+pub(super) struct Rows {
+    marks: Vec<Range<Mark>>,
+    pub(super) scopes: HashSet<String>,
+}
+
+impl Rows {
+    fn is_empty(&self) -> bool {
+        self.marks.is_empty()
+    }
+
+    pub(super) fn contains(&self, mark: Mark) -> bool {
+        self.marks.iter().any(|marks| marks.contains(&mark))
+    }
+}
+
+struct Loader {
+    under: Option<String>,
+    plan: MessageDescriptor,
+    scopes: FieldDescriptor,
+    encoder: Encoder,
+    rows: Rows,
+    /// By file. They wait until the ledger's resources are known.
+    hard_limits: Vec<(String, Vec<HardLimit>)>,
+}
+
+impl Loader {
+    fn new(under: Option<&str>) -> Result<Self, Failure> {
+        let under = under.map(canonical);
+        if under.as_ref().is_some_and(|path| path.split('/').any(str::is_empty)) {
+            return Err(Failure::Usage(
+                "--under needs the path of a scope, such as acme/clusters/eu".to_owned(),
+            ));
+        }
+        let plan = descriptor::<v1::Plan>()?;
+        let scopes = plan.get_field_by_name("scopes").expect("a plan has scopes");
+        let (encoder, rows) = (Encoder::default(), Rows::default());
+        Ok(Self { under, plan, scopes, encoder, rows, hard_limits: Vec::new() })
+    }
+
+    fn file(&mut self, file: &Path) -> Result<(), Failure> {
+        let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
+        let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
+        let text = match is_table.then(|| text_file::windows_1252(&bytes)).flatten() {
+            Some(text) => {
+                notes.extend(code_page_note(&text));
+                text
+            }
+            None => text_file::utf8(bytes).map_err(|error| super::unreadable(file, &error))?,
+        };
+        self.encoder.map.enter_file(&name);
+        let read = match is_table {
+            true => table::read(&text, &mut notes, |row| self.add_row(row)),
+            false => self.documents(&name, &text, &mut notes),
+        };
+        for problem in notes.iter().take(MOST_NOTES) {
+            note(&problem.in_file(&name).to_string());
+        }
+        if notes.len() > MOST_NOTES {
+            note(&format!("{name}: {} more notes are not shown", notes.len() - MOST_NOTES));
+        }
+        read.map_err(|problem| problem.in_file(&name))
+    }
+
+    fn documents(&mut self, name: &str, text: &str, notes: &mut Vec<Problem>) -> Result<(), Problem> {
+        let mut documents = Documents::new(syntax::any(text), text.len());
+        let (mut manifests, mut first_object) = (Manifests::default(), None);
+        let plans = self.encoder.documents;
+        while documents.next_document()?.is_some() {
+            if !documents.enter_mapping()? {
+                return Err(expected("a plan with scopes, or a Kubernetes object", &documents.value()?));
+            }
+            match documents.next_key()? {
+                Some(key) if manifest::is_object(&key.name) => {
+                    first_object.get_or_insert(key.at);
+                    manifests.document(&mut documents, key)?;
+                }
+                key => self.encoder.document(&mut documents, &self.plan, key)?,
+            }
+        }
+        let has_plan = self.encoder.documents > plans;
+        let Some(at) = first_object else { return if has_plan { Ok(()) } else { Err(nothing_in_it()) } };
+        manifests.finish();
+        if !manifests.limits.is_empty() && self.under.is_none() {
+            let problem = "Kubernetes manifests need --under SCOPE: each namespace becomes a scope below it";
+            return Err(at.problem(problem));
+        }
+        notes.append(&mut manifests.notes);
+        if !manifests.limits.is_empty() {
+            self.hard_limits.push((name.to_owned(), manifests.limits));
+        } else if !has_plan {
+            return Err(at.problem("there is no ResourceQuota in it that limits a whole namespace"));
+        }
+        Ok(())
+    }
+
+    /// Each row is a document of its own, so that rows are merged like documents.
+    fn add_row(&mut self, row: Row) -> Result<(), Problem> {
+        let Row { at, scope, resource, policy } = row;
+        let path = match (&self.under, scope.as_str()) {
+            (Some(under), "") => under.clone(),
+            (Some(under), _) => canonical(&format!("{under}/{scope}")),
+            (None, _) => canonical(&scope),
+        };
+        let quota =
+            [("resource", Node::from_text(at, &resource)), ("policy", Node::from_entries(at, policy))];
+        let quotas = Node { at, value: Value::List([Node::from_entries(at, quota)].into()) };
+        let scope = Node::from_entries(at, [("path", Node::from_text(at, &path)), ("quotas", quotas)]);
+        let first = self.encoder.map.next_mark();
+        self.encoder.documents += 1;
+        self.encoder.top_level_item(&self.scopes, &scope).map_err(|mut problem| {
+            problem.field = problem.field.rsplit('.').next().unwrap_or_default().to_owned();
+            problem
+        })?;
+        let end = self.encoder.map.next_mark();
+        match self.rows.marks.last_mut() {
+            Some(marks) if marks.end == first => marks.end = end,
+            _ => self.rows.marks.push(first..end),
+        }
+        if !self.rows.scopes.insert(path) {
+            // The scope counts once.
+            self.encoder.listed -= 1;
+        }
+        Ok(())
+    }
+
+    /// Kubernetes enforces every quota of a namespace, so the least limit holds.
+    fn add_hard_limits(&mut self, resources: Vec<v1::Resource>) -> Result<(), Failure> {
+        let mut units: HashMap<_, _> = resources.into_iter().map(|known| (known.name, known.unit)).collect();
+        units.extend(self.encoder.planned_resources().map(|planned| (planned.name, planned.unit)));
+        let files = std::mem::take(&mut self.hard_limits);
+        let mut least: IndexMap<_, (&str, &HardLimit)> = IndexMap::new();
+        for (file, limit) in
+            files.iter().flat_map(|(file, limits)| limits.iter().map(move |limit| (file, limit)))
+        {
+            let resource = limit.resource(|name| units.contains_key(name));
+            let entry = least.entry((limit.namespace.as_deref(), resource)).or_insert((file, limit));
+            if limit.amount < entry.1.amount {
+                *entry = (file, limit);
+            }
+        }
+        for ((namespace, resource), (file, limit)) in least {
+            self.encoder.map.enter_file(file);
+            if !units.contains_key(resource) {
+                let new = limit.new_resource();
+                self.add_resource(limit.at, &new).map_err(|problem| problem.in_file(file))?;
+                units.insert(new.name, new.unit);
+            }
+            let policy = vec![("limit", Node::from_text(limit.at, &limit.limit(&units[resource])))];
+            let (scope, resource) = (namespace.unwrap_or_default().to_owned(), resource.to_owned());
+            self.add_row(Row { at: limit.at, scope, resource, policy })
+                .map_err(|problem| problem.in_file(file))?;
+        }
+        Ok(())
+    }
+
+    fn add_resource(&mut self, at: Position, resource: &v1::Resource) -> Result<(), Problem> {
+        let (decimals, kind) = (resource.decimals.to_string(), resource.kind.to_string());
+        let fields =
+            [("name", &resource.name), ("unit", &resource.unit), ("decimals", &decimals), ("kind", &kind)];
+        let node = Node::from_entries(at, fields.map(|(name, text)| (name, Node::from_text(at, text))));
+        let resources = self.plan.get_field_by_name("resources").expect("a plan has resources");
+        self.encoder.documents += 1;
+        self.encoder.top_level_item(&resources, &node)
+    }
+}
+
+/// Shows the first word whose reading depends on the code page.
+fn code_page_note(text: &str) -> Option<Problem> {
+    let (index, line) = text.lines().enumerate().find(|(_, line)| !line.is_ascii())?;
+    let word = line.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_ascii())?;
+    let word = super::problem::excerpt(word);
+    Some(Position::new(index + 1, 0).problem(format!(
+        "it is not UTF-8 and was read as Windows-1252, as in \"{word}\"; if that is wrong, save it as CSV UTF-8"
+    )))
+}

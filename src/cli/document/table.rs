@@ -1,0 +1,334 @@
+//! A CSV of scope, resource and limit, as spreadsheets save it.
+
+use std::path::Path;
+
+use super::problem::Position;
+use super::problem::Problem;
+use super::problem::excerpt;
+use super::tree::Node;
+use crate::text_file::closest;
+
+/// The first three are required; the others are fields of a policy.
+const COLUMNS: [&str; 13] = [
+    "scope",
+    "resource",
+    "limit",
+    "soft",
+    "grace",
+    "burst",
+    "max_burst",
+    "overcommit",
+    "enforcement",
+    "on_reduce",
+    "default_ttl",
+    "max_ttl",
+    "allow_transfer",
+];
+const REQUIRED: usize = 3;
+const SYNONYMS: [(&str, &str); 8] = [
+    ("path", "scope"),
+    ("scope_path", "scope"),
+    ("resource_name", "resource"),
+    ("hard", "limit"),
+    ("hard_limit", "limit"),
+    ("quota", "limit"),
+    ("soft_limit", "soft"),
+    ("burst_limit", "burst"),
+];
+const AMOUNTS: [&str; 4] = ["limit", "soft", "burst", "overcommit"];
+const DURATIONS: [(&str, &str); 4] = [
+    ("grace", "grace_ms"),
+    ("max_burst", "max_burst_ms"),
+    ("default_ttl", "default_ttl_ms"),
+    ("max_ttl", "max_ttl_ms"),
+];
+const SEPARATORS: [u8; 3] = *b",;\t";
+
+/// The header is looked for in so many lines.
+const TITLE_LINES: usize = 50;
+
+/// Longer than any row, and a bound on the memory of its cells.
+const LINE_BYTES: usize = 1 << 20;
+
+/// A quota that a row or a manifest sets. Its policy has only the settings that were given.
+pub(super) struct Row {
+    pub(super) at: Position,
+    pub(super) scope: String,
+    pub(super) resource: String,
+    pub(super) policy: Vec<(&'static str, Node)>,
+}
+
+/// Whether a file is a table: by its extension, or else by its first lines.
+pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
+    let extension = file.extension().and_then(|extension| extension.to_str()).map(str::to_ascii_lowercase);
+    match extension.as_deref() {
+        Some("csv" | "tsv") => return true,
+        Some("yaml" | "yml" | "json") => return false,
+        _ => {}
+    }
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(16 << 10)]);
+    let Some(first) = start.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'))
+    else {
+        return false;
+    };
+    let is_yaml =
+        first.contains(": ") || first.contains(":\t") || first.contains("\":") || first.ends_with(':');
+    !first.starts_with(['{', '[', '-', '%'])
+        && (find_header(&start, &SEPARATORS).is_some() || !is_yaml && first.contains([',', ';', '\t']))
+}
+
+/// The rows that are not empty, with their lines and trimmed cells.
+fn records(text: &str, separator: u8) -> impl Iterator<Item = (Position, Vec<String>)> {
+    let mut builder = csv::ReaderBuilder::new();
+    let reader = builder.has_headers(false).flexible(true).delimiter(separator).from_reader(text.as_bytes());
+    let cell = |cell: &str| {
+        // After padding, the parser takes quotes for text.
+        let trimmed = cell.trim();
+        let padded = trimmed.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        padded.filter(|_| cell.starts_with(' ')).unwrap_or(trimmed).trim().to_owned()
+    };
+    reader.into_records().filter_map(move |record| {
+        let record = record.expect("text in memory is UTF-8, and rows may have any length");
+        let start = record.position().expect("a record that was read has a position");
+        // That position is before the blank lines that the parser skipped.
+        let rest = &text.as_bytes()[usize::try_from(start.byte()).expect("the text is in memory")..];
+        let blank = rest.iter().take_while(|byte| **byte == b'\n').count() as u64;
+        let cells: Vec<String> = record.iter().map(cell).collect();
+        cells.iter().any(|cell| !cell.is_empty()).then(|| (Position::new(start.line() + blank, 0), cells))
+    })
+}
+
+fn heading(cell: &str) -> String {
+    cell.to_lowercase().replace([' ', '-'], "_")
+}
+
+fn column(cell: &str) -> Option<&'static str> {
+    let name = heading(cell);
+    let synonym = SYNONYMS.iter().find(|(synonym, _)| *synonym == name).map(|(_, column)| *column);
+    synonym.or_else(|| COLUMNS.into_iter().find(|column| *column == name))
+}
+
+/// Two required names make a header, so that a missing third can be reported.
+fn is_header(cells: &[String]) -> bool {
+    COLUMNS[..REQUIRED].iter().filter(|name| cells.iter().any(|cell| column(cell) == Some(name))).count() >= 2
+}
+
+fn find_header(text: &str, separators: &[u8]) -> Option<(u8, Position, Vec<String>)> {
+    let end = text.match_indices('\n').nth(TITLE_LINES).map_or(text.len(), |(end, _)| end);
+    separators.iter().find_map(|&separator| {
+        let (at, cells) = records(&text[..end], separator).find(|(_, cells)| is_header(cells))?;
+        Some((separator, at, cells))
+    })
+}
+
+struct Layout {
+    separator: u8,
+    /// The header, or the `sep=` line; the rows are below.
+    skipped_lines: u32,
+    columns: Vec<Option<&'static str>>,
+    has_header: bool,
+}
+
+impl Layout {
+    fn of(text: &str, notes: &mut Vec<Problem>) -> Result<Self, Problem> {
+        let declared = match text.lines().next().unwrap_or_default().trim_matches(['"', ' ']).as_bytes() {
+            [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator, ..] if separator.is_ascii() => {
+                Some(*separator)
+            }
+            _ => None,
+        };
+        let separators = if declared.is_some() { declared.as_slice() } else { &SEPARATORS };
+        if let Some((separator, at, cells)) = find_header(text, separators) {
+            let columns = header(at, &cells, notes)?;
+            return Ok(Self { separator, skipped_lines: at.line, columns, has_header: true });
+        }
+        let skipped_lines = u32::from(declared.is_some());
+        // Commas last: they may be decimal commas.
+        let layout = separators.iter().rev().find_map(|&separator| {
+            let (_, cells) = records(text, separator).find(|(at, _)| at.line > skipped_lines)?;
+            let mut columns = vec![None; cells.iter().take_while(|cell| cell.is_empty()).count()];
+            columns.extend(COLUMNS[..REQUIRED].iter().copied().map(Some));
+            (cells.len() >= columns.len()).then_some(Self {
+                separator,
+                skipped_lines,
+                columns,
+                has_header: false,
+            })
+        });
+        layout.ok_or_else(|| {
+            Position::new(1, 0)
+                .problem("expected the columns scope, resource and limit, with or without a header")
+        })
+    }
+
+    fn check_width(&self, at: Position, cells: &[String]) -> Result<(), Problem> {
+        let width = self.columns.len();
+        if cells.len() <= width {
+            return Ok(());
+        }
+        let is_group = |cell: &String| cell.len() == 3 && cell.bytes().all(|byte| byte.is_ascii_digit());
+        let after_limit =
+            self.columns.iter().position(|column| *column == Some("limit")).map_or(0, |at| at + 1);
+        let may_be_split = self.separator == b',' && self.has_header && is_group(&cells[after_limit]);
+        if may_be_split || cells[width..].iter().any(|cell| !cell.is_empty()) {
+            return Err(at.problem(format!(
+                "the row has {} cells, and the table {width} columns: write numbers without commas (1000, 0.5), \
+                 and name every column in a header",
+                cells.len()
+            )));
+        }
+        Ok(())
+    }
+
+    fn row(&self, at: Position, cells: &[String], commas: &mut DecimalCommas) -> Result<Row, Problem> {
+        self.check_width(at, cells)?;
+        let mut row = Row { at, scope: String::new(), resource: String::new(), policy: Vec::new() };
+        for (index, name) in self.columns.iter().enumerate() {
+            let (Some(name), cell) = (*name, cells.get(index).map_or("", String::as_str)) else { continue };
+            let is_none = cell.eq_ignore_ascii_case("none");
+            let duration = DURATIONS.iter().find(|(duration, _)| *duration == name);
+            match (name, duration) {
+                _ if cell.is_empty() && COLUMNS[..REQUIRED].contains(&name) => {
+                    let problem = "is empty: every row needs a scope, a resource and a limit; fill it in, or \
+                                   remove the row if it is a total or a remark";
+                    return Err(at.problem(problem).under(name));
+                }
+                _ if cell.is_empty() => {}
+                ("scope", _) => cell.clone_into(&mut row.scope),
+                ("resource", _) => cell.clone_into(&mut row.resource),
+                ("soft" | "burst" | "overcommit", _) if is_none => {
+                    row.policy.push((name, Node::from_text(at, "")));
+                }
+                (_, Some((_, in_ms))) if is_none => row.policy.push((in_ms, Node::from_text(at, "0"))),
+                _ if AMOUNTS.contains(&name) => {
+                    let amount = commas.amount(at, cell).map_err(|problem| problem.under(name))?;
+                    row.policy.push((name, Node::from_text(at, &amount)));
+                }
+                _ => row.policy.push((name, Node::from_text(at, cell))),
+            }
+        }
+        Ok(row)
+    }
+}
+
+fn header(
+    at: Position,
+    cells: &[String],
+    notes: &mut Vec<Problem>,
+) -> Result<Vec<Option<&'static str>>, Problem> {
+    let columns: Vec<_> = cells.iter().map(|cell| column(cell)).collect();
+    let mut ignored = Vec::new();
+    for (index, cell) in cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+        if columns[index].is_some() {
+            if columns[..index].contains(&columns[index]) {
+                return Err(at.problem("is a second column of that meaning: keep one").under(cell));
+            }
+            continue;
+        }
+        let missing = COLUMNS.into_iter().filter(|name| !columns.contains(&Some(name)));
+        if let Some(name) = closest(&heading(cell), missing) {
+            return Err(at.problem(format!("is no known column; did you mean {name}?")).under(cell));
+        }
+        if ["unit", "units"].contains(&heading(cell).as_str()) {
+            let problem =
+                "a column of units is not read: remove it, and write units in the amounts, as in 16GB";
+            return Err(at.problem(problem).under(cell));
+        }
+        ignored.push(excerpt(cell));
+    }
+    if let Some(name) = COLUMNS[..REQUIRED].iter().find(|name| !columns.contains(&Some(name))) {
+        return Err(
+            at.problem(format!("the header has no column {name}: it needs scope, resource and limit"))
+        );
+    }
+    if !ignored.is_empty() {
+        notes.push(at.problem(format!("ignored columns: {}", ignored.join(", "))));
+    }
+    Ok(columns)
+}
+
+/// Decides what commas and points in amounts mean. Spreadsheets with a decimal comma separate cells otherwise.
+struct DecimalCommas {
+    are_possible: bool,
+    /// The separator is a semicolon, or a row has had one.
+    are_likely: bool,
+    /// The first amount like `1.000`.
+    doubtful: Option<Problem>,
+}
+
+impl DecimalCommas {
+    fn amount(&mut self, at: Position, cell: &str) -> Result<String, Problem> {
+        let end = cell.find(|c| !matches!(c, '0'..='9' | '.' | ',')).unwrap_or(cell.len());
+        let number = &cell[..end];
+        let Some((whole, fraction)) = number.split_once(['.', ',']) else { return Ok(cell.to_owned()) };
+        let may_be_thousands =
+            fraction.len() == 3 && (1..=3).contains(&whole.len()) && !whole.starts_with('0');
+        let ambiguous = || {
+            let (cell, shorter) = (excerpt(cell), fraction.trim_end_matches('0'));
+            let decimals = if shorter.len() == 3 { format!("{shorter}0") } else { format!("{shorter:0<1}") };
+            at.problem(format!("\"{cell}\" is ambiguous: write {whole}{fraction} or {whole}.{decimals}"))
+        };
+        let is_comma = number.contains(',');
+        if fraction.contains(['.', ',']) || is_comma && !may_be_thousands && !self.are_possible {
+            let problem = "write it without thousands separators, and with a point before the decimals";
+            return Err(at.problem(format!("\"{}\" is not read as a number: {problem}", excerpt(cell))));
+        }
+        if may_be_thousands && is_comma {
+            return Err(ambiguous());
+        }
+        if may_be_thousands && self.doubtful.is_none() {
+            self.doubtful = Some(ambiguous());
+        }
+        self.are_likely |= is_comma;
+        match self.doubtful.take_if(|_| self.are_likely) {
+            Some(problem) => Err(problem),
+            None => Ok(cell.replace(',', ".")),
+        }
+    }
+}
+
+/// Hands out the rows of a table.
+pub(super) fn read(
+    text: &str,
+    notes: &mut Vec<Problem>,
+    mut take: impl FnMut(Row) -> Result<(), Problem>,
+) -> Result<(), Problem> {
+    if text.trim().is_empty() {
+        return Err(super::read::nothing_in_it());
+    }
+    if let Some(problem) = super::syntax::pasted(text) {
+        return Err(problem);
+    }
+    if let Some(index) = text.lines().position(|line| line.len() > LINE_BYTES) {
+        return Err(Position::new(index + 1, 0).problem("the row is longer than the limit of 1 MiB"));
+    }
+    let layout = Layout::of(text, notes)?;
+    let separator = layout.separator;
+    let mut commas =
+        DecimalCommas { are_possible: separator != b',', are_likely: separator == b';', doubtful: None };
+    let (mut rows, mut header) = (0, None);
+    for (at, cells) in records(text, separator) {
+        // The parser lets an open quote swallow the rest of the file.
+        if cells.last().is_some_and(|cell| cell.contains('\n') && text.trim_end().ends_with(cell.as_str())) {
+            return Err(at.problem("the closing quote of a cell is missing"));
+        }
+        // Concatenated tables repeat the header.
+        if at.line == layout.skipped_lines {
+            header = Some(cells);
+        } else if at.line > layout.skipped_lines
+            && header.as_ref() != Some(&cells)
+            && !cells[0].starts_with("# ")
+        {
+            take(layout.row(at, &cells, &mut commas)?)?;
+            rows += 1;
+        } else if at.line < layout.skipped_lines
+            && cells.iter().filter(|cell| !cell.is_empty()).count() >= REQUIRED
+        {
+            notes.push(at.problem("skipped a row above the header"));
+        }
+    }
+    if rows == 0 {
+        return Err(Position::new(layout.skipped_lines, 0).problem("the table has no rows below its header"));
+    }
+    Ok(())
+}
