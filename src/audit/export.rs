@@ -224,7 +224,7 @@ impl<'a> Chunks<'a> {
                     return Err(unreadable(
                         Form::Json,
                         next,
-                        "this is no export of events: it begins like none",
+                        "this is no export of events: each of its records is a JSON object, and nothing precedes the first",
                     ));
                 }
             }

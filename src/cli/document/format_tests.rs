@@ -153,7 +153,7 @@ fn a_table_is_not_guessed_at() {
     for (text, said) in [
         ("a,r,\"1,000\"", "line 1: limit: \"1,000\" is ambiguous: write 1000 or 1.0"),
         ("a;r;1.500", "write 1500 or 1.5"),
-        ("a\tr\t1.500\nb\tr\t2,5", "line 1: \"1.500\" is ambiguous"),
+        ("a\tr\t1.500\nb\tr\t2,5", "line 1: limit: \"1.500\" is ambiguous"),
         ("a;r;1.234,5", "without thousands separators"),
         ("a,r,1,000", "4 cells"),
         ("scope,resource,limit,note\na,r,1,000,", "5 cells"),

@@ -244,6 +244,9 @@ fn field_of(
 pub(super) fn expected(wanted: &str, found: &Node) -> Problem {
     let kind = match &found.value {
         Value::Null => return found.at.problem(NOTHING),
+        Value::Text(text) if text.contains(":\u{a0}") => {
+            "text with a no-break space after its colon: type a space".to_owned()
+        }
         Value::Text(text) => format!("the text \"{}\"", excerpt(text)),
         Value::List(_) => "a list".to_owned(),
         Value::Mapping(_) => "a mapping".to_owned(),

@@ -71,6 +71,9 @@ pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
     else {
         return false;
     };
+    if first.to_ascii_lowercase().trim_matches('"').starts_with("sep=") {
+        return true;
+    }
     let is_yaml =
         first.contains(": ") || first.contains(":\t") || first.contains("\":") || first.ends_with(':');
     !first.starts_with(['{', '[', '-', '%'])
