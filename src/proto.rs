@@ -6,7 +6,7 @@ mod codec;
 
 /// Names and field numbers of commands and events: see `proto/codegen`.
 #[allow(dead_code)]
-mod tables {
+pub(crate) mod tables {
     use super::v1;
 
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));

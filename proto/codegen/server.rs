@@ -80,7 +80,9 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
         "/// How a command of a batch is answered.
         #[allow(clippy::useless_conversion)]
         pub(super) fn shape(command: &Command) -> Shape {{ match command {{
-            {arms}Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
+            {arms}Command::Keyed(keyed) => shape(keyed.command()),
+            Command::ByHoldKey(by_key) => shape(by_key.command()),
+            Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
         }} }}\n"
     )
 }

@@ -26,7 +26,29 @@ fn commands(fields: &[FieldDescriptor]) -> String {
         )
     };
     let (request_id, validate_only) = (accessor("request_id", "String"), accessor("validate_only", "bool"));
-    format!("impl v1::batch_command::Command {{\n{}\n{request_id}\n{validate_only}\n}}\n", field_name(fields))
+    let (key, hold_key) = (accessor("key", "String"), accessor("hold_key", "String"));
+    let methods = [field_name(fields), request_id, validate_only, key, hold_key].join("\n");
+    format!("#[allow(dead_code)] impl v1::batch_command::Command {{\n{methods}\n}}\n{}", keys(fields))
+}
+
+/// Every command that has a request id takes an idempotency key too.
+fn keys(fields: &[FieldDescriptor]) -> String {
+    let requests =
+        fields.iter().map(type_of).filter(|request| request.get_field_by_name("request_id").is_some());
+    let implementations = lines(requests, |request| {
+        assert!(request.get_field_by_name("key").is_some(), "{} needs: string key = 15;", request.name());
+        format!(
+            "impl HasKey for v1::{} {{ fn key_mut(&mut self) -> &mut String {{ &mut self.key }} }}",
+            request.name()
+        )
+    });
+    format!(
+        "/// A request that takes an idempotency key.
+        #[allow(dead_code)]
+        pub(crate) trait HasKey {{ fn key_mut(&mut self) -> &mut String; }}
+        impl HasKey for v1::BatchRequest {{ fn key_mut(&mut self) -> &mut String {{ &mut self.key }} }}
+        {implementations}"
+    )
 }
 
 fn events(fields: &[FieldDescriptor]) -> String {

@@ -57,6 +57,9 @@ atomic batch together. Repeating a batch under its request id, with the same fil
 A node that is overloaded for too long, or whose disk is nearly full, leaves commands untried: then
 nothing more is sent, and if some were decided, what is printed says how to have the rest done.
 
+A command may have an idempotency \"key\". With --key K, those without one get K#0, K#1, … by their
+position; with --atomic, K is the key of the whole batch, and a line must not have its own.
+
 One result is shown for each command, in order. The exit code is that of the worst: 1 before 2
 before 4 before 3.";
 
@@ -126,6 +129,9 @@ impl BatchArgs {
             // Numbered over all chunks, so that a repeat of the file is a repeat of each command.
             let request_id = context.settle_request_id().await?;
             number_commands(request_id, 0, &mut commands);
+            if let Some(key) = &context.key {
+                add_keys(key, &mut commands)?;
+            }
             let (mut sent, mut most) = (0, CHUNK);
             while sent < commands.len() {
                 let chunk = &commands[sent..sent + chunk(&commands[sent..], most)];
@@ -167,6 +173,16 @@ impl BatchArgs {
         }
         shown.verdict(context.request_id)
     }
+}
+
+/// Gives each command that has no key the one of its position.
+fn add_keys(key: &str, commands: &mut [v1::BatchCommand]) -> Result<(), Failure> {
+    for (position, command) in commands.iter_mut().enumerate() {
+        if let Some(own) = command.command.as_mut().and_then(|it| it.key_mut()).filter(|own| own.is_empty()) {
+            *own = super::key::of_part(key, position)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a server says that it does not take messages as large.

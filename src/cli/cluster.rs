@@ -11,6 +11,7 @@ use super::failure::CONFLICT;
 use super::output::or_dash;
 use super::output::table;
 use super::output::text_or_dash;
+use super::settings;
 use crate::client::v1;
 
 /// Enough of a digest for a person to compare.
@@ -30,6 +31,8 @@ pub enum ClusterCommand {
         #[arg(long)]
         no_digest: bool,
     },
+    /// Show the cluster settings, or change those that are given
+    Settings(settings::SettingsArgs),
     /// Add a node that receives the log and does not vote
     Add(AddArgs),
     /// Give a node a vote, once it has caught up with the log
@@ -107,6 +110,10 @@ pub struct NodeArgs {
 }
 
 impl ClusterCommand {
+    pub(super) fn has_request_id(&self) -> bool {
+        matches!(self, Self::Settings(arguments) if arguments.has_request_id())
+    }
+
     /// Whether the node asked reads or writes its whole state, or waits for an election or for other members.
     pub(super) fn is_long(&self) -> bool {
         matches!(
@@ -136,7 +143,12 @@ impl ClusterCommand {
             }
             Self::Status { no_digest } => {
                 let response = client.status(!no_digest, false).await?;
-                context.output.show(&response, |response| nodes(&response.nodes))?;
+                let idempotency = settings::newest(&response.nodes);
+                let windows = idempotency.map(settings::windows).unwrap_or_default();
+                context.output.show(&response, |response| nodes(&response.nodes) + &windows)?;
+                for warning in idempotency.iter().flat_map(|status| &status.warnings) {
+                    context.output.note(&format!("warning: {warning}"));
+                }
                 if let Some(hint) = upgrade_hint(&response.nodes) {
                     context.output.note(&hint);
                 }
@@ -152,6 +164,7 @@ impl ClusterCommand {
             Self::Remove(NodeArgs { node_id }) => {
                 (client.remove_node(node_id).await?, format!("removed: node {node_id}"))
             }
+            Self::Settings(arguments) => return arguments.run(context).await,
             Self::Move(arguments) => return arguments.run(context).await,
             Self::Members => {
                 let response = client.list_members(v1::ListMembersRequest {}).await?;

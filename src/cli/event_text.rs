@@ -62,6 +62,11 @@ fn tree_event(body: &Body) -> Option<String> {
             updated.resource, updated.previous_decimals, updated.decimals
         ),
         Body::ResourceDeleted(deleted) => format!("deleted resource {}", deleted.resource),
+        Body::ClusterSettingsUpdated(updated) => format!(
+            "changed cluster settings to {} (was {})",
+            super::settings::text(updated.settings.as_ref()),
+            super::settings::text(updated.previous.as_ref())
+        ),
         Body::EventsCompacted(compacted) => {
             format!("removed the events up to {}", compacted.through_revision)
         }
@@ -521,6 +526,7 @@ mod tests {
             Body::ResourceRegistered(v1::ResourceRegistered::default()),
             Body::ResourceUpdated(v1::ResourceUpdated::default()),
             Body::ResourceDeleted(v1::ResourceDeleted::default()),
+            Body::ClusterSettingsUpdated(v1::ClusterSettingsUpdated::default()),
             Body::QuotaSet(v1::QuotaSet::default()),
             Body::QuotaDeleted(v1::QuotaDeleted::default()),
             Body::QuotaLocked(v1::QuotaLocked::default()),

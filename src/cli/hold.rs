@@ -26,7 +26,21 @@ use crate::describe::hold_state;
 #[derive(Debug, Args)]
 pub(super) struct HoldName {
     /// The number that the reservation was given
-    hold: u64,
+    #[arg(required = true)]
+    hold: Option<u64>,
+    /// In place of the number: the --key with which it was reserved
+    #[arg(long, value_name = "TEXT", value_parser = super::key::parse)]
+    hold_key: Option<String>,
+}
+
+impl HoldName {
+    /// The fields `hold_id` and `hold_key`, and the hold in words.
+    fn parts(self) -> (u64, String, String) {
+        match (self.hold.unwrap_or_default(), self.hold_key) {
+            (_, Some(key)) => (0, key.clone(), format!("with the key \"{key}\"")),
+            (hold, None) => (hold, String::new(), hold.to_string()),
+        }
+    }
 }
 
 #[derive(Debug, Args)]
@@ -114,9 +128,11 @@ pub struct ListHoldsArgs {
 
 impl CommitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name: HoldName { hold }, lines, keep_rest, preview } = self;
+        let Self { name, lines, keep_rest, preview } = self;
+        let (hold_id, hold_key, hold) = name.parts();
         let message = v1::CommitRequest {
-            hold_id: hold,
+            hold_id,
+            hold_key,
             lines,
             r#final: keep_rest.then_some(false),
             validate_only: preview.is_wanted(),
@@ -134,10 +150,11 @@ impl CommitArgs {
 
 impl ReleaseArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name: HoldName { hold }, lines, preview } = self;
+        let Self { name, lines, preview } = self;
+        let (hold_id, hold_key, hold) = name.parts();
         let part = if lines.is_empty() { "" } else { "a part of " };
         let validate_only = preview.is_wanted();
-        let message = v1::ReleaseRequest { hold_id: hold, lines, validate_only, ..Default::default() };
+        let message = v1::ReleaseRequest { hold_id, hold_key, lines, validate_only, ..Default::default() };
         let response = context.send(message, Client::release).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
@@ -149,12 +166,11 @@ impl ReleaseArgs {
 
 impl RenewArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name: HoldName { hold }, ttl, preview } = self;
-        let response = if preview.is_wanted() {
-            context.client.preview_renew(hold, ttl).await?
-        } else {
-            context.send(ttl, async |client, id, ttl| client.renew(id, hold, ttl).await).await?
-        };
+        let Self { name, ttl: ttl_ms, preview } = self;
+        let (hold_id, hold_key, hold) = name.parts();
+        let validate_only = preview.is_wanted();
+        let message = v1::RenewRequest { hold_id, hold_key, ttl_ms, validate_only, ..Default::default() };
+        let response = context.send(message, Client::renew_with).await?;
         let now_ms = context.now_ms();
         context.output.show(&response, |response| {
             let until = utc_and_distance(response.expires_at_ms, now_ms);
@@ -167,12 +183,11 @@ impl RenewArgs {
 
 impl ResizeArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name: HoldName { hold }, lines, preview } = self;
-        let response = if preview.is_wanted() {
-            context.client.preview_resize(hold, lines).await?
-        } else {
-            context.send(lines, async |client, id, lines| client.resize(id, hold, lines).await).await?
-        };
+        let Self { name, lines, preview } = self;
+        let (hold_id, hold_key, hold) = name.parts();
+        let validate_only = preview.is_wanted();
+        let message = v1::ResizeRequest { hold_id, hold_key, lines, validate_only, ..Default::default() };
+        let response = context.send(message, Client::resize_with).await?;
         context.output.show(&response, |response| {
             let told = Told { unchanged: response.unchanged, ..Told::from(response) };
             let over = warnings(&response.warnings, response.warnings_omitted);
@@ -185,8 +200,11 @@ impl ResizeArgs {
 impl HoldCommand {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         match self {
-            Self::Get(GetHoldArgs { name: HoldName { hold }, read }) => {
-                let response = read.client(context).get_hold(hold).await?;
+            Self::Get(GetHoldArgs { name, read }) => {
+                let response = match name.parts() {
+                    (hold, key, _) if key.is_empty() => read.client(context).get_hold(hold).await?,
+                    (_, key, _) => read.client(context).get_hold_by_key(&key).await?,
+                };
                 let now_ms = context.now_ms();
                 context.output.show(&response, |response| {
                     read.told(&holds(response.hold.as_slice(), now_ms), response.revision)
@@ -265,7 +283,7 @@ fn line_text(line: &v1::HoldLine) -> String {
 }
 
 fn purpose(hold: &v1::Hold) -> String {
-    let names = [("job", &hold.job), ("consumer", &hold.consumer)];
+    let names = [("key", &hold.key), ("job", &hold.job), ("consumer", &hold.consumer)];
     let names = names.into_iter().filter(|(_, name)| !name.is_empty());
     let mut words: Vec<String> = names.map(|(what, name)| format!("{what} {name}")).collect();
     words.extend(hold.labels.iter().map(|(key, value)| format!("{key}={value}")));

@@ -15,6 +15,7 @@ mod event_text;
 mod events;
 mod failure;
 mod hold;
+mod key;
 mod man;
 mod output;
 mod pages;
@@ -24,12 +25,14 @@ mod preview;
 mod quota;
 mod quota_view;
 mod read;
+mod receipt;
 mod recover;
 mod request;
 mod reserve;
 mod resource;
 mod rollout;
 mod scope;
+mod settings;
 mod template;
 mod times;
 mod usage;
@@ -72,7 +75,8 @@ Exit codes:
      `template drift` that a template does
 
 Every command that changes something carries a request id. When its outcome is unknown,
-repeat it with the --request-id that was printed: it takes effect at most once.";
+repeat it with the --request-id that was printed: it takes effect at most once. To repeat
+a command under an id of your own, give it --key TEXT.";
 
 /// A replicated quota ledger: reserve before you use.
 #[derive(Debug, Parser)]
@@ -199,6 +203,9 @@ pub enum Command {
     Completions(CompletionsArgs),
     /// Print the manual page
     Man(man::ManArgs),
+    /// A verb with the idempotency key that `--key` gave it.
+    #[command(skip)]
+    Keyed(String, Box<Command>),
 }
 
 /// Which shell to complete for.
@@ -216,13 +223,27 @@ fn in_any_case(command: clap::Command) -> clap::Command {
     command.mut_args(in_any).mut_subcommands(in_any_case)
 }
 
+fn definition() -> clap::Command {
+    key::with_flag(CommandLine::command())
+}
+
+fn read(words: Vec<std::ffi::OsString>) -> Result<CommandLine, clap::Error> {
+    let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    let mut definition = key::with_hold_key(in_any_case(definition()), &texts);
+    let matches = definition.try_get_matches_from_mut(words)?;
+    let mut line = CommandLine::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))?;
+    match &key::given(&matches)[..] {
+        [] => {}
+        [key] => line.command = Command::Keyed(key.clone(), Box::new(line.command)),
+        _ => return Err(definition.error(clap::error::ErrorKind::ArgumentConflict, "--key is given twice")),
+    }
+    Ok(line)
+}
+
 /// Reads the command line. Ends the program on `--help`, `--version` and usage errors.
 pub fn parse() -> (Global, Command) {
-    let mut grammar = in_any_case(CommandLine::command());
-    let parsed = grammar.try_get_matches_from_mut(std::env::args_os()).and_then(|mut matches| {
-        CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut grammar))
-    });
-    let CommandLine { mut global, command } = parsed.unwrap_or_else(|error| exit_with(&error));
+    let CommandLine { mut global, command } =
+        read(std::env::args_os().collect()).unwrap_or_else(|error| exit_with(&error));
     global.invocation = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
     // Completed here and not by clap, so that it is not taken for a value that somebody gave. Only ASCII: a default
     // must work at every cluster version.
@@ -291,6 +312,8 @@ struct Context<'a> {
     request_id: Uuid,
     /// Whether the command is bound to that id. Otherwise `send` makes its own.
     is_id_settled: bool,
+    /// The idempotency key, which `send` adds to the command.
+    key: Option<String>,
     output: &'a mut Output,
 }
 
@@ -307,6 +330,14 @@ fn now_ms() -> u64 {
 }
 
 async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Result<(), Failure> {
+    let (key, command) = match command {
+        Command::Keyed(key, command) => (Some(key), *command),
+        command => (None, command),
+    };
+    if key.is_some() && !command.has_request_id() {
+        let message = "--key is for commands that change the ledger: this one changes nothing, leave it out";
+        return Err(Failure::Usage(message.to_owned()));
+    }
     if global.request_id.is_some() && !command.has_request_id() {
         let message = "--request-id is for commands that change the ledger: this one has none, leave it out";
         return Err(Failure::Usage(message.to_owned()));
@@ -314,7 +345,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
     // These need no node.
     match &command {
         Command::Completions(arguments) => return completions(arguments, output),
-        Command::Man(arguments) => return arguments.run(CommandLine::command(), output),
+        Command::Man(arguments) => return arguments.run(definition(), output),
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
@@ -334,7 +365,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
     let client = Client::new(&global.endpoints, options)?;
     let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
     let request_id = global.request_id.unwrap_or_else(new_request_id);
-    let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), output };
+    let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), key, output };
     match command {
         Command::Scope(command) => command.run(&mut context).await,
         Command::Resource(command) => command.run(&mut context).await,
@@ -364,6 +395,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
         | Command::Man(_)
         | Command::Verify(_)
         | Command::Replay(_)
+        | Command::Keyed(..)
         | Command::Bench(_) => {
             Err(Failure::Usage("this is not a verb of the client: its caller carries it out".to_owned()))
         }
@@ -403,6 +435,8 @@ impl Command {
             Self::Quota(command) => command.has_request_id(),
             Self::Template(command) => command.has_request_id(),
             Self::Events(command) => command.has_request_id(),
+            Self::Cluster(command) => command.has_request_id(),
+            Self::Keyed(_, command) => command.has_request_id(),
             Self::Start(_)
             | Self::Dev(_)
             | Self::Man(_)
@@ -412,7 +446,6 @@ impl Command {
             | Self::Usage(_)
             | Self::History(_)
             | Self::Projection(_)
-            | Self::Cluster(_)
             | Self::Backup(_)
             | Self::Recover(_)
             | Self::Bench(_)
@@ -438,7 +471,7 @@ impl Command {
 fn completions(arguments: &CompletionsArgs, output: &mut Output) -> Result<(), Failure> {
     // Into memory first: the generator panics when what it writes to fails.
     let mut script = Vec::new();
-    clap_complete::generate(arguments.shell, &mut CommandLine::command(), "quorate", &mut script);
+    clap_complete::generate(arguments.shell, &mut definition(), "quorate", &mut script);
     output.raw(&script)?;
     Ok(())
 }
@@ -448,12 +481,13 @@ mod tests {
     use super::*;
 
     fn parsed(words: &str) -> Result<CommandLine, clap::Error> {
-        CommandLine::try_parse_from(std::iter::once("quorate").chain(words.split(' ')))
+        read(std::iter::once("quorate").chain(words.split(' ')).map(Into::into).collect())
     }
 
     #[test]
     fn the_definition_of_the_command_line_has_no_contradictions() {
-        CommandLine::command().debug_assert();
+        definition().debug_assert();
+        key::with_hold_key(definition(), &["--hold-key".to_owned()]).debug_assert();
     }
 
     #[test]

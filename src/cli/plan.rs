@@ -15,6 +15,7 @@ use super::output::name_warnings;
 use super::output::replayed;
 use super::preview::changes;
 use super::read::ReadArgs;
+use super::receipt::Receipt;
 use super::rollout;
 use crate::client::Client;
 use crate::client::v1;
@@ -124,9 +125,22 @@ async fn apply(
     plan: v1::Plan,
     prune: bool,
 ) -> Result<v1::ApplyPlanResponse, Failure> {
+    let receipt = context.key.as_deref().map(|key| Receipt::new(key, &plan, prune));
+    if let Some(receipt) = &receipt
+        && let Some(repeat) = receipt.find(context).await?
+    {
+        return Ok(repeat);
+    }
     if let Some(parts) = context.client.plan_rollout(&plan, prune).await? {
         drop(plan);
-        return rollout::apply(context, parts).await;
+        if let Some(receipt) = &receipt {
+            receipt.check_key(context).await?;
+        }
+        let response = rollout::apply(context, parts).await?;
+        if let Some(receipt) = &receipt {
+            receipt.record(context).await?;
+        }
+        return Ok(response);
     }
     let plan = Some(plan);
     Ok(match prune {

@@ -18,6 +18,12 @@ pub(super) struct Preview {
     preview: bool,
 }
 
+impl From<bool> for Preview {
+    fn from(preview: bool) -> Self {
+        Self { preview }
+    }
+}
+
 impl Preview {
     pub(super) fn is_wanted(self) -> bool {
         self.preview

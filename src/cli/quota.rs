@@ -17,7 +17,6 @@ use super::quota_view;
 use super::quota_view::GetQuotaArgs;
 use super::quota_view::ListQuotasArgs;
 use super::times::Moment;
-use super::times::utc;
 use crate::client::Client;
 use crate::client::v1;
 
@@ -216,11 +215,10 @@ impl SetArgs {
             return Err(Failure::Usage("--patch changes what is said, and nothing is: add an option".into()));
         }
         let effective_at_ms = context.log_time_of(at).await?;
-        let when = if at.is_some() { format!(" from {}", utc(effective_at_ms)) } else { String::new() };
         let what = if patch { fields.join(", ") } else { limit_text(policy.limit.as_ref()) };
-        let done = match patch {
-            true => format!("changed: {scope} {resource} in {what}{when}"),
-            false => format!("set: {scope} {resource} to {what}{when}"),
+        let mut done = match patch {
+            true => format!("changed: {scope} {resource} in {what}"),
+            false => format!("set: {scope} {resource} to {what}"),
         };
         let message = v1::SetQuotaRequest {
             scope,
@@ -228,11 +226,15 @@ impl SetArgs {
             policy: Some(policy),
             update_mask: patch.then_some(crate::proto::FieldMask { paths: fields }),
             effective_at_ms,
+            effective_from_now_ms: context.distance_of(at),
             if_version: guard.if_version,
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
         let response = context.send(message, Client::set_quota).await?;
+        if at.is_some() {
+            done = format!("{done} from {}", context.time_text(at, effective_at_ms, response.replayed));
+        }
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -305,21 +307,26 @@ impl OverrideArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { quota: QuotaName { scope, resource }, limit, from, until, reason, guard } = self;
         let (start_ms, end_ms) = (context.log_time_of(from).await?, context.log_time_of(Some(until)).await?);
-        let from = if from.is_some() { format!(" from {}", utc(start_ms)) } else { String::new() };
         let limit_text = limit_text(Some(&limit));
-        let done = format!("overridden: {scope} {resource} is {limit_text}{from} until {}", utc(end_ms));
+        let mut done = format!("overridden: {scope} {resource} is {limit_text}");
         let message = v1::OverrideQuotaRequest {
             scope,
             resource,
             limit: Some(limit),
             start_ms,
             end_ms,
+            start_from_now_ms: context.distance_of(from),
+            end_from_now_ms: context.distance_of(Some(until)),
             reason,
             if_version: guard.if_version,
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
         let response = context.send(message, Client::override_quota).await?;
+        if from.is_some() {
+            done = format!("{done} from {}", context.time_text(from, start_ms, response.replayed));
+        }
+        let done = format!("{done} until {}", context.time_text(Some(until), end_ms, response.replayed));
         show(context, guard.preview, &done, &response).await
     }
 }
@@ -345,20 +352,23 @@ impl TransferArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { resource, from, to, amount, until, if_from_version, if_to_version, preview } = self;
         let until_ms = context.log_time_of(until).await?;
-        let until = if until_ms > 0 { format!(" until {}", utc(until_ms)) } else { String::new() };
-        let done = format!("transferred: {amount} {resource} from {from} to {to}{until}");
+        let mut done = format!("transferred: {amount} {resource} from {from} to {to}");
         let message = v1::TransferQuotaRequest {
             resource,
             from,
             to,
             amount,
             until_ms,
+            until_from_now_ms: context.distance_of(until),
             if_from_version,
             if_to_version,
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
         let response = context.send(message, Client::transfer_quota).await?;
+        if until_ms > 0 {
+            done = format!("{done} until {}", context.time_text(until, until_ms, response.replayed));
+        }
         show(context, preview, &done, &response).await
     }
 }

@@ -11,17 +11,21 @@ use crate::client::Client;
 use crate::client::ClientError;
 use crate::client::request_time_ms;
 use crate::client::v1;
+use crate::proto::tables::HasKey;
 
 /// Log time may be this far ahead of the time of day through ordinary clock skew.
 const SKEW_MS: u64 = 60_000;
 
 impl Context<'_> {
     /// Sends the command of the verb: under its id if that is settled, and else under one that the cluster accepts.
-    pub(super) async fn send<M: Clone, T>(
+    pub(super) async fn send<M: Clone + HasKey, T>(
         &self,
-        message: M,
+        mut message: M,
         send: impl AsyncFn(&Client, Uuid, M) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
+        if let Some(key) = self.key.as_ref().filter(|_| message.key_mut().is_empty()) {
+            message.key_mut().clone_from(key);
+        }
         if self.is_id_settled {
             return send(&self.client, self.request_id, message).await;
         }
@@ -49,6 +53,22 @@ impl Context<'_> {
                 }
                 Ok(moment.ms(request_time_ms(self.settle_request_id().await?)))
             }
+        }
+    }
+
+    /// How far from now a time was given, for a command with a key; else 0. A repeat is compared by this.
+    pub(super) fn distance_of(&self, moment: Option<Moment>) -> u64 {
+        match moment {
+            Some(Moment::In(ms)) if self.key.is_some() => ms,
+            _ => 0,
+        }
+    }
+
+    /// A time of a command in words. That of a repeat under a key was counted from its first attempt.
+    pub(super) fn time_text(&self, moment: Option<Moment>, ms: u64, replayed: bool) -> String {
+        match self.distance_of(moment) {
+            distance @ 1.. if replayed => format!("{} after the first attempt", span_text(distance)),
+            _ => utc(ms),
         }
     }
 

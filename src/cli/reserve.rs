@@ -100,7 +100,6 @@ impl ReserveArgs {
             _ => v1::Mode::Strict,
         };
         Ok(v1::ReserveRequest {
-            request_id: String::new(),
             lines: self.lines,
             mode: mode.into(),
             commit: self.commit,
@@ -109,6 +108,7 @@ impl ReserveArgs {
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,
             largest_holders: self.largest_holders,
+            ..Default::default()
         })
     }
 }

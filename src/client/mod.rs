@@ -5,7 +5,8 @@
 //! of the rules of the ledger, or of how an answer is shown to a person.
 //!
 //! A command carries a `request_id` made before the first try and kept through all of them, so a
-//! repeat returns the first outcome instead of taking effect again.
+//! repeat returns the first outcome instead of taking effect again. To repeat it later or from another process,
+//! set the `key` of its message: an idempotency key of your own.
 
 mod cluster_time;
 mod connection;
@@ -21,6 +22,7 @@ mod window;
 
 use std::sync::Arc;
 use std::sync::Once;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tonic::transport::Channel;
@@ -109,6 +111,8 @@ struct Inner {
     jitter: Jitter,
     window: Window,
     time: ClusterTime,
+    /// Whether the cluster was seen at a version with idempotency keys.
+    supports_keys: AtomicBool,
 }
 
 impl Client {
@@ -154,6 +158,7 @@ impl Client {
             jitter,
             window: Window::new(try_timeout),
             time: ClusterTime::default(),
+            supports_keys: AtomicBool::new(false),
         });
         Ok(Self { inner, read: Read::default(), discovers: true })
     }

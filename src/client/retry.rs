@@ -248,8 +248,10 @@ impl Failure {
             _ => match details.rejection.as_ref().map(|rejection| &rejection.reason) {
                 // Nothing was done now, but an earlier try may have been, so long ago that it is forgotten.
                 Some(Some(Reason::RequestIdExpired(_))) | None => Self::Refused,
-                // Not recorded either: the cluster may be upgraded while an earlier try is on its way.
-                Some(Some(Reason::PreconditionFailed(failed))) if failed.reason == "UPGRADE_REQUIRED" => {
+                // Not recorded either: the cluster may be upgraded, or have room, while an earlier try is on its way.
+                Some(Some(Reason::PreconditionFailed(failed)))
+                    if ["UPGRADE_REQUIRED", "KEY_TABLE_FULL"].contains(&failed.reason.as_str()) =>
+                {
                     Self::Refused
                 }
                 Some(_) => Self::Final,

@@ -29,8 +29,10 @@
 //! | 5 | account | scope, 4 bytes; resource, 4 bytes |
 //! | 6 | transfer | revision that made it, 8 bytes |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
+//! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
 //! | 9 | up to 64 requests | their ids, without the last six bits, 16 bytes; 6 |
+//! | 10 | up to 64 idempotency keys | their slots, without the last six bits, 8 bytes |
 //!
 //! Tags are never used again for something else. Holds and requests come by the thousand, and each key costs
 //! more than what is stored under it: so those that stand together share one, as the requests of a batch do,
@@ -42,6 +44,7 @@ use std::ops::RangeInclusive;
 use crate::ledger::HoldId;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
+use crate::ledger::key::KeySlot;
 use crate::ledger::rows::RowKey;
 
 /// Who this node is.
@@ -85,6 +88,9 @@ const HOLD_BITS: u8 = 4;
 /// How many of the last bits of a request id its key leaves out.
 const REQUEST_BITS: u8 = 6;
 
+/// How many of the last bits of its slot the record of an idempotency key leaves out.
+const SLOT_BITS: u8 = 6;
+
 /// The key of the record with a row.
 pub fn record(key: RowKey) -> Vec<u8> {
     let (tag, rest): (u8, &[&[u8]]) = match &key {
@@ -96,6 +102,8 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Account(scope, resource) => (5, &[&scope.0.to_be_bytes(), &resource.0.to_be_bytes()]),
         RowKey::Transfer(id) => (6, &[&id.to_be_bytes()]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
+        RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
+        RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),
         RowKey::Closed(revision) => (8, &[&(revision >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Request(id) => {
             (9, &[&(u128::from_be_bytes(id.to_bytes()) >> REQUEST_BITS).to_be_bytes(), &[REQUEST_BITS]])
@@ -115,10 +123,11 @@ pub fn is_outdated(key: &[u8]) -> bool {
 /// Whether two rows lie in one record.
 pub fn are_together(one: RowKey, other: RowKey) -> bool {
     match (one, other) {
-        (RowKey::Hold(one), RowKey::Hold(other)) | (RowKey::Closed(one), RowKey::Closed(other)) => {
-            one >> HOLD_BITS == other >> HOLD_BITS
-        }
+        (RowKey::Hold(one), RowKey::Hold(other))
+        | (RowKey::HoldKey(one), RowKey::HoldKey(other))
+        | (RowKey::Closed(one), RowKey::Closed(other)) => one >> HOLD_BITS == other >> HOLD_BITS,
         (RowKey::Request(one), RowKey::Request(other)) => requests_beside(one).contains(&other),
+        (RowKey::Key(one), RowKey::Key(other)) => slots_beside(one).contains(&other),
         _ => one == other,
     }
 }
@@ -135,6 +144,12 @@ pub fn requests_beside(id: RequestId) -> RangeInclusive<RequestId> {
     let id = u128::from_be_bytes(id.to_bytes());
     let of = |id: u128| RequestId::floor_from_bytes(id.to_be_bytes());
     of(id & !others)..=of(id | others)
+}
+
+/// The slots of the idempotency keys that lie in the record with one.
+pub(super) fn slots_beside(slot: KeySlot) -> RangeInclusive<KeySlot> {
+    let others = (1 << SLOT_BITS) - 1;
+    KeySlot(slot.0 & !others)..=KeySlot(slot.0 | others)
 }
 
 /// The key of what was counted at a checkpoint.
@@ -186,9 +201,12 @@ mod tests {
             RowKey::Transfer(7),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
+            RowKey::Hold(u64::MAX),
+            RowKey::HoldKey(0),
             RowKey::Closed(2),
             RowKey::Request(request(1)),
             RowKey::Request(request(200)),
+            RowKey::Key(KeySlot(0)),
         ];
         assert!(ordered.is_sorted());
         assert!(ordered.map(record).is_sorted());

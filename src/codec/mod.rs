@@ -16,6 +16,7 @@ pub mod event;
 pub mod familiar;
 pub(crate) mod fields;
 mod hold;
+pub mod idempotency;
 pub mod json;
 pub mod keys;
 pub mod local;
@@ -26,6 +27,7 @@ pub mod plan;
 pub mod policy;
 pub mod rejection;
 pub mod rows;
+pub(crate) mod settings;
 pub mod sha256;
 #[cfg(test)]
 mod tests;

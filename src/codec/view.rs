@@ -120,6 +120,7 @@ pub fn hold(state: &State, live: &Hold) -> v1::Hold {
     let (job, consumer, labels) = hold::encode_tags(live.tags.as_deref());
     v1::Hold {
         hold_id: live.id,
+        key: state.hold_key(live.id).map(|named| named.key.as_str().to_owned()).unwrap_or_default(),
         state: hold::encode_state(live.state()).into(),
         lines: lines.collect(),
         created_at_ms: live.created_at,

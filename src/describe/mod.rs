@@ -48,7 +48,12 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
         Reason::Uncountable(_) => "too many digits",
         Reason::RequestIdReused(_) => "request id reused",
         Reason::RequestIdExpired(_) => "request id expired",
-        Reason::PreconditionFailed(_) => "precondition failed",
+        Reason::PreconditionFailed(failed) => match failed.reason.as_str() {
+            "KEY_REUSED" => "key reused",
+            "KEY_TABLE_FULL" => "no room for the key",
+            "UNKNOWN_HOLD_KEY" => "not found",
+            _ => "precondition failed",
+        },
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),
     }
 }

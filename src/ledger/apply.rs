@@ -2,14 +2,17 @@
 
 use super::LogTime;
 use super::bulk;
+use super::command::Command;
 use super::decide;
 use super::decide::Context;
 use super::decide::Decision;
 use super::event::Body;
 use super::event::Cause;
 use super::event::Event;
+use super::event::Part;
 use super::evolve::combined;
 use super::hold::HoldId;
+use super::key::KeyedCause;
 use super::outcome::Grant;
 use super::outcome::Outcome;
 use super::outcome::Verdict;
@@ -119,6 +122,9 @@ impl<'a> Applying<'a> {
                 continue;
             }
             let verdict = carry_out(state, *now, request, events);
+            if let Command::Keyed(keyed) = &request.command {
+                state.remember_key(&keyed.key, keyed.fingerprint, verdict.clone());
+            }
             state.remember(request.id, request.fingerprint, verdict.clone());
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
         }
@@ -150,9 +156,12 @@ pub fn preview_with<T>(
     // What is due by then has happened before the request is decided.
     sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
     let mut applied = Applied::default();
-    let admitted = request.check_version(state.version()).map_err(Box::new);
-    let verdict = admitted.and_then(|()| carry_out(state, now, request, &mut applied.events));
-    applied.outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
+    let outcome = repeat_under_key(state, now, request).unwrap_or_else(|| {
+        let admitted = admit(state, now, request).map_err(Box::new);
+        let verdict = admitted.and_then(|()| carry_out(state, now, request, &mut applied.events));
+        Outcome { revision: state.revision(), replayed: false, verdict }
+    });
+    applied.outcomes.push(outcome);
     let seen = look(state, &applied);
     state.roll_back();
     state.changed.truncate(changed);
@@ -162,8 +171,14 @@ pub fn preview_with<T>(
 /// Decides a request and folds what happened into the state. What is done in several parts is done
 /// in all of them or not at all.
 fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Vec<Event>) -> Verdict {
-    let cause =
-        Cause::Request { id: request.id, fingerprint: request.fingerprint, actor: request.actor.clone() };
+    let (id, fingerprint, actor) = (request.id, request.fingerprint, request.actor.clone());
+    let cause = match &request.command {
+        Command::Keyed(keyed) => {
+            let (key, key_fingerprint) = (keyed.key.clone(), keyed.fingerprint);
+            Cause::Keyed(KeyedCause { id, fingerprint, actor, key, key_fingerprint }.into())
+        }
+        _ => Cause::Request { id, fingerprint, actor },
+    };
     let decision = match bulk::parts(state, now, request, &cause) {
         Some(Ok(parts)) => {
             let grants: Vec<Grant> =
@@ -177,7 +192,7 @@ fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Ve
             request
                 .command
                 .decide(cx)
-                .unwrap_or_else(|rejection| decide::rejected(request.command.name(), rejection))
+                .unwrap_or_else(|rejection| decide::rejected(request.command.verb(), rejection))
         }
     };
     // From here on nothing can fail.
@@ -185,10 +200,23 @@ fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Ve
 }
 
 /// Makes a decision the next event, and folds it into the state.
-pub(super) fn happened<'a>(
+#[inline]
+fn happened<'a>(
     state: &mut State,
     now: LogTime,
     cause: Cause,
+    decision: Decision,
+    events: &'a mut Vec<Event>,
+) -> &'a Event {
+    happened_as(state, now, cause, None, decision, events)
+}
+
+/// The same for an event that may be one of several.
+pub(super) fn happened_as<'a>(
+    state: &mut State,
+    now: LogTime,
+    cause: Cause,
+    part: Option<Part>,
     decision: Decision,
     events: &'a mut Vec<Event>,
 ) -> &'a Event {
@@ -197,7 +225,7 @@ pub(super) fn happened<'a>(
         revision: state.revision() + 1,
         time: now,
         cause,
-        part: None,
+        part,
         body: decision.body,
         touched: decision.touched,
     });
@@ -261,6 +289,10 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
         };
         return Some(Outcome { revision: decided.revision, replayed, verdict });
     }
+    // Before the id is judged: a key outlives the id of its first attempt.
+    if let Some(outcome) = repeat_under_key(state, now, request) {
+        return Some(outcome);
+    }
     let floor = state.request_floor_at(now);
     let rejection = if request.id <= floor {
         Rejection::RequestIdExpired { oldest_accepted_ms: floor.time_ms() + 1 }
@@ -273,16 +305,28 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
             ),
         ))
     } else {
-        request.check_version(state.version()).err()?
+        admit(state, now, request).err()?
     };
     Some(Outcome { revision: state.revision(), replayed: false, verdict: Err(Box::new(rejection)) })
+}
+
+#[inline]
+fn repeat_under_key(state: &State, now: LogTime, request: &Request) -> Option<Outcome> {
+    let Command::Keyed(keyed) = &request.command else { return None };
+    state.repeat_of(keyed, now)
+}
+
+/// Refuses, unrecorded, what this ledger cannot take for now.
+#[inline]
+fn admit(state: &State, now: LogTime, request: &Request) -> Result<(), Rejection> {
+    request.check_version(state.version())?;
+    state.check_room_for_key(&request.command, now)
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::command::Command;
     use super::super::command::Commit;
     use super::super::command::CreateScope;
     use super::super::command::Line;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::LogTime;
-use super::apply::happened;
+use super::apply::happened_as;
 use super::command::ApplyAndPrune;
 use super::command::ApplyTemplate;
 use super::command::Batch;
@@ -77,10 +77,11 @@ pub(super) fn parts_up_to(
     cause: &Cause,
     most: usize,
 ) -> Option<Result<Vec<Event>, Box<Decision>>> {
-    let name = request.command.name();
-    let is_document = !matches!(request.command, Command::Batch(_));
+    let command = request.command.unkeyed();
+    let name = command.name();
+    let is_document = !matches!(command, Command::Batch(_));
     if !matches!(
-        request.command,
+        command,
         Command::Batch(_) | Command::ApplyTemplate(_) | Command::ApplyPlan(_) | Command::ApplyAndPrune(_)
     ) {
         return None;
@@ -100,7 +101,7 @@ pub(super) fn parts_up_to(
         most,
     };
     let mut unchanged_version = 0;
-    let done = match &request.command {
+    let done = match command {
         Command::Batch(batch) => parts.batch(batch),
         Command::ApplyTemplate(command) => {
             parts.template(command, &[]).map(|version| unchanged_version = version)
@@ -220,7 +221,9 @@ impl Parts<'_> {
             }
             _ => {}
         }
-        happened(self.state, self.now, self.cause.clone(), decision, &mut self.events);
+        // That it is a part is known before it is folded; its place is filled in at the end.
+        let part = Some(Part { index: 0, of: 0 });
+        happened_as(self.state, self.now, self.cause.clone(), part, decision, &mut self.events);
     }
 
     fn check_places(&self) -> Done {
@@ -237,7 +240,7 @@ impl Parts<'_> {
         for (index, command) in (0..).zip(batch.commands()) {
             self.run(command).map_err(|rejection| Rejection::PartFailed {
                 index,
-                command: Arc::from(command.name()),
+                command: Arc::from(command.verb()),
                 rejection: Box::new(rejection),
             })?;
         }

@@ -3,6 +3,7 @@
 use super::Revision;
 use super::amount::Amount;
 use super::hold::HoldId;
+use super::key::KeySlot;
 use super::request::RequestId;
 use super::resource::ResourceId;
 use super::rows::RowKey;
@@ -28,6 +29,9 @@ pub(super) struct Changed {
     forgotten: Vec<RequestId>,
     /// Closed holds, new ones and forgotten ones by turns: as numbers they are sorted sooner.
     closed: Vec<Revision>,
+    hold_keys: Vec<HoldId>,
+    /// Noted only when nothing is taken back any more.
+    keys: Vec<KeySlot>,
     others: Vec<RowKey>,
     /// Accounts of which nothing changed but what is counted there.
     counted: Vec<(ScopeId, ResourceId)>,
@@ -107,6 +111,7 @@ pub struct Changes {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Mark {
     holds: usize,
+    hold_keys: usize,
     closed: usize,
     requests: usize,
     others: usize,
@@ -117,6 +122,8 @@ impl Changed {
     pub(super) fn note(&mut self, key: RowKey) {
         match key {
             RowKey::Hold(id) => self.holds.push(id),
+            RowKey::HoldKey(id) => self.hold_keys.push(id),
+            RowKey::Key(slot) => self.keys.push(slot),
             RowKey::Closed(revision) => self.closed.push(revision),
             RowKey::Request(id) => self.requests.push(id),
             RowKey::Account(scope, resource) => {
@@ -143,6 +150,8 @@ impl Changed {
 
     pub(super) fn len(&self) -> usize {
         self.holds.len()
+            + self.hold_keys.len()
+            + self.keys.len()
             + self.closed.len()
             + self.requests.len()
             + self.forgotten.len()
@@ -156,6 +165,8 @@ impl Changed {
 
     pub(super) fn clear(&mut self) {
         self.holds.clear();
+        self.hold_keys.clear();
+        self.keys.clear();
         self.closed.clear();
         self.requests.clear();
         self.forgotten.clear();
@@ -167,6 +178,7 @@ impl Changed {
     pub(super) fn mark(&self) -> Mark {
         Mark {
             holds: self.holds.len(),
+            hold_keys: self.hold_keys.len(),
             closed: self.closed.len(),
             requests: self.requests.len(),
             others: self.others.len(),
@@ -177,6 +189,7 @@ impl Changed {
     /// Forgets what was noted since.
     pub(super) fn truncate(&mut self, mark: Mark) {
         self.holds.truncate(mark.holds);
+        self.hold_keys.truncate(mark.hold_keys);
         self.closed.truncate(mark.closed);
         self.requests.truncate(mark.requests);
         self.others.truncate(mark.others);
@@ -212,8 +225,10 @@ impl Changed {
         self.requests.splice(..0, std::mem::take(&mut self.forgotten));
         keys.extend(sorted(&mut self.others));
         keys.extend(sorted(&mut self.holds).into_iter().map(RowKey::Hold));
+        keys.extend(sorted(&mut self.hold_keys).into_iter().map(RowKey::HoldKey));
         keys.extend(sorted(&mut self.closed).into_iter().map(RowKey::Closed));
         keys.extend(sorted(&mut self.requests).into_iter().map(RowKey::Request));
+        keys.extend(sorted(&mut self.keys).into_iter().map(RowKey::Key));
         keys
     }
 }

@@ -14,6 +14,7 @@ use super::hold::HoldId;
 use super::hold::HoldState;
 use super::hold::Origin;
 use super::hold::Tags;
+use super::key::KeyedCause;
 use super::labels::Labels;
 use super::name::Name;
 use super::name::Path;
@@ -35,6 +36,7 @@ use super::resource::Raised;
 use super::resource::Resource;
 use super::resource::ResourceId;
 use super::scope::ScopeId;
+use super::settings::Settings;
 use super::template::Template;
 use super::tree::TreeRules;
 use super::version::Version;
@@ -70,6 +72,20 @@ pub enum Cause {
     },
     /// Log time: something was due.
     Time,
+    /// A client that gave an idempotency key.
+    Keyed(Arc<KeyedCause>),
+}
+
+impl Cause {
+    /// The id, the fingerprint and the actor of the request, with or without a key.
+    #[inline]
+    pub fn request(&self) -> Option<(&RequestId, &Fingerprint, &Arc<str>)> {
+        match self {
+            Self::Request { id, fingerprint, actor } => Some((id, fingerprint, actor)),
+            Self::Keyed(keyed) => Some((&keyed.id, &keyed.fingerprint, &keyed.actor)),
+            Self::Time => None,
+        }
+    }
 }
 
 /// The place of an event among those of one batch, plan or template.
@@ -411,6 +427,13 @@ pub enum Body {
         /// Of a new ledger: the built-in resources that it counts more finely.
         raised: Vec<Raised>,
     },
+    /// Cluster settings were changed.
+    ClusterSettingsUpdated {
+        /// Those that changed, as they are now.
+        settings: Settings,
+        /// The same as they were.
+        previous: Settings,
+    },
     /// The ledger was restored or recovered: what followed the event before this one is lost.
     EpochStarted {
         /// How many times that has happened.
@@ -566,6 +589,7 @@ impl Event {
             | Body::Resized { .. }
             | Body::EventsCompacted { .. }
             | Body::ClusterUpgraded { .. }
+            | Body::ClusterSettingsUpdated { .. }
             | Body::EpochStarted { .. }
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),

@@ -62,7 +62,7 @@ impl State {
     /// When the event is not the next one or names what is not there.
     pub fn evolve(&mut self, event: &Event) {
         self.fold(event);
-        let Cause::Request { id, fingerprint, .. } = &event.cause else {
+        let Some((id, fingerprint, _)) = event.cause.request() else {
             return;
         };
         let verdict = match (event.part, event.verdict()) {
@@ -75,6 +75,9 @@ impl State {
                 Ok(combined(std::mem::take(&mut self.parts)))
             }
         };
+        if let Cause::Keyed(cause) = &event.cause {
+            self.remember_key(&cause.key, cause.key_fingerprint, verdict.clone());
+        }
         self.remember(*id, *fingerprint, verdict);
     }
 
@@ -259,6 +262,10 @@ impl State {
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
                 self.globals.version = *version;
+            }
+            Body::ClusterSettingsUpdated { settings, .. } => {
+                self.mark(RowKey::Globals);
+                self.globals.settings.update(settings);
             }
             Body::EpochStarted { id, .. } => {
                 self.mark(RowKey::Globals);
@@ -506,7 +513,7 @@ impl State {
     }
 
     fn reserve(&mut self, event: &Event, reserved: &Reserved) {
-        let Cause::Request { actor, .. } = &event.cause else {
+        let Some((.., actor)) = event.cause.request() else {
             unreachable!("nothing is reserved by time");
         };
         self.mark(RowKey::Hold(reserved.hold));
@@ -519,6 +526,7 @@ impl State {
             actor: actor.clone(),
             tags: reserved.tags.clone(),
         });
+        self.add_hold_key(reserved.hold, event);
         self.count_overruns(&reserved.overruns);
     }
 
@@ -544,6 +552,7 @@ impl State {
         if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
             self.drop_hold(id);
         }
+        self.drop_hold_key(id);
         if let Some(forgotten) = self.closed.next_forgotten() {
             self.mark(RowKey::Closed(forgotten));
             self.closed.remove(forgotten);

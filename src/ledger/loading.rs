@@ -152,6 +152,17 @@ impl State {
                 self.closed.insert(closing);
             }
             Row::Request(id, decided) => self.requests.load(id, decided),
+            Row::HoldKey(id, key) => {
+                if self.hold(id).is_none() || self.hold_keys.named(key.key.hash()).is_some() {
+                    return Err(BadRows(format!("hold {id} has the key of another, or is not live")));
+                }
+                self.hold_keys.insert(id, key);
+            }
+            Row::Key(slot, outcome) => {
+                if !self.keys.load(slot, outcome) {
+                    return Err(BadRows(format!("a key is missing before {slot:?}")));
+                }
+            }
         }
         Ok(())
     }

@@ -16,6 +16,8 @@
 //! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
 //! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
 //! | `version` | the cluster version, which selects the rules |
+//! | `settings` | cluster settings |
+//! | `key/` | idempotency keys |
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
 //! | `floors` | versions and sequences never come twice for one path |
 //! | `decide/` | one file per command family |
@@ -46,6 +48,7 @@ pub mod floors;
 pub mod hold;
 pub mod holders;
 mod index;
+pub mod key;
 pub mod labels;
 pub mod loading;
 pub mod name;
@@ -62,6 +65,7 @@ mod rising;
 pub(crate) mod rollout;
 pub mod rows;
 pub mod scope;
+pub mod settings;
 pub mod state;
 pub mod template;
 pub(crate) mod text;

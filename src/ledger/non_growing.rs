@@ -1,11 +1,12 @@
 //! Which commands give back: what a node still decides while it has no room for more.
 //!
-//! It is no rule: nothing is decided here, and what is said of a hold may be old by the time a command
-//! is decided.
+//! For a full disk it is asked before the log, so what is said of a hold may be old by the time a command is decided.
+//! For a full table of keys it is a rule: what gives back in a released cluster version must do so for ever.
 
 use rust_decimal::Decimal;
 
 use super::amount::Amount;
+use super::command::ByHoldKey;
 use super::command::Command;
 use super::command::HoldAmount;
 use super::hold::HoldId;
@@ -21,6 +22,8 @@ pub(super) enum Grows<'a> {
     BeyondHeld(HoldId, &'a [HoldAmount]),
     /// If it names more than the hold has reserved and committed.
     BeyondLive(HoldId, &'a [HoldAmount]),
+    /// If it does on the hold with that key.
+    ByHoldKey(&'a ByHoldKey),
     /// If one of these does.
     Any(&'a [Command]),
 }
@@ -34,6 +37,10 @@ impl State {
             Grows::Always => false,
             Grows::BeyondHeld(hold, lines) => self.has_enough(hold, lines, |line| line.held),
             Grows::BeyondLive(hold, lines) => self.has_enough(hold, lines, HoldLine::live),
+            Grows::ByHoldKey(by_key) => {
+                let hold = self.hold_with_key(by_key.key(), self.time()).ok();
+                hold.is_none_or(|hold| self.gives_back(&by_key.on(hold)))
+            }
             Grows::Any(commands) => commands.iter().all(|command| self.gives_back(command)),
         }
     }

@@ -24,6 +24,7 @@ use super::command::Command;
 use super::outcome::Verdict;
 use super::rising::Rising;
 use super::rows::RowKey;
+use super::settings::Setting;
 use super::state::State;
 use super::version::Version;
 use crate::planted::Bug;
@@ -37,9 +38,12 @@ pub const WINDOW_MS: u64 = 60 * 60 * 1000;
 /// far ahead would push out those of everyone else.
 pub const AHEAD_MS: u64 = 60 * 1000;
 
-/// How much is remembered at most: a grant counts 1, a rejection 2, and each 1 for every
-/// thing that it names. Some 128 bytes each.
+/// How much is remembered at most, unless a cluster setting says otherwise: a grant counts 1, a rejection 2, and each 1
+/// for every thing that it names. Some 128 bytes each.
 pub const CAPACITY: usize = 2_000_000;
+
+/// After the capacity was lowered, each request shrinks the table by so much: at once it would stall the log.
+const SHRINK_PER_REQUEST: usize = 64;
 
 /// From this cluster version on, log time alone makes no id expire.
 pub(crate) const FLOOR_IS_FORGOTTEN_SINCE: Version = 13;
@@ -151,10 +155,16 @@ pub struct Decided {
 
 impl Decided {
     fn weight(&self) -> usize {
-        match &self.verdict {
-            Ok(grant) => 1 + grant.items(),
-            Err(rejection) => 2 + rejection.items(),
-        }
+        weight(&self.verdict)
+    }
+}
+
+/// What an outcome counts against the capacity of a table.
+#[inline]
+pub(super) fn weight(verdict: &Verdict) -> usize {
+    match verdict {
+        Ok(grant) => 1 + grant.items(),
+        Err(rejection) => 2 + rejection.items(),
     }
 }
 
@@ -204,8 +214,10 @@ impl RequestTable {
         decided: Decided,
         now: LogTime,
         first_recent: Revision,
+        capacity: usize,
         mut forgotten: impl FnMut(RequestId),
     ) {
+        let capacity = capacity.max(self.weight.saturating_sub(SHRINK_PER_REQUEST));
         self.load(id, decided);
         let old = before_window(now);
         let is_early = |id| {
@@ -213,7 +225,7 @@ impl RequestTable {
         };
         while let Some((oldest, decided)) = self.decided.first() {
             let is_old = oldest <= old && decided.revision < first_recent;
-            if is_old || self.weight > CAPACITY {
+            if is_old || self.weight > capacity {
                 self.floor = self.floor.max(oldest);
             } else if !is_early(oldest) {
                 break;
@@ -247,6 +259,11 @@ impl State {
         self.requests.floor.time_ms() + 1
     }
 
+    /// What the remembered requests count against the capacity.
+    pub(crate) fn request_table_used(&self) -> u64 {
+        self.requests.weight as u64
+    }
+
     /// Remembers what was decided about a request whose last event was just folded.
     pub(super) fn remember(&mut self, id: RequestId, fingerprint: Fingerprint, verdict: Verdict) {
         assert!(self.undo.is_none(), "a request is remembered when nothing is taken back any more");
@@ -254,9 +271,11 @@ impl State {
         self.requests.floor = self.request_floor_at(self.time);
         // Version 12 has no such minutes, and forgets however recent the decision.
         let first_recent = self.globals.recent_minutes.values().next().copied().unwrap_or(Revision::MAX);
+        let capacity = usize::try_from(self.settings().get(Setting::RequestCapacity)).expect("it is bounded");
+        self.forget_expired_keys();
         let changed = &mut self.changed;
         changed.note(RowKey::Request(id));
-        self.requests.insert(id, decided, self.time, first_recent, |id| changed.note_forgotten(id));
+        self.requests.insert(id, decided, self.time, first_recent, capacity, |id| changed.note_forgotten(id));
     }
 
     /// Notes the event just folded if it is the first of its minute: revisions then tell the age of decisions.
@@ -307,7 +326,7 @@ mod tests {
         let kept = CAPACITY / 64;
         for revision in 1..=kept as u64 + 10 {
             let decided = Decided { fingerprint: [0; 16], revision, verdict: verdict.clone() };
-            table.insert(RequestId(u128::from(revision) << 80), decided, 0, 0, |_| forgotten += 1);
+            table.insert(RequestId(u128::from(revision) << 80), decided, 0, 0, CAPACITY, |_| forgotten += 1);
         }
         assert_eq!((table.decided.len(), forgotten), (kept, 10));
         assert_eq!(table.weight, kept * 64);

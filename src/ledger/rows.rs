@@ -14,6 +14,9 @@ use super::evolve::deadline_of;
 use super::hold::Closing;
 use super::hold::Hold;
 use super::hold::HoldId;
+use super::key::HoldKey;
+use super::key::KeyOutcome;
+use super::key::KeySlot;
 use super::labels::Labels;
 use super::loading::Loading;
 use super::name::Name;
@@ -58,10 +61,14 @@ pub enum RowKey {
     Transfer(Revision),
     /// A live hold.
     Hold(HoldId),
+    /// The key of a live hold.
+    HoldKey(HoldId),
     /// A closed hold, by the revision that closed it.
     Closed(Revision),
     /// A decided request.
     Request(RequestId),
+    /// The outcome under an idempotency key.
+    Key(KeySlot),
 }
 
 impl RowKey {
@@ -118,10 +125,14 @@ pub enum Row {
     Transfer(Transfer),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
+    /// Of [`RowKey::HoldKey`].
+    HoldKey(HoldId, HoldKey),
     /// Of [`RowKey::Closed`].
     Closed(Closing),
     /// Of [`RowKey::Request`].
     Request(RequestId, Decided),
+    /// Of [`RowKey::Key`].
+    Key(KeySlot, KeyOutcome),
 }
 
 impl Row {
@@ -138,6 +149,8 @@ impl Row {
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Closed(closing) => RowKey::Closed(closing.revision),
             Self::Request(id, _) => RowKey::Request(*id),
+            Self::HoldKey(id, _) => RowKey::HoldKey(*id),
+            Self::Key(slot, _) => RowKey::Key(*slot),
         }
     }
 }
@@ -185,6 +198,8 @@ impl State {
             }
             RowKey::Transfer(id) => self.transfers.get(&id).copied().map(Row::Transfer),
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
+            RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
+            RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
             RowKey::Closed(revision) => self.closed.at(revision).copied().map(Row::Closed),
             RowKey::Request(id) => self.requests.get(id).cloned().map(|decided| Row::Request(id, decided)),
         }
@@ -205,8 +220,10 @@ impl State {
             }))
             .chain(self.transfers.values().copied().map(Row::Transfer))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
+            .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().copied().map(Row::Closed))
             .chain(self.requests.iter().map(|(id, decided)| Row::Request(id, decided.clone())))
+            .chain(self.keys_from(KeySlot(0)).map(|(slot, outcome)| Row::Key(slot, outcome)))
     }
 
     /// The state that has these rows, which must come in the order of their keys.
@@ -265,6 +282,8 @@ impl State {
                     self.put_hold(hold);
                 }
             }
+            (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),
+            (RowKey::HoldKey(id), Some(Row::HoldKey(_, key))) => self.hold_keys.insert(id, key),
             (RowKey::Closed(revision), None) => self.closed.remove(revision),
             (RowKey::Closed(_), Some(Row::Closed(closing))) => self.closed.insert(closing),
             (key, row) => unreachable!("{key:?} never becomes {row:?} again"),

@@ -19,6 +19,8 @@ use super::hold::Closing;
 use super::hold::Hold;
 use super::hold::HoldId;
 use super::index::PathIndex;
+use super::key::HoldKeys;
+use super::key::KeyTable;
 use super::name::Name;
 use super::name::Path;
 use super::outcome::Grant;
@@ -35,6 +37,7 @@ use super::rows::TemplateId;
 use super::scope::Account;
 use super::scope::Scope;
 use super::scope::ScopeId;
+use super::settings::Settings;
 use super::template;
 use super::template::Template;
 use super::transfer::Transfer;
@@ -67,6 +70,8 @@ pub struct State {
     pub(super) holds: Rising<HoldId, Box<Hold>>,
     pub(super) closed: ClosedHolds,
     pub(super) requests: RequestTable,
+    pub(super) keys: KeyTable,
+    pub(super) hold_keys: HoldKeys,
     /// What is promised directly below a scope: the sum of the first limits on every way down, in
     /// units; follows from the rows of quotas. Nothing is not kept.
     pub(super) promised: BTreeMap<(ScopeId, ResourceId), i128>,
@@ -96,6 +101,8 @@ pub struct Globals {
     pub epochs: Vec<Epoch>,
     /// What new versions and sequences of quotas must exceed.
     pub floors: Floors,
+    /// The cluster settings that were ever changed.
+    pub settings: Settings,
 }
 
 impl Default for Globals {
@@ -106,6 +113,7 @@ impl Default for Globals {
             recent_minutes: BTreeMap::new(),
             epochs: Vec::new(),
             floors: Floors::default(),
+            settings: Settings::default(),
         }
     }
 }
@@ -161,6 +169,8 @@ impl State {
             holds: Rising::default(),
             closed: ClosedHolds::default(),
             requests: RequestTable::default(),
+            keys: KeyTable::default(),
+            hold_keys: HoldKeys::default(),
             promised: BTreeMap::new(),
             policy_deadlines: BTreeSet::new(),
             hold_deadlines: Rising::default(),

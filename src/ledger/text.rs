@@ -110,7 +110,7 @@ impl Command {
 #[inline]
 fn subject(subject: Subject<'_>) -> Option<String> {
     match subject {
-        Subject::Ledger | Subject::Hold(_) => None,
+        Subject::Ledger | Subject::Hold(_) | Subject::HoldKey(_) => None,
         Subject::Scope(scope) => path(scope),
         Subject::Quota(scope, resource) => quota(scope, resource),
         Subject::Resource(named) | Subject::Template(named) => name(named),

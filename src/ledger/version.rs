@@ -119,12 +119,14 @@ impl Command {
             Self::Batch(batch) => {
                 let newer = batch.commands().iter().enumerate().find(|(_, part)| part.since() > version);
                 let (index, part) = newer.expect("a batch is as new as its newest command");
-                (format!("command {index} ({})", part.name()), part.since())
+                (format!("command {index} ({})", part.verb()), part.since())
             }
             Self::MoveScope(command) if command.from.parent().is_none() => {
                 ("renaming a root".to_owned(), self.since())
             }
             Self::Resize(command) if command.has_zero() => ("resizing a line to 0".to_owned(), self.since()),
+            Self::Keyed(_) => ("an idempotency key".to_owned(), self.since()),
+            Self::ByHoldKey(_) => ("naming a hold by its key".to_owned(), self.since()),
             command => (command.name().to_owned(), command.since()),
         };
         upgrade_required(&name, since, version)

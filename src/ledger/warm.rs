@@ -27,7 +27,7 @@ pub(super) fn warm(state: &State, requests: &[Request]) {
     let mut lines = Vec::with_capacity(TOGETHER);
     let mut holds: Vec<&Hold> = Vec::with_capacity(TOGETHER);
     for request in requests {
-        match &request.command {
+        match request.command.unkeyed() {
             Command::Reserve(reserve) => lines.extend(reserve.lines()),
             Command::Commit(commit) => holds.extend(state.hold(commit.hold)),
             Command::Release(release) => holds.extend(state.hold(release.hold)),

@@ -124,8 +124,11 @@ impl DiskSpace {
             return BTreeMap::new();
         };
         let state = context.state();
-        let is_admitted =
-            |request: &Request| state.gives_back(&request.command) || state.decided(request.id).is_some();
+        let is_admitted = |request: &Request| {
+            state.gives_back(&request.command)
+                || state.decided(request.id).is_some()
+                || state.knows_key_of(&request.command)
+        };
         let refused = requests.enumerate().filter(|(_, request)| !is_admitted(request));
         refused.map(|(position, _)| (position, refusal(short))).collect()
     }

@@ -331,6 +331,11 @@ impl Node {
         self.reads.linearize_at(deadline).await
     }
 
+    /// 128 random bits.
+    pub(crate) fn random(&self) -> u128 {
+        u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64())
+    }
+
     /// A state that is as new as `read` says.
     pub async fn view(&self, read: Read, deadline: Instant) -> Result<View<'_>, Error> {
         self.reads.view(read, deadline).await

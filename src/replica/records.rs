@@ -8,6 +8,7 @@ use crate::codec::rows;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::key::KeySlot;
 use crate::ledger::rows::RowKey;
 use crate::ledger::warm::TOGETHER;
 use crate::ledger::warm::warm_rows;
@@ -25,9 +26,9 @@ pub const WITHOUT_REQUESTS: &[Space] = &[Space::Rows, Space::Holds, Space::Close
 /// Where the record with a row lies.
 pub const fn space_of(key: RowKey) -> Space {
     match key {
-        RowKey::Hold(_) => Space::Holds,
+        RowKey::Hold(_) | RowKey::HoldKey(_) => Space::Holds,
         RowKey::Closed(_) => Space::Closed,
-        RowKey::Request(_) => Space::Requests,
+        RowKey::Request(_) | RowKey::Key(_) => Space::Requests,
         RowKey::Ledger
         | RowKey::Globals
         | RowKey::Resource(_)
@@ -43,7 +44,7 @@ const MANY_FORGOTTEN: usize = 256;
 
 /// Adds to a batch the records of rows that changed, ascending, as they are now.
 pub(super) fn write(state: &State, changed: &[RowKey], batch: &mut Batch) {
-    let requests = changed.partition_point(|key| !matches!(key, RowKey::Request(_)));
+    let requests = changed.partition_point(|key| space_of(*key) != Space::Requests);
     let (others, mut requests) = changed.split_at(requests);
     // Requests are forgotten from the front: before the record of the oldest there is nothing any more.
     if let Some((oldest, _)) = state.decided_from(RequestId::default()).next() {
@@ -71,7 +72,14 @@ pub(super) fn write_anew(state: &State, batch: &mut Batch) {
     let closed = state.closings(0..=Revision::MAX).map(|closing| RowKey::Closed(closing.revision));
     let requests = state.decided_from(RequestId::default()).map(|(id, _)| RowKey::Request(id));
     let mut last = None;
-    holds.chain(closed).chain(requests).for_each(|key| write_one(state, key, &mut last, batch));
+    let hold_keys = state.hold_keys_from(0).map(|(id, _)| RowKey::HoldKey(id));
+    let keys = state.keys_from(KeySlot(0)).map(|(slot, _)| RowKey::Key(slot));
+    holds
+        .chain(hold_keys)
+        .chain(closed)
+        .chain(requests)
+        .chain(keys)
+        .for_each(|key| write_one(state, key, &mut last, batch));
 }
 
 /// The record with a row, unless it is that of the last one: those of one record come one after the other.

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::Failure;
 use super::Operation;
 use super::Service;
+use super::identity::lacks_id;
 use crate::codec::batch::Prepared;
 use crate::ledger::Outcome;
 use crate::ledger::Revision;
@@ -35,7 +36,10 @@ impl Service {
     }
 
     /// The way of one command of a client into the log.
-    pub(super) async fn propose(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
+    pub(super) async fn propose(&self, mut request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
+        if lacks_id(&request) {
+            Box::pin(self.identify(std::slice::from_mut(&mut request), deadline)).await?;
+        }
         let since = request.request.since();
         if since > OLDEST {
             let (version, revision) = Box::pin(self.version_for(since, deadline)).await?;
@@ -52,6 +56,11 @@ impl Service {
         mut requests: Vec<Prepared>,
         deadline: Instant,
     ) -> Vec<Result<Outcome, Error>> {
+        if requests.iter().any(lacks_id)
+            && let Err(error) = Box::pin(self.identify(&mut requests, deadline)).await
+        {
+            return vec![Err(error); requests.len()];
+        }
         let needed = requests.iter().map(|prepared| prepared.request.since()).fold(OLDEST, Version::max);
         if needed == OLDEST {
             return self.node.decide_all(requests, deadline).await;

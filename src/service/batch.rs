@@ -17,6 +17,7 @@ use super::Failure;
 use super::Service;
 use super::command as single;
 use super::command::CommandResult;
+use super::identity;
 use super::lookalike::NameWarnings;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
@@ -28,6 +29,7 @@ use crate::codec::command;
 use crate::codec::command::sent::Reader;
 use crate::codec::command::sent::Sent;
 use crate::codec::command::sent::independent_commands;
+use crate::codec::idempotency;
 use crate::ledger::Command;
 use crate::ledger::Grant;
 use crate::ledger::Malformed;
@@ -113,9 +115,11 @@ impl Service {
             let problem = "is for atomic batches; of this one each command would find another state";
             return Err(Failure::from(Malformed::new("validate_only", problem)));
         }
-        if !batch.request_id.is_empty() {
-            let problem = "is for atomic batches; of this one each command has its own";
-            return Err(Failure::from(Malformed::new("request_id", problem)));
+        for (field, text) in [("request_id", &batch.request_id), ("key", &batch.key)] {
+            if !text.is_empty() {
+                let problem = "is for atomic batches; of this one each command has its own";
+                return Err(Failure::from(Malformed::new(field, problem)));
+            }
         }
         let mut each = Each::with_capacity(batch.commands.len());
         for command in batch.commands {
@@ -203,15 +207,15 @@ impl Service {
         mut batch: v1::BatchRequest,
     ) -> Result<v1::BatchResponse, Failure> {
         self.normalize_batch_text(&mut batch)?;
-        let v1::BatchRequest { request_id, mut commands, validate_only, .. } = batch;
+        let v1::BatchRequest { request_id, key, mut commands, validate_only, .. } = batch;
         let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
         if let Err(failure) = self.convert_all(caller, &mut commands).await {
             return self.none_done(&asked, failure);
         }
         let done = if validate_only {
-            self.look_at_all(caller, &request_id, commands).await
+            self.look_at_all(caller, &request_id, &key, commands).await
         } else {
-            self.decide_together(caller, &request_id, commands).await
+            self.decide_together(caller, &request_id, &key, commands).await
         };
         match done {
             Ok((command, done)) => Ok(all_done(&asked, &command, done)),
@@ -223,10 +227,11 @@ impl Service {
         &self,
         caller: &Caller,
         id: &str,
+        key: &str,
         commands: Vec<v1::BatchCommand>,
     ) -> Result<(Command, CommandResult), Failure> {
-        let id = command::request_id(id)?;
-        let command = command::decode_batch(commands)?;
+        let id = identity::request_id(id)?;
+        let command = idempotency::keyed(key, command::decode_batch(commands)?)?;
         let request = single::identified(caller, id, command.clone());
         self.decide_prepared(caller, request).await.map(|done| (command, done))
     }
@@ -235,10 +240,11 @@ impl Service {
         &self,
         caller: &Caller,
         id: &str,
+        key: &str,
         commands: Vec<v1::BatchCommand>,
     ) -> Result<(Command, CommandResult), Failure> {
         let id = if id.is_empty() { None } else { Some(command::request_id(id)?) };
-        let command = command::decode_batch(commands)?;
+        let command = idempotency::keyed(key, command::decode_batch(commands)?)?;
         self.look(caller, id, command.clone()).await.map(|done| (command, done))
     }
 
@@ -454,7 +460,7 @@ impl Asked {
 
 /// The answer to a batch that took effect, or would.
 fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::BatchResponse {
-    let Command::Batch(commands) = command else {
+    let Command::Batch(commands) = command.unkeyed() else {
         unreachable!("a batch decodes to a batch");
     };
     let CommandResult { grant, revision, replayed, preview, mut name_warnings, .. } = done;

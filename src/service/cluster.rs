@@ -6,6 +6,8 @@ use futures_util::TryStreamExt as _;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use crate::codec::settings;
+use crate::ledger::settings::Setting;
 use crate::proto::v1;
 
 type Changed = Result<v1::ClusterChangeResponse, Failure>;
@@ -25,6 +27,20 @@ impl Service {
         }
         let nodes = vec![self.node.own_status(request.digest).await];
         Ok(v1::StatusResponse { cluster: self.node.cluster().to_owned(), nodes })
+    }
+
+    pub(super) async fn get_cluster_settings(
+        &self,
+        caller: &Caller,
+        request: v1::GetClusterSettingsRequest,
+    ) -> Result<v1::GetClusterSettingsResponse, Failure> {
+        let state = self.view(caller, request.read).await?;
+        let settings = Some(settings::encode(&state.settings().only(Setting::ALL.iter().copied())));
+        Ok(v1::GetClusterSettingsResponse {
+            settings,
+            revision: state.revision(),
+            cluster_version: state.version(),
+        })
     }
 
     pub(crate) async fn create_backup(

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::identity;
 use super::lookalike::NameWarnings;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
@@ -165,17 +166,20 @@ impl Service {
         };
         let names = self.new_names([&request.command]);
         let look = |state: &State, applied: &ledger::Applied, before| {
-            let verdict = applied.outcomes.first().expect("one request has one outcome").verdict.clone();
+            let Outcome { revision, replayed, verdict } =
+                applied.outcomes.first().expect("it has one outcome").clone();
+            // A repeat under a key would get its first outcome.
+            let before = if replayed { revision } else { before };
             match verdict {
                 Ok(grant) => {
                     let preview = preview(state, applied, &request.command, id);
                     Ok(CommandResult {
                         preview: Some(Box::new(preview)),
                         name_warnings: names.warnings(state),
-                        ..CommandResult::new(grant, before, false)
+                        ..CommandResult::new(grant, before, replayed)
                     })
                 }
-                Err(rejection) => Err(Failure::rejected(rejection, before, false)),
+                Err(rejection) => Err(Failure::rejected(rejection, before, replayed)),
             }
         };
         self.node.preview_with(&request, caller.deadline, look).await?
@@ -233,7 +237,7 @@ pub(super) fn request(caller: &Caller, mut message: Message) -> Result<Prepared,
     if let Message::UpgradeCluster(_) = message {
         return Err(Malformed::new("version", NO_UPGRADE_IN_BATCH));
     }
-    let id = command::request_id(&command::take_request_id(&mut message))?;
+    let id = identity::request_id(&command::take_request_id(&mut message))?;
     let command = command::decode(message)?;
     Ok(identified(caller, id, command))
 }

@@ -9,6 +9,7 @@ use crate::describe;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::Revision;
+use crate::ledger::key;
 use crate::node;
 use crate::node::ErrorKind;
 use crate::node::watch::NoEvents;
@@ -158,6 +159,10 @@ fn failure_reason(kind: ErrorKind) -> &'static str {
 fn code(rejection: &Rejection) -> Code {
     match rejection {
         Rejection::Malformed(_) => Code::InvalidArgument,
+        Rejection::PreconditionFailed { reason, .. } if &**reason == key::UNKNOWN_HOLD_KEY => Code::NotFound,
+        Rejection::PreconditionFailed { reason, .. } if &**reason == key::KEY_TABLE_FULL => {
+            Code::ResourceExhausted
+        }
         Rejection::UnknownScopes(_)
         | Rejection::UnknownResources(_)
         | Rejection::UnknownQuotas(_)

@@ -76,7 +76,7 @@ impl Service {
     pub(super) fn new_names<'a>(&self, commands: impl IntoIterator<Item = &'a Command>) -> NewNames {
         let mut names = Vec::new();
         for (position, command) in commands.into_iter().enumerate() {
-            match command {
+            match command.unkeyed() {
                 Command::CreateScope(command) => names.push((position, NewName::Scope(command.path.clone()))),
                 Command::MoveScope(command) => names.push((position, NewName::Scope(command.to.clone()))),
                 Command::RegisterResource(new) => names.push((position, NewName::Resource(new.name.clone()))),

@@ -12,6 +12,7 @@
 //! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
 //! | `command`, `response` | one ledger command, decided or as a dry run; its response |
 //! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
+//! | `identity` | request ids for commands that come without one |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `rollout`, `export` | checking a large plan; exporting one in pages |
@@ -32,6 +33,7 @@ mod command;
 mod events;
 mod export;
 mod failure;
+mod identity;
 mod lookalike;
 mod normalize;
 mod offload;
@@ -75,11 +77,12 @@ pub(crate) struct Service {
     node: Arc<Node>,
     decode_cache: SentBefore,
     plans: Arc<rollout::Limits>,
+    last_times: Arc<identity::LastTimes>,
 }
 
 impl Service {
     pub(crate) fn new(node: Arc<Node>) -> Self {
-        Self { node, decode_cache: Arc::default(), plans: Arc::default() }
+        Self { node, decode_cache: Arc::default(), plans: Arc::default(), last_times: Arc::default() }
     }
 
     /// Carries out a request that may change something.

@@ -130,8 +130,18 @@ impl Service {
         request: v1::GetHoldRequest,
     ) -> Result<v1::GetHoldResponse, Failure> {
         let state = self.view(caller, request.read).await?;
-        let id = request.hold_id;
         let revision = state.revision();
+        let id = match (request.hold_id, request.hold_key.as_str()) {
+            (id, "") => id,
+            (0, key) => state
+                .hold_with_key(&crate::codec::idempotency::key("hold_key", key)?, state.time())
+                .map_err(|unknown| Failure::not_found(unknown, revision))?,
+            _ => {
+                return Err(
+                    Malformed::new("hold_key", "is given together with hold_id; give one of them").into()
+                );
+            }
+        };
         let hold = match (state.hold(id), state.closing(id)) {
             (Some(hold), _) => view::hold(&state, hold),
             (None, Some(closing)) => view::closed_hold(closing),

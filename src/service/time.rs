@@ -28,8 +28,12 @@ impl Service {
 
     /// A linearizable read of the time. A leader that has only just won or lost its term does not know it, and says 0.
     pub(super) async fn leader_times(&self, caller: &Caller) -> Result<Times, Error> {
-        while Instant::now() < caller.deadline {
-            match self.node.leader_times(caller.deadline).await? {
+        self.leader_times_by(caller.deadline).await
+    }
+
+    pub(super) async fn leader_times_by(&self, deadline: Instant) -> Result<Times, Error> {
+        while Instant::now() < deadline {
+            match self.node.leader_times(deadline).await? {
                 Times { log: 0, .. } => sleep(TIME_POLL).await,
                 times => return Ok(times),
             }

@@ -89,7 +89,7 @@ impl Bench {
             if_version,
             ..Default::default()
         };
-        self.quotas.clone().set_quota(request).await
+        Box::pin(self.quotas.clone().set_quota(request)).await
     }
 
     async fn adjust(&self, delta: &str) -> QuotaChange {
@@ -292,7 +292,7 @@ async fn what_is_not_there_or_there_already_is_named() {
         bench.refused(Code::NotFound, "UNKNOWN_HOLD", &message, bench.ledger.clone().commit(commit)).await;
         let release = v1::ReleaseRequest { request_id: id(), hold_id, ..Default::default() };
         bench.refused(Code::NotFound, "UNKNOWN_HOLD", &message, bench.ledger.clone().release(release)).await;
-        let get = v1::GetHoldRequest { hold_id, read: None };
+        let get = v1::GetHoldRequest { hold_id, read: None, ..Default::default() };
         bench.refused(Code::NotFound, "UNKNOWN_HOLD", &message, bench.query.clone().get_hold(get)).await;
     }
     let call = bench.create_scope("acme/ml");
@@ -383,7 +383,6 @@ async fn request_ids_and_actors_that_will_not_do_are_refused() {
         async move { ledger.release(request).await }
     };
     let ids = [
-        ("", "not a UUID"),
         ("seventeen", "not a UUID"),
         ("67e55044-10b1-426f-9247-bb680e5fe0c8", "version 7"),
         ("00000000-0000-0000-0000-000000000000", "version 7"),

@@ -34,6 +34,7 @@ mod harness;
 mod history;
 mod hostile;
 mod installs;
+mod keys;
 mod kills;
 mod load;
 mod lost_tail;

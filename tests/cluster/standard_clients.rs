@@ -85,7 +85,12 @@ async fn grpcurl_needs_no_proto_files() {
     })
     .await;
     let id = || new_request_id().to_string();
-    assert!(call("quorate.v1.Quotas/CreateScope", json!({"request_id": id(), "path": "acme"})).await.0);
+    assert!(call("quorate.v1.Quotas/CreateScope", json!({"path": "acme"})).await.0, "it needs no id");
+    for replayed in [Value::Null, true.into()] {
+        let (passed, answer) =
+            call("quorate.v1.Quotas/CreateScope", json!({"key": "k", "path": "other"})).await;
+        assert!(passed && answer["replayed"] == replayed, "{answer}");
+    }
     let policy = json!({"limit": {"amount": "4"}});
     let quota = json!({"request_id": id(), "scope": "acme", "resource": "vcpus", "policy": policy});
     assert!(call("quorate.v1.Quotas/SetQuota", quota).await.0);

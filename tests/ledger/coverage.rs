@@ -57,7 +57,8 @@ kinds! {
     Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
         ApplyAndPrune
-        Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch;
+        Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
+        UpdateClusterSettings ByHoldKey Keyed;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -73,7 +74,8 @@ kinds! {
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
-        Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted;
+        Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
+        ClusterSettingsUpdated;
     ClockKind: Grace Burst;
     Planned: Change Override;
     OverrunReason: Warn Shadow Forced Soft;

@@ -24,6 +24,7 @@
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
+//! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -54,7 +55,8 @@
 //! a second use is a repeat) and `made=1h_ago` or `made=1h_ahead` (how far the clock of the client
 //! that made the id is off). For a batch or a plan they stand at its `end`. With `named=NAME` the
 //! hold or schedule that is made can be named so later, instead of by its number. With `preview`
-//! before it, a command is only looked at.
+//! before it, a command is only looked at. `key=TEXT` is an idempotency key; `hold_key=TEXT` names a
+//! hold whose number is given as 0.
 //!
 //! # Commands of the script
 //!
@@ -168,6 +170,9 @@ scripts! {
     a_scope_drifts_from_its_template: "drift",
     the_largest_holders_are_known: "holders",
     the_oldest_events_are_let_go: "compact",
+    a_repeat_under_a_key_gets_the_first_outcome: "keys",
+    a_key_names_its_hold_while_that_lives: "hold_keys",
+    a_full_table_refuses_new_keys_and_forgets_none_early: "key_table",
     the_cluster_version_only_rises: "upgrade",
     a_hold_id_of_a_lost_future_is_never_used_again: "epochs",
     a_resource_that_nothing_refers_to_is_deleted: "delete_resource",

@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use quorate::codec::idempotency;
 use quorate::ledger::command::NewLimit;
 use quorate::ledger::command::NewPolicy;
 use quorate::ledger::hold::Tags;
 use quorate::ledger::quota::Enforcement;
 use quorate::ledger::quota::OnReduce;
 use quorate::ledger::quota::PolicyField;
+use quorate::ledger::settings::Setting;
+use quorate::ledger::settings::Settings;
 use quorate::ledger::tree::ChildPolicy;
 use quorate::ledger::tree::Schema;
 use quorate::ledger::version::UnusedIds;
@@ -42,7 +45,25 @@ const TERMS: [(&str, PolicyField); 10] = [
 pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
     match name {
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
-        "reserve" | "commit" | "release" | "renew" | "resize" => hold(name, arguments),
+        "reserve" | "commit" | "release" | "renew" | "resize" => {
+            Ok(hold(name, arguments)?.and_then(|command| {
+                let Some(key) = arguments.key("hold_key") else { return Ok(command) };
+                Ok(Command::ByHoldKey(Box::new(command::ByHoldKey::new(
+                    idempotency::key("hold_key", key)?,
+                    command,
+                )?)))
+            }))
+        }
+        "settings" => {
+            arguments.check_keys(&["request_capacity", "key_window", "key_capacity"])?;
+            let values = [
+                (Setting::RequestCapacity, arguments.number("request_capacity")?),
+                (Setting::KeyWindow, arguments.key("key_window").map(duration).transpose()?),
+                (Setting::KeyCapacity, arguments.number("key_capacity")?),
+            ];
+            let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
+            Ok(Settings::new(given).map(Command::UpdateClusterSettings))
+        }
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
         "update_resource" => {
             let update = command::UpdateResource::new(arguments.name(0)?, arguments.word(1)?.parse()?);

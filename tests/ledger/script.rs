@@ -137,6 +137,7 @@ impl goldenscript::Runner for Script {
 impl Script {
     fn request(&mut self, command: Command, arguments: &Arguments) -> Result<Request> {
         let id = self.id(arguments)?;
+        let command = quorate::codec::idempotency::keyed(arguments.key("key").unwrap_or(""), command)?;
         Ok(request(id, arguments.key("as").unwrap_or(""), command))
     }
 

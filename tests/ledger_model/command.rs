@@ -10,6 +10,8 @@ use quorate::ledger::ResourceKind;
 use quorate::ledger::command::*;
 use quorate::ledger::hold::Tags;
 use quorate::ledger::quota::PolicyField;
+use quorate::ledger::settings::Setting;
+use quorate::ledger::settings::Settings;
 use quorate::ledger::tree::Schema;
 use quorate::ledger::version::UpgradeCluster;
 use rust_decimal::Decimal;
@@ -193,6 +195,9 @@ impl World {
                 )
             }
             Wish::DeleteResource(text) => Command::DeleteResource(name(text)),
+            Wish::KeyWindow(ms) => {
+                Command::UpdateClusterSettings(Settings::new([(Setting::KeyWindow, *ms)]).ok()?)
+            }
             Wish::Upgrade => Command::UpgradeCluster(UpgradeCluster::to(13).ok()?),
             Wish::Register(text, other) => Command::RegisterResource(resource(text, *other)?),
             Wish::PutTemplate { name: text, long, quotas, guess } => {

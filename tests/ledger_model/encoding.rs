@@ -10,7 +10,6 @@ use quorate::codec::keys;
 use quorate::codec::local;
 use quorate::codec::rows;
 use quorate::codec::verdict;
-use quorate::ledger::Cause;
 use quorate::ledger::Command;
 use quorate::ledger::Event;
 use quorate::ledger::Request;
@@ -64,13 +63,12 @@ pub fn check_block(requests: &[Request], events: &[Event]) -> Result<(), TestCas
     prop_assert_eq!(&encoded, &stored, "events are not stored as messages are encoded");
     for (message, event) in messages.iter().zip(events) {
         let mut decided = event::encode(event, position);
-        let asked = match &event.cause {
-            Cause::Request { id, .. } => requests.iter().find(|request| request.id == *id),
-            Cause::Time => None,
-        };
+        let asked = event.cause.request().and_then(|(id, fingerprint, _)| {
+            requests.iter().find(|request| (&request.id, &request.fingerprint) == (id, fingerprint))
+        });
         decided.reason = asked.map(|request| request.reason.to_string()).unwrap_or_default();
         let is_first = event.part.is_none_or(|part| part.index == 0);
-        match asked.map(|request| &request.command) {
+        match asked.map(|request| request.command.unkeyed()) {
             None => {}
             Some(Command::Batch(batch)) if event.part.is_some() => {
                 let index = event.part.map_or(0, |part| part.index);
@@ -78,9 +76,14 @@ pub fn check_block(requests: &[Request], events: &[Event]) -> Result<(), TestCas
             }
             Some(Command::Batch(batch)) => {
                 let commands = batch.commands().iter().map(one).collect();
-                decided.batch = Some(v1::BatchRequest { atomic: true, commands, ..Default::default() });
+                decided.batch = Some(v1::BatchRequest {
+                    atomic: true,
+                    commands,
+                    key: decided.key.clone(),
+                    ..Default::default()
+                });
             }
-            Some(command) if is_first => decided.command = Some(one(command)),
+            Some(_) if is_first => decided.command = asked.map(|request| one(&request.command)),
             Some(_) => {}
         }
         prop_assert_eq!(message, &decided, "an event is stored as another");

@@ -54,6 +54,8 @@ const KINDS: &[&str] = &[
     "Replayed",
     "RequestIdReused",
     "RequestIdExpired",
+    "replayed with a key",
+    "by hold key",
     // Rejections.
     "Malformed",
     "UnknownScopes",
@@ -118,6 +120,7 @@ const KINDS: &[&str] = &[
     "ClusterUpgraded",
     "request ids reopened",
     "EpochStarted",
+    "ClusterSettingsUpdated",
     // What requests were.
     "of Batch",
     "of ApplyPlan",

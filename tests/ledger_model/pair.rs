@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use proptest::sample::select;
+use quorate::codec::idempotency;
 use quorate::ledger::Applied;
 use quorate::ledger::Body;
 use quorate::ledger::Event;
@@ -14,6 +15,7 @@ use quorate::ledger::Stamp;
 use quorate::ledger::State;
 use quorate::ledger::apply;
 use quorate::ledger::apply::RefusedClock;
+use quorate::ledger::command::ByHoldKey;
 use quorate::ledger::command::Command;
 use quorate::ledger::epoch::EpochCause;
 use quorate::ledger::preview;
@@ -28,6 +30,7 @@ use crate::model::Happened;
 use crate::model::Model;
 use crate::model::Reply;
 use crate::model::happened_of;
+use crate::model::keys::hold_of;
 use crate::model::seen;
 use crate::model::variant;
 use crate::model::verdict_of;
@@ -60,6 +63,10 @@ enum Identity {
     Repeat(usize),
     /// The id of an earlier request with this wish instead.
     Reuse(usize),
+    /// New, with an idempotency key out of a few.
+    Key(u8),
+    /// New, with the command of an earlier request that had a key.
+    KeyAgain(usize),
 }
 
 #[derive(Debug, Clone)]
@@ -101,6 +108,8 @@ pub fn entry() -> impl Strategy<Value = Entry> {
         2 => select(edges.to_vec()).prop_map(Identity::New),
         2 => (0..30usize).prop_map(Identity::Repeat),
         1 => (0..30usize).prop_map(Identity::Reuse),
+        6 => (0..60u8).prop_map(Identity::Key),
+        1 => (0..4usize).prop_map(Identity::KeyAgain),
     ];
     let ask = (identity, wish(), select(&["", "alice", "bob"][..]))
         .prop_map(|(identity, wish, actor)| Ask { identity, wish, actor })
@@ -324,20 +333,44 @@ impl Pair {
                 unused.to_ms -= u64::from(ask.actor == "bob");
                 Some(Command::UpgradeCluster(upgrade.reopening(unused).unwrap_or(upgrade)))
             }
+            command if ask.actor == "bob" => Some(self.by_hold_key(command)),
             command => Some(command),
         };
+        let new_id = |offset| {
+            let made = self.model.world.now.saturating_add_signed(offset);
+            request_id(made, self.model.world.revision << 8 | self.steps & 0xff)
+        };
         match ask.identity {
+            Identity::Key(key) => {
+                let command = command(&ask.wish)?;
+                let keyed = idempotency::keyed(&key.to_string(), command.clone());
+                Some(request(
+                    new_id(0),
+                    ask.actor,
+                    keyed.ok().filter(|_| self.model.world.version >= 13).unwrap_or(command),
+                ))
+            }
+            Identity::KeyAgain(back) => {
+                let mut keyed =
+                    self.sent.iter().rev().filter(|sent| matches!(sent.command, Command::Keyed(_)));
+                Some(request(new_id(0), ask.actor, keyed.nth(back)?.command.clone()))
+            }
             Identity::Repeat(back) => earlier(back).cloned(),
             Identity::Reuse(back) => {
                 let id = earlier(back)?.id;
                 Some(request(id, ask.actor, command(&ask.wish)?))
             }
-            Identity::New(offset) => {
-                let made = self.model.world.now.saturating_add_signed(offset);
-                let id = request_id(made, self.model.world.revision << 8 | self.steps & 0xff);
-                Some(request(id, ask.actor, command(&ask.wish)?))
-            }
+            Identity::New(offset) => Some(request(new_id(offset), ask.actor, command(&ask.wish)?)),
         }
+    }
+
+    /// Names the hold of a command by its key, if it ever had one.
+    fn by_hold_key(&self, mut command: Command) -> Command {
+        let Some(hold) = hold_of(&mut command) else { return command };
+        let Some(key) = self.model.keys.of_hold(*hold) else { return command };
+        *hold = 0;
+        let key = idempotency::key("hold_key", key).expect("a key");
+        Command::ByHoldKey(Box::new(ByHoldKey::new(key, command).expect("a command on a hold")))
     }
 
     fn count(&mut self, kind: &str) {
@@ -346,6 +379,9 @@ impl Pair {
 
     fn count_answer(&mut self, request: &Request, outcome: &Outcome) {
         if outcome.replayed {
+            if let Command::Keyed(_) = request.command {
+                self.count("replayed with a key");
+            }
             return self.count("Replayed");
         }
         match &outcome.verdict {
@@ -353,9 +389,10 @@ impl Pair {
                 if grant.details().granted.is_some() {
                     self.count("granted in part");
                 }
-                match &request.command {
+                match request.command.unkeyed() {
+                    Command::ByHoldKey(_) => self.count("by hold key"),
                     Command::Batch(_) | Command::ApplyPlan(_) | Command::ApplyTemplate(_) => {
-                        self.count(&format!("of {}", request.command.name()));
+                        self.count(&format!("of {}", request.command.unkeyed().name()));
                     }
                     Command::Reserve(reserve) => self.count(&format!("mode {:?}", reserve.mode)),
                     _ => {}
@@ -444,7 +481,8 @@ impl Pair {
         prop_assert!(changed.is_sorted_by(|a, b| a < b), "changes are out of order: {:?}", changed);
         for changed in changed {
             let row = self.ledger.row(changed);
-            let may_change = !refused || matches!(changed, RowKey::Ledger | RowKey::Request(_));
+            let may_change =
+                !refused || matches!(changed, RowKey::Ledger | RowKey::Request(_) | RowKey::Key(_));
             prop_assert!(
                 may_change || timeless(row.as_ref()) == timeless(self.rows.get(&changed)),
                 "a rejection changed {:?}",

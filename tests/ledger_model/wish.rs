@@ -138,6 +138,7 @@ pub enum Wish {
     /// Counted from the newest event; below 0 is beyond it.
     Compact(i64),
     Upgrade,
+    KeyWindow(u64),
     DeleteResource(&'static str),
     /// By so many decimals.
     UpdateResource(&'static str, i32),

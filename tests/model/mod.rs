@@ -19,6 +19,7 @@
 //! | `hold` | reservations |
 //! | `bulk` | several commands as one |
 //! | `decimals` | raising the decimals of a resource |
+//! | `keys` | idempotency keys |
 //! | `seen` | the other ledger in the terms of the model |
 //! | `time` | what happens by itself |
 
@@ -26,6 +27,7 @@ mod bulk;
 mod decimals;
 mod hold;
 mod ids;
+pub mod keys;
 mod number;
 mod place;
 mod policy;
@@ -43,6 +45,7 @@ use quorate::ledger::Rejection;
 use quorate::ledger::Request;
 use quorate::ledger::command::Command;
 use quorate::ledger::outcome::Verdict;
+use quorate::ledger::settings::Setting;
 use quorate::ledger::version::UpgradeCluster;
 
 use ids::Decided;
@@ -65,6 +68,7 @@ pub struct Reply {
 pub struct Model {
     pub world: World,
     pub ids: Ids,
+    pub keys: keys::Keys,
 }
 
 impl Model {
@@ -107,6 +111,11 @@ impl Model {
             };
             return Reply { revision, replayed, verdict };
         }
+        if let Command::Keyed(keyed) = &request.command
+            && let Some(reply) = self.keys.repeat(keyed, &self.world)
+        {
+            return reply;
+        }
         let unseen = |rejection| Reply {
             revision: self.world.revision,
             replayed: false,
@@ -121,8 +130,12 @@ impl Model {
         if self.world.version < 13 && needs_version_13(&request.command) {
             return unseen(precondition("UPGRADE_REQUIRED"));
         }
-        let verdict = match &request.command {
+        let verdict = match request.command.unkeyed() {
             Command::UpgradeCluster(command) => Ok(self.upgrade(*command)),
+            Command::ByHoldKey(by_key) => match self.keys.resolve(by_key, &self.world) {
+                Ok(command) => self.world.answer(&command, &request.actor).map_err(Box::new),
+                Err(rejection) => Err(Box::new(self.world.reject(rejection))),
+            },
             command => self.world.answer(command, &request.actor).map_err(Box::new),
         };
         let revision = self.world.revision;
@@ -133,7 +146,11 @@ impl Model {
             at: self.world.now,
         };
         self.ids.remember(request.id, decided, &self.world);
-        Reply { revision, replayed: false, verdict }
+        let reply = Reply { revision, replayed: false, verdict };
+        if let Command::Keyed(keyed) = &request.command {
+            self.keys.remember(keyed, &reply, &self.world);
+        }
+        reply
     }
 
     fn upgrade(&mut self, command: UpgradeCluster) -> Grant {
@@ -167,13 +184,15 @@ impl World {
                 *self = next;
                 Ok(grant)
             }
-            Err(rejection) => {
-                let before = self.counters();
-                let refused = Some(rejection.clone());
-                self.happen(Happened { refused, ..Happened::new("Rejected") }, &[], &before);
-                Err(rejection)
-            }
+            Err(rejection) => Err(self.reject(rejection)),
         }
+    }
+
+    fn reject(&mut self, rejection: Rejection) -> Rejection {
+        let before = self.counters();
+        let refused = Some(rejection.clone());
+        self.happen(Happened { refused, ..Happened::new("Rejected") }, &[], &before);
+        rejection
     }
 
     fn carry_out(&mut self, command: &Command, actor: &str) -> Result<Grant, Rejection> {
@@ -206,6 +225,10 @@ impl World {
             Command::Release(command) => self.release(command),
             Command::Renew(command) => self.renew(command),
             Command::Resize(command) => self.resize(command),
+            Command::UpdateClusterSettings(settings) => {
+                Ok(self.set_key_window(settings.get(Setting::KeyWindow)))
+            }
+            Command::ByHoldKey(_) | Command::Keyed(_) => unreachable!("keys are taken off first"),
             Command::Batch(batch) => self.batch(batch.commands(), actor),
         }
     }
@@ -238,6 +261,7 @@ fn needs_version_13(command: &Command) -> bool {
         command if format!("{command:?}").contains('Ü') => true,
         Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
         Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
+        Command::Keyed(_) | Command::ByHoldKey(_) | Command::UpdateClusterSettings(_) => true,
         command => matches!(
             command,
             Command::ApplyAndPrune(_) | Command::DeleteResource(_) | Command::UpdateResource(_)

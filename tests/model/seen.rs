@@ -32,6 +32,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
         epoch_id: state.epoch().id,
         retired: Touches { version: state.floors().version, sequence: state.floors().sequence },
         unknown: state.floors().unknown,
+        key_window_ms: state.settings().iter().next().map(|(_, only)| only),
         time: state.time(),
         ..World::default()
     };
@@ -87,7 +88,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             Row::Closed(closing) => {
                 world.closed.insert(closing.hold, (closing.state, closing.revision));
             }
-            Row::Request(..) => {}
+            Row::Request(..) | Row::Key(..) | Row::HoldKey(..) => {}
         }
     }
     world.templates.sort_by(|a, b| a.name.cmp(&b.name));

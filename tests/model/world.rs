@@ -190,6 +190,8 @@ pub struct World {
     pub retired: Touches,
     /// Numbers up to this one may have been used anywhere.
     pub unknown: u64,
+    /// Once it was changed.
+    pub key_window_ms: Option<u64>,
     /// In the order of registration.
     pub kinds: Vec<Kind>,
     /// In the order in which they were made.

@@ -359,7 +359,7 @@ async fn scopes_quotas_and_holds_are_found_page_by_page() {
         }
     };
     let plan = Some(v1::Plan { scopes: (10..35).map(scope).collect(), ..Default::default() });
-    let plan = v1::ApplyPlanRequest { request_id: id(), plan, validate_only: false };
+    let plan = v1::ApplyPlanRequest { request_id: id(), plan, validate_only: false, ..Default::default() };
     bench.quotas.apply_plan(plan).await.expect("scopes");
 
     let (mut found, mut token) = (Vec::new(), String::new());
@@ -428,7 +428,8 @@ async fn what_is_too_large_for_one_plan_is_exported_in_parts() {
     for below in ["acme", "acme/ml"] {
         let scope = |number| v1::PlannedScope { path: format!("{below}/{number}"), ..Default::default() };
         let plan = Some(v1::Plan { scopes: (0..5_000).map(scope).collect(), ..Default::default() });
-        let request = v1::ApplyPlanRequest { request_id: id(), plan, validate_only: false };
+        let request =
+            v1::ApplyPlanRequest { request_id: id(), plan, validate_only: false, ..Default::default() };
         bench.quotas.apply_plan(request).await.expect("scopes");
     }
     let mut export = async |scope: &str, depth| {
@@ -525,7 +526,12 @@ async fn a_preview_refuses_what_no_log_entry_has_room_for() {
     };
     let plan = Some(v1::Plan { scopes: (0..4_000).map(scope).collect(), ..Default::default() });
     for validate_only in [true, false] {
-        let request = v1::ApplyPlanRequest { request_id: id(), plan: plan.clone(), validate_only };
+        let request = v1::ApplyPlanRequest {
+            request_id: id(),
+            plan: plan.clone(),
+            validate_only,
+            ..Default::default()
+        };
         let refused = bench.quotas.apply_plan(request).await.expect_err("it is too large");
         assert_eq!((refused.code(), reason(&refused).as_str()), (Code::InvalidArgument, "INVALID"));
     }
@@ -552,6 +558,7 @@ async fn an_exported_plan_changes_nothing_and_its_difference_is_told() {
         request_id: id(),
         plan: Some(plan.clone()),
         validate_only,
+        ..Default::default()
     };
     let same = bench.quotas.apply_plan(request(&plan, false)).await.expect("applied").into_inner();
     assert_eq!(same.changed, 0);

@@ -154,7 +154,7 @@ async fn every_read_can_be_of_the_past() {
     let revisions = [
         revision!(query.get_quota, v1::GetQuotaRequest { scope: scope(), resource: resource(), read }),
         revision!(query.list_quotas, v1::ListQuotasRequest { read, ..Default::default() }),
-        revision!(query.get_hold, v1::GetHoldRequest { hold_id: held.hold_id, read }),
+        revision!(query.get_hold, v1::GetHoldRequest { hold_id: held.hold_id, read, ..Default::default() }),
         revision!(query.list_holds, v1::ListHoldsRequest { read, ..Default::default() }),
         revision!(quotas.get_scope, v1::GetScopeRequest { path: scope(), read }),
         revision!(quotas.list_scopes, v1::ListScopesRequest { read, ..Default::default() }),

@@ -120,7 +120,13 @@ async fn what_gives_back_is_decided_without_room() {
     assert_eq!((again.hold_id, again.replayed), (hold, true));
     assert_no_room(ledger.resize(resize(hold, "5")).await);
     ledger.resize(resize(hold, "3")).await.expect("it gives back 1");
-    let renew = v1::RenewRequest { request_id: id(), hold_id: hold, ttl_ms: 60_000, validate_only: false };
+    let renew = v1::RenewRequest {
+        request_id: id(),
+        hold_id: hold,
+        ttl_ms: 60_000,
+        validate_only: false,
+        ..Default::default()
+    };
     ledger.renew(renew).await.expect("it takes no more");
     let commit = |lines| v1::CommitRequest { request_id: id(), hold_id: hold, lines, ..Default::default() };
     assert_no_room(ledger.commit(commit(amount("4"))).await);

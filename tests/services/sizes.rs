@@ -19,7 +19,12 @@ fn revisions(response: &impl prost::Message, events: &[v1::Event]) -> Vec<u64> {
 
 impl Bench {
     async fn apply(&mut self, plan: v1::Plan) -> u64 {
-        let request = v1::ApplyPlanRequest { request_id: id(), plan: Some(plan), validate_only: false };
+        let request = v1::ApplyPlanRequest {
+            request_id: id(),
+            plan: Some(plan),
+            validate_only: false,
+            ..Default::default()
+        };
         self.quotas.apply_plan(request).await.expect("applied").into_inner().revision
     }
 

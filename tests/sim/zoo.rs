@@ -80,6 +80,8 @@ pub struct Keeper {
     schedules: Vec<(String, String, u64)>,
     /// Counts down to the first deletion of a resource, so that the upgrade which it needs may come among the faults.
     put_off: u64,
+    /// Whether a command of cluster version 13 was decided: from then on reservations have idempotency keys.
+    has_keys: bool,
 }
 
 impl Keeper {
@@ -94,7 +96,15 @@ impl Keeper {
         };
         let client = Client::from_channels(channels(nodes), options).expect("the options are right");
         let random = SmallRng::seed_from_u64(seed);
-        Self { client, random, history, holds: Vec::new(), schedules: Vec::new(), put_off: 1 + seed / 2 % 3 }
+        Self {
+            client,
+            random,
+            history,
+            holds: Vec::new(),
+            schedules: Vec::new(),
+            put_off: 1 + seed / 2 % 3,
+            has_keys: false,
+        }
     }
 
     /// Sends a few commands together, until each is answered.
@@ -106,6 +116,11 @@ impl Keeper {
         let mut commands: Vec<BatchCommand> =
             (0..count).map(|tag| BatchCommand { tag, command: Some(self.next(now_ms)) }).collect();
         number_commands(base, 0, &mut commands);
+        for command in commands.iter_mut().filter(|_| self.has_keys) {
+            if let Some(Command::Reserve(reserve)) = &mut command.command {
+                reserve.key.clone_from(&reserve.request_id);
+            }
+        }
         let streamed = self.random.random_ratio(1, 3);
         trace::line(format_args!("keeper asks {commands:?}"));
         let invoked = now();
@@ -177,6 +192,7 @@ impl Keeper {
             Some(Command::SetQuota(set)) if made && set.effective_at_ms > 0 => {
                 self.schedules.push((set.scope, set.resource, result.revision));
             }
+            Some(Command::DeleteResource(_)) => self.has_keys |= result.revision > 0,
             Some(Command::OverrideQuota(set)) if made => {
                 self.schedules.push((set.scope, set.resource, result.revision));
             }

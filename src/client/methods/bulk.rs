@@ -34,6 +34,10 @@ impl Client {
         if message.atomic && message.validate_only {
             return call!(self, Repeat::Read, ledger.batch, message);
         }
+        let mut keys = message.commands.iter_mut().filter_map(|command| command.command.as_mut()?.key_mut());
+        if !message.key.is_empty() || keys.any(|key| !key.is_empty()) {
+            Box::pin(self.check_keys_are_supported()).await?;
+        }
         if message.atomic {
             message.request_id = request_id.to_string();
         } else {

@@ -4,6 +4,7 @@ use uuid::Uuid;
 
 use super::call;
 use super::command;
+use super::command_or_question;
 use crate::client::Client;
 use crate::client::ClientError;
 use crate::client::retry::Repeat;
@@ -30,6 +31,24 @@ impl Client {
     ) -> Result<ResizeResponse, ClientError> {
         let mut message = ResizeRequest { hold_id, lines, ..Default::default() };
         command!(self, request_id, ledger.resize, message)
+    }
+
+    /// [`Client::renew`] with the whole message, for its `key` and `hold_key`.
+    pub async fn renew_with(
+        &self,
+        request_id: Uuid,
+        mut message: RenewRequest,
+    ) -> Result<RenewResponse, ClientError> {
+        command_or_question!(self, request_id, ledger.renew, message)
+    }
+
+    /// [`Client::resize`] with the whole message, for its `key` and `hold_key`.
+    pub async fn resize_with(
+        &self,
+        request_id: Uuid,
+        mut message: ResizeRequest,
+    ) -> Result<ResizeResponse, ClientError> {
+        command_or_question!(self, request_id, ledger.resize, message)
     }
 
     /// What [`Client::renew`] would do now. Nothing is done: a read.

@@ -12,6 +12,7 @@ mod bulk;
 mod cluster;
 mod encoded;
 mod generated;
+mod keys;
 mod ledger;
 mod plans;
 mod reads;
@@ -64,6 +65,9 @@ macro_rules! call {
 /// Sends a command that takes effect once however often it is sent.
 macro_rules! command {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
+        if !$message.key.is_empty() {
+            Box::pin($client.check_keys_are_supported()).await?;
+        }
         $message.request_id = $request_id.to_string();
         call!($client, Repeat::Command($request_id), $stub.$method, $message)
     }};

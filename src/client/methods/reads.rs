@@ -106,7 +106,12 @@ impl Client {
 
     /// One hold, live or closed not long ago.
     pub async fn get_hold(&self, hold_id: u64) -> Result<GetHoldResponse, ClientError> {
-        call!(self, Repeat::Read, query.get_hold, GetHoldRequest { hold_id, read: self.read() })
+        call!(
+            self,
+            Repeat::Read,
+            query.get_hold,
+            GetHoldRequest { hold_id, read: self.read(), ..Default::default() }
+        )
     }
 
     /// How far the ledger has come, signed.

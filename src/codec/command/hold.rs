@@ -99,12 +99,11 @@ pub(super) fn commit(message: &v1::CommitRequest) -> Result<Command, Malformed> 
 
 pub(super) fn encode_commit(command: &Commit) -> v1::CommitRequest {
     v1::CommitRequest {
-        request_id: String::new(),
         hold_id: command.hold,
         lines: encode_lines(&command.lines),
         // What is said by default is not said.
         r#final: (!command.is_final).then_some(false),
-        validate_only: false,
+        ..Default::default()
     }
 }
 
@@ -113,12 +112,7 @@ pub(super) fn release(message: &v1::ReleaseRequest) -> Result<Command, Malformed
 }
 
 pub(super) fn encode_release(command: &Release) -> v1::ReleaseRequest {
-    v1::ReleaseRequest {
-        request_id: String::new(),
-        hold_id: command.hold,
-        lines: encode_lines(&command.lines),
-        validate_only: false,
-    }
+    v1::ReleaseRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
 }
 
 pub(super) fn renew(message: &v1::RenewRequest) -> Result<Command, Malformed> {
@@ -134,12 +128,7 @@ pub(super) fn resize(message: &v1::ResizeRequest) -> Result<Command, Malformed> 
 }
 
 pub(super) fn encode_resize(command: &Resize) -> v1::ResizeRequest {
-    v1::ResizeRequest {
-        request_id: String::new(),
-        hold_id: command.hold,
-        lines: encode_lines(&command.lines),
-        validate_only: false,
-    }
+    v1::ResizeRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
 }
 
 fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {

@@ -20,6 +20,9 @@ pub mod sent;
 mod template;
 pub(super) mod tree;
 
+use super::idempotency;
+use super::idempotency::Keys;
+use super::settings;
 use crate::ledger::Command;
 use crate::ledger::Labels;
 use crate::ledger::LogTime;
@@ -91,7 +94,7 @@ pub(super) fn decode_logged(message: Logged) -> Result<Command, Malformed> {
         Logged::One(v1::BatchCommand { command, .. }) => {
             decode(command.ok_or_else(|| Malformed::new("command", "is missing"))?)
         }
-        Logged::Batch(batch) => decode_batch(batch.commands),
+        Logged::Batch(batch) => idempotency::keyed(&batch.key, decode_batch(batch.commands)?),
     }
 }
 
@@ -99,14 +102,19 @@ pub(super) fn decode_logged(message: Logged) -> Result<Command, Malformed> {
 /// stored is compared with it, by whoever decides it again.
 pub(super) fn encode_logged(command: &Command) -> Logged {
     let one = |command| v1::BatchCommand { tag: 0, command: Some(encode(command)) };
-    match command {
+    match command.unkeyed() {
         Command::Batch(batch) => Logged::Batch(v1::BatchRequest {
+            key: if let Command::Keyed(keyed) = command {
+                keyed.key().as_str().into()
+            } else {
+                String::new()
+            },
             request_id: String::new(),
             atomic: true,
             commands: batch.commands().iter().map(one).collect(),
             validate_only: false,
         }),
-        command => Logged::One(one(command)),
+        _ => Logged::One(one(command)),
     }
 }
 
@@ -143,6 +151,11 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
             "is for calls on their own, not for batches and streams",
         ));
     }
+    let keys = Keys::take(&mut message);
+    keys.wrap(decode_without_keys(message)?)
+}
+
+fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
     match message {
         Message::Reserve(message) => hold::reserve(message),
         Message::Commit(message) => hold::commit(&message),
@@ -175,6 +188,10 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
             super::plan::decode_command(plan, true, MAX_BATCH)
         }
         Message::CompactEvents(message) => Ok(Command::CompactEvents(message.through_revision)),
+        Message::UpdateClusterSettings(message) => match settings::decode(message.settings)? {
+            none if none.is_empty() => Err(Malformed::new("settings", "names no setting; give at least one")),
+            settings => Ok(Command::UpdateClusterSettings(settings)),
+        },
         Message::UpgradeCluster(message) => upgrade(message).map(Command::UpgradeCluster),
     }
 }
@@ -241,6 +258,14 @@ pub fn encode(command: &Command) -> Message {
                 new_ledger: command.is_of_new_ledger(),
             })
         }
+        Command::UpdateClusterSettings(asked) => {
+            Message::UpdateClusterSettings(v1::UpdateClusterSettingsRequest {
+                settings: Some(settings::encode(asked)),
+                ..Default::default()
+            })
+        }
+        Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
+        Command::ByHoldKey(by_key) => idempotency::encode_by_hold_key(by_key),
         Command::Batch(_) => unreachable!("a batch is no part of a batch"),
     }
 }

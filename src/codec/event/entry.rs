@@ -118,7 +118,11 @@ fn in_parts<'a>(event: &Stored<'_>, commands: &[&'a [u8]], of: u32) -> Result<As
     };
     Ok(match *commands {
         [command] if of > 1 || messages.iter().all(is_document) => Asked::One(command),
-        _ => Asked::Batch(v1::BatchRequest { atomic: true, commands: messages, ..Default::default() }),
+        _ => {
+            let key =
+                std::str::from_utf8(event.key).map_err(|error| at(event, &error.to_string()))?.to_owned();
+            Asked::Batch(v1::BatchRequest { atomic: true, commands: messages, key, ..Default::default() })
+        }
     })
 }
 

@@ -29,11 +29,13 @@ use super::Corrupt;
 use super::array;
 use super::command::name;
 use super::command::path;
+use super::idempotency;
 use super::number;
 use super::policy::decode_clock;
 use super::policy::encode_clock;
 use super::rejection;
 use super::required;
+use super::settings;
 use crate::ledger::Amount;
 use crate::ledger::Body;
 use crate::ledger::Cause;
@@ -44,6 +46,7 @@ use crate::ledger::ScopeId;
 use crate::ledger::epoch::EpochCause;
 use crate::ledger::event::Part;
 use crate::ledger::event::Touched;
+use crate::ledger::key::KeyedCause;
 use crate::ledger::quota::Clocks;
 use crate::ledger::version::UpgradeCluster;
 use crate::proto::v1;
@@ -78,13 +81,17 @@ pub struct Position {
 
 /// The message of an event.
 pub fn encode(event: &Event, position: Position) -> v1::Event {
-    let (request_id, fingerprint, actor) = match &event.cause {
-        Cause::Request { id, fingerprint, actor } => {
-            (id.to_string(), fingerprint.to_vec(), actor.to_string())
-        }
-        Cause::Time => Default::default(),
+    let (request_id, fingerprint, actor) = match event.cause.request() {
+        Some((id, fingerprint, actor)) => (id.to_string(), fingerprint.to_vec(), actor.to_string()),
+        None => Default::default(),
+    };
+    let (key, key_fingerprint) = match &event.cause {
+        Cause::Keyed(cause) => (cause.key.as_str().to_owned(), cause.key_fingerprint.to_vec()),
+        _ => Default::default(),
     };
     v1::Event {
+        key,
+        key_fingerprint,
         revision: event.revision,
         log_time_ms: event.time,
         raft_term: position.term,
@@ -112,6 +119,8 @@ pub fn without_commands(event: &v1::Event) -> v1::Event {
         touched: event.touched.clone(),
         part: event.part,
         reason: event.reason.clone(),
+        key: event.key.clone(),
+        key_fingerprint: event.key_fingerprint.clone(),
         command: None,
         batch: None,
         body: event.body.clone(),
@@ -124,10 +133,15 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
         Cause::Time
     } else {
         let id = uuid::Uuid::parse_str(&message.request_id).map_err(|error| Corrupt::new(WHAT, error))?;
-        Cause::Request {
-            id: RequestId::from_bytes(id.into_bytes()).map_err(|problem| Corrupt::new(WHAT, problem))?,
-            fingerprint: array(&message.fingerprint, WHAT, "fingerprint")?,
-            actor: Arc::from(message.actor),
+        let id = RequestId::from_bytes(id.into_bytes()).map_err(|problem| Corrupt::new(WHAT, problem))?;
+        let (fingerprint, actor) =
+            (array(&message.fingerprint, WHAT, "fingerprint")?, Arc::from(message.actor));
+        if message.key.is_empty() {
+            Cause::Request { id, fingerprint, actor }
+        } else {
+            let key = idempotency::key("key", &message.key).map_err(Corrupt::from_malformed(WHAT))?;
+            let key_fingerprint = array(&message.key_fingerprint, WHAT, "key_fingerprint")?;
+            Cause::Keyed(Arc::new(KeyedCause { id, fingerprint, actor, key, key_fingerprint }))
         }
     };
     let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
@@ -185,6 +199,10 @@ fn encode_body(event: &Event) -> Message {
                 updated_resources: raised.iter().map(tree::encode_raised).collect(),
             })
         }
+        Body::ClusterSettingsUpdated { settings, previous } => {
+            let [settings, previous] = [settings, previous].map(|values| Some(settings::encode(values)));
+            Message::ClusterSettingsUpdated(v1::ClusterSettingsUpdated { settings, previous })
+        }
         Body::EpochStarted { epoch, id, cause } => {
             let cause = encode_epoch_cause(*cause).into();
             Message::EpochStarted(v1::EpochStarted { epoch: *epoch, epoch_id: *id, cause })
@@ -240,6 +258,13 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
             let raised = body.updated_resources.iter().map(|raised| tree::decode_raised(raised, decimals));
             let raised = raised.collect::<Result<_, _>>()?;
             Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms, raised })
+        }
+        Message::ClusterSettingsUpdated(body) => {
+            let decode = |message| settings::decode(message).map_err(Corrupt::from_malformed(WHAT));
+            Ok(Body::ClusterSettingsUpdated {
+                settings: decode(body.settings)?,
+                previous: decode(body.previous)?,
+            })
         }
         Message::EpochStarted(body) => {
             let cause = decode_epoch_cause(body.cause)?;

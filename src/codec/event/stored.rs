@@ -12,6 +12,7 @@ use rust_decimal::Decimal;
 
 use super::Position;
 use super::WHAT;
+use super::write::KEY;
 use crate::codec::Corrupt;
 use crate::codec::fields::Fields;
 use crate::ledger::HoldId;
@@ -45,6 +46,8 @@ pub struct Stored<'a> {
     pub command: Option<&'a [u8]>,
     /// See `command`.
     pub batch: Option<&'a [u8]>,
+    /// The idempotency key of the request; nothing without one.
+    pub(super) key: &'a [u8],
     /// At the first that it touched, so that those need not be looked for among all fields.
     touched: Option<Fields<'a>>,
     body: (u32, &'a [u8]),
@@ -67,6 +70,7 @@ impl<'a> Stored<'a> {
             reason: &[],
             command: None,
             batch: None,
+            key: &[],
             touched: None,
             body: (0, &[]),
         };
@@ -85,6 +89,7 @@ impl<'a> Stored<'a> {
                 10 => event.reason = fields.bytes()?,
                 11 => event.command = Some(fields.bytes()?),
                 12 => event.batch = Some(fields.bytes()?),
+                KEY => event.key = fields.bytes()?,
                 body if Body::is_field(body) => event.body = (body, fields.bytes()?),
                 _ => {}
             }

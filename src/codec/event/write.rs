@@ -60,11 +60,13 @@ impl<'a, C: AsRef<[u8]>> Answered<'a, C> {
 
     /// Has the next event written, with why it was asked for and what was.
     pub(super) fn by(&mut self, event: &Event, write: impl FnOnce(&str, &mut Unwritten<'a>)) {
-        let Cause::Request { id, .. } = &event.cause else {
+        let Some((id, fingerprint, _)) = event.cause.request() else {
             return write("", &mut Unwritten::Nothing);
         };
         if event.part.is_none_or(|part| part.index == 0) {
-            let answered = self.unanswered.find(|(request, _)| request.id == *id);
+            // A request that was refused unrecorded leaves its id to another command.
+            let answered =
+                self.unanswered.find(|(request, _)| request.id == *id && request.fingerprint == *fingerprint);
             let (request, command) = answered.expect("an event answers a request of its entry");
             self.reason = &request.reason;
             self.asked = Unwritten::of(request, command.as_ref(), event.part.is_some());
@@ -112,6 +114,7 @@ impl<'a> Unwritten<'a> {
 /// The fields of an event that stand in more than one place here.
 pub(super) const COMMAND: u32 = 11;
 const BATCH: u32 = 12;
+pub(super) const KEY: u32 = 50;
 pub(super) const RESERVED: u32 = 34;
 
 /// Writes the fields of an event.
@@ -126,7 +129,7 @@ pub(in crate::codec) fn write(
     bytes.number(2, event.time);
     bytes.number(3, position.term);
     bytes.number(4, position.index);
-    if let Cause::Request { id, fingerprint, actor } = &event.cause {
+    if let Some((id, fingerprint, actor)) = event.cause.request() {
         bytes.bytes(5, &id.text());
         bytes.bytes(6, fingerprint);
         bytes.text(7, actor);
@@ -143,6 +146,10 @@ pub(in crate::codec) fn write(
     bytes.text(10, reason);
     asked.write(bytes);
     write_body(bytes, event);
+    if let Cause::Keyed(cause) = &event.cause {
+        bytes.text(KEY, cause.key.as_str());
+        bytes.bytes(KEY + 1, &cause.key_fingerprint);
+    }
 }
 
 /// The field of an event that says what was decided.

@@ -2,6 +2,7 @@
 //! requests stand together (see `keys`), and are `abridged`.
 
 mod abridged;
+mod idempotency;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ use super::keys::FORMAT;
 use super::local;
 use super::policy;
 use super::required;
+use super::settings;
 use super::verdict;
 use crate::ledger::Hold;
 use crate::ledger::Quota;
@@ -92,6 +94,16 @@ pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {
             let requests = state.decided_from(*beside.start()).take_while(|(id, _)| id <= beside.end());
             record(USUAL_REQUESTS, |bytes| abridged::write_requests(bytes, requests))
         }
+        RowKey::HoldKey(id) => {
+            let beside = keys::holds_beside(id);
+            let named = state.hold_keys_from(*beside.start()).take_while(|(id, _)| id <= beside.end());
+            record_with(named.map(|(id, key)| Row::HoldKey(id, key.clone())))
+        }
+        RowKey::Key(slot) => {
+            let beside = keys::slots_beside(slot);
+            let outcomes = state.keys_from(*beside.start()).take_while(|(slot, _)| slot <= beside.end());
+            record_with(outcomes.map(|(slot, outcome)| Row::Key(slot, outcome)))
+        }
         // Each reservation changes one at every scope of its path.
         RowKey::Account(scope, resource) => {
             let account = state.account(scope, resource)?;
@@ -99,6 +111,10 @@ pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {
         }
         key => state.row(key).map(|row| encode([&row])),
     }
+}
+
+fn record_with(rows: impl Iterator<Item = Row>) -> Option<Vec<u8>> {
+    record(USUAL_REQUESTS, |bytes| rows.for_each(|row| bytes.message(ROWS, |bytes| write_row(bytes, &row))))
 }
 
 /// `room` is about as many bytes as are written.
@@ -140,6 +156,8 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         Row::Account(scope, account) => return write_account_row(bytes, *scope, account),
         Row::Hold(hold) => return write_hold_row(bytes, hold),
         Row::Request(id, decided) => return write_request_row(bytes, *id, decided),
+        Row::HoldKey(id, key) => Message::HoldKey(idempotency::encode_hold_key(*id, key)),
+        Row::Key(slot, outcome) => Message::Key(idempotency::encode_key(*slot, outcome)),
         Row::Ledger { revision, time, next_scope, request_floor, compacted_at } => {
             Message::Ledger(storage::LedgerRow {
                 revision: *revision,
@@ -151,6 +169,7 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         }
         Row::Globals(globals) => Message::Globals(storage::GlobalsRow {
             cluster_version: globals.version,
+            settings: (!globals.settings.is_empty()).then(|| settings::encode(&globals.settings)),
             deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
             recent_minutes: globals.recent_minutes.clone(),
             unknown_floor: globals.floors.unknown,
@@ -235,6 +254,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         },
         Message::Globals(row) => Row::Globals(Globals {
             version: row.cluster_version,
+            settings: settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?,
             deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
             recent_minutes: row.recent_minutes,
             floors: Floors {
@@ -258,6 +278,8 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             Arc::new(decode_template(required(row.template, WHAT, "template")?, decimals)?),
         ),
         Message::Scope(row) => decode_scope(row)?,
+        Message::HoldKey(row) => idempotency::decode_hold_key(row)?,
+        Message::Key(row) => idempotency::decode_key(row)?,
         Message::Account(row) => Row::Account(ScopeId(row.scope_id), decode_account(row, decimals)?),
         Message::Transfer(row) => {
             let resource = ResourceId(row.resource_id);

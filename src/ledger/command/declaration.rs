@@ -4,11 +4,13 @@ use super::AdjustQuota;
 use super::ApplyAndPrune;
 use super::ApplyTemplate;
 use super::Batch;
+use super::ByHoldKey;
 use super::CancelSchedule;
 use super::Commit;
 use super::CreateScope;
 use super::DeleteQuota;
 use super::DeleteScope;
+use super::Keyed;
 use super::Line;
 use super::LockQuota;
 use super::MoveScope;
@@ -33,7 +35,9 @@ use crate::ledger::cost::Cost;
 use crate::ledger::decide;
 use crate::ledger::decide::Context;
 use crate::ledger::decide::Decided;
+use crate::ledger::key::Key;
 use crate::ledger::non_growing::Grows;
+use crate::ledger::settings::Settings;
 use crate::ledger::version::UpgradeCluster;
 use crate::ledger::version::Version;
 
@@ -53,6 +57,8 @@ pub enum Subject<'a> {
     Template(&'a Name),
     /// A hold.
     Hold(HoldId),
+    /// The hold that was reserved under a key.
+    HoldKey(&'a Key),
     /// The quotas of these lines.
     Lines(&'a [Line]),
     /// The subjects of these commands.
@@ -327,6 +333,31 @@ commands! {
         // One small row; and forming a cluster must not depend on free space.
         grows: Grows::Never,
         decide: decide::upgrade,
+    }
+    /// Changes cluster settings.
+    UpdateClusterSettings(settings: Settings) {
+        since: 13,
+        subject: Subject::Ledger,
+        cost: Cost::Small,
+        // It is how room is made in a full table of keys.
+        grows: Grows::Never,
+        decide: decide::settings::update,
+    }
+    /// A command on the hold that was reserved under a key.
+    ByHoldKey(by_key: Box<ByHoldKey>) {
+        since: by_key.command().since().max(13),
+        subject: Subject::HoldKey(by_key.key()),
+        cost: by_key.command().cost(),
+        grows: Grows::ByHoldKey(by_key),
+        decide: decide::by_hold_key,
+    }
+    /// A command under an idempotency key.
+    Keyed(keyed: Box<Keyed>) {
+        since: keyed.command().since().max(13),
+        subject: keyed.command().subject(),
+        cost: keyed.command().cost(),
+        grows: keyed.command().grows(),
+        decide: decide::keyed,
     }
     /// All of these, or none.
     Batch(command: Batch) {

@@ -7,11 +7,13 @@
 //! | `tree` | scopes, their labels, and what holds for a tree |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold` | reservations and what becomes of them |
+//! | `keyed` | commands that carry a key of the caller |
 //! | `template` | policies by the dozen |
 //! | `plan` | a whole tree as one document |
 
 mod declaration;
 pub mod hold;
+mod keyed;
 pub mod plan;
 pub mod policy;
 mod resource;
@@ -30,6 +32,8 @@ pub use hold::Release;
 pub use hold::Renew;
 pub use hold::Reserve;
 pub use hold::Resize;
+pub use keyed::ByHoldKey;
+pub use keyed::Keyed;
 pub use plan::ApplyAndPrune;
 pub use plan::Plan;
 pub use plan::PlannedQuota;
@@ -75,6 +79,10 @@ impl Batch {
         if commands.is_empty() || commands.len() > MAX_BATCH {
             let problem = format!("has {}; 1 to {MAX_BATCH} are allowed", commands.len());
             return Err(Malformed::new("commands", problem));
+        }
+        if let Some(position) = commands.iter().position(|command| matches!(command, Command::Keyed(_))) {
+            let problem = "has a key, which is for commands on their own; an atomic batch has one for all";
+            return Err(Malformed::new(format!("commands[{position}]"), problem));
         }
         let composed = |command: &Command| {
             matches!(

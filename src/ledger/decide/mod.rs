@@ -10,6 +10,7 @@
 //! | `transfer` | parts of limits between siblings |
 //! | `lasting` | limits without their loans, for plans and templates |
 //! | `template` | templates |
+//! | `settings` | cluster settings |
 //! | `charge` | what lines cost at every scope of their paths, and whether there is room |
 //! | `explain` | why there is none, and when there will be |
 //! | `decimals` | raising the decimals of a resource |
@@ -26,6 +27,7 @@ mod policy;
 pub(super) mod quota;
 pub(super) mod reserve;
 pub(super) mod schedule;
+pub(super) mod settings;
 pub(super) mod settle;
 pub(super) mod template;
 pub(super) mod transfer;
@@ -35,6 +37,8 @@ use std::sync::Arc;
 
 use super::LogTime;
 use super::Revision;
+use super::command::ByHoldKey;
+use super::command::Keyed;
 use super::event::Body;
 use super::event::Touched;
 use super::hold::HoldId;
@@ -82,6 +86,15 @@ pub(super) type Decided = Result<Decision, Rejection>;
 /// Stands for the rule of a command that consists of others.
 pub(super) fn in_parts<T>(_: Context<'_>, _: &T) -> Decided {
     unreachable!("`bulk` takes such a command apart first")
+}
+
+/// The key was looked up before, and is remembered afterwards.
+pub(super) fn keyed(cx: Context<'_>, keyed: &Keyed) -> Decided {
+    keyed.command().decide(cx)
+}
+
+pub(super) fn by_hold_key(cx: Context<'_>, by_key: &ByHoldKey) -> Decided {
+    by_key.on(cx.state.hold_with_key(by_key.key(), cx.now)?).decide(cx)
 }
 
 /// Lets go of the oldest events. The state does not need them.

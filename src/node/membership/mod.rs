@@ -3,6 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `status` | the status of each member |
+//! | `idempotency` | what it says about request ids and keys |
 //! | `changes` | forming the cluster; adding, promoting and removing nodes |
 //! | `addresses/` | members that move, and why members cannot be reached |
 //! | `leadership` | leadership transfer |
@@ -11,6 +12,7 @@
 pub(super) mod addresses;
 pub(super) mod changes;
 pub(crate) mod empty_disk_check;
+mod idempotency;
 pub(super) mod leadership;
 pub(super) mod status;
 

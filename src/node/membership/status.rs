@@ -132,6 +132,7 @@ impl ClusterStatus {
         let last_log = self.context.raft.data_metrics().borrow_watched().last_log;
         let report = self.clock.report().await;
         let of_time = report.and_then(|report| report.problem(&self.context.state()));
+        let idempotency = Some(super::idempotency::status(&self.context.state(), self.context.clock_ms()));
         let (unsettled, link_problems) = (self.addresses.problem(), self.addresses.link_problems());
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -167,6 +168,7 @@ impl ClusterStatus {
             log_time_ahead_ms: report.map_or(0, |report| report.ahead_ms),
             verifier_key: self.verifier_key.clone(),
             link_problems,
+            idempotency,
             disk_free_bytes: room.free_bytes,
             disk_nearly_full: room.is_nearly_full,
             cluster_version,

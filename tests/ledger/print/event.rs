@@ -104,6 +104,12 @@ fn body(state: &State, event: &Event) -> String {
             )
         }
         Body::ResourceDeleted { id, name } => format!("resource {} deleted: {name}", id.0),
+        Body::ClusterSettingsUpdated { settings, previous } => {
+            let changes = settings.iter().map(|(setting, value)| {
+                format!("{} {value} (was {})", setting.field(), previous.get(setting))
+            });
+            format!("settings: {}", changes.collect::<Vec<_>>().join(", "))
+        }
         Body::TemplatePut { template } => {
             format!("template {} is now version {}", template.name, template.version)
         }

@@ -130,7 +130,7 @@ impl Known {
         reason: &str,
         asked: &Unwritten<'_>,
     ) -> Option<()> {
-        if event.part.is_some() || !is_usual(&event.body) {
+        if event.part.is_some() || !is_usual(&event.body) || matches!(event.cause, Cause::Keyed(_)) {
             return None;
         }
         self.cause(bytes, &event.cause);

@@ -1,0 +1,115 @@
+//! `cluster settings`, and what `cluster status` says of the tables that they bound.
+
+use clap::Args;
+
+use super::Context;
+use super::Failure;
+use super::output::fields;
+use super::preview::Preview;
+use super::preview::Told;
+use super::preview::was_unchanged;
+use super::times::span;
+use super::times::span_text;
+use crate::client::Client;
+use crate::client::v1;
+use crate::codec::settings::Setting;
+
+#[derive(Debug, Args)]
+pub struct SettingsArgs {
+    #[command(flatten)]
+    changes: Changes,
+    /// Say what would be done, or why it would be refused, and change nothing
+    #[arg(long, requires = "Changes")]
+    preview: bool,
+}
+
+#[derive(Debug, Args)]
+struct Changes {
+    /// How many outcomes are remembered under request ids, at some 128 bytes each
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::RequestCapacity.range()))]
+    request_capacity: Option<u64>,
+    /// How long new idempotency keys are remembered: 1s to 365d
+    #[arg(long, value_name = "DURATION", value_parser = key_window)]
+    key_window: Option<u64>,
+    /// How many outcomes are remembered under idempotency keys, at some 70 bytes each
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::KeyCapacity.range()))]
+    key_capacity: Option<u64>,
+}
+
+fn key_window(text: &str) -> Result<u64, String> {
+    let (ms, range) = (span(text)?, Setting::KeyWindow.range());
+    if range.contains(&ms) {
+        Ok(ms)
+    } else {
+        Err(format!("give {} to {}", span_text(*range.start()), span_text(*range.end())))
+    }
+}
+
+impl SettingsArgs {
+    fn asked(&self) -> Option<v1::ClusterSettings> {
+        let Changes { request_capacity, key_window, key_capacity } = self.changes;
+        Some(v1::ClusterSettings { request_capacity, key_window_ms: key_window, key_capacity })
+            .filter(|asked| *asked != v1::ClusterSettings::default())
+    }
+
+    pub(super) fn has_request_id(&self) -> bool {
+        self.asked().is_some() && !self.preview
+    }
+
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Some(asked) = self.asked() else {
+            let response =
+                context.client.get_cluster_settings(v1::GetClusterSettingsRequest::default()).await?;
+            let show = |response: &v1::GetClusterSettingsResponse| fields(&rows(response.settings.as_ref()));
+            return Ok(context.output.show(&response, show)?);
+        };
+        let (done, preview) = (format!("set: {}", text(Some(&asked))), Preview::from(self.preview));
+        let message = v1::UpdateClusterSettingsRequest {
+            settings: Some(asked),
+            validate_only: self.preview,
+            ..Default::default()
+        };
+        let response = context.send(message, Client::update_cluster_settings).await?;
+        let unchanged = was_unchanged(context, preview, response.revision).await;
+        context
+            .output
+            .show(&response, |response| preview.sentence(&done, &Told { unchanged, ..response.into() }))?;
+        Ok(())
+    }
+}
+
+/// The settings that a message has, by the names of their flags.
+fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
+    let v1::ClusterSettings { request_capacity, key_window_ms, key_capacity } =
+        settings.copied().unwrap_or_default();
+    let all = [
+        ("request-capacity", request_capacity.map(|count| count.to_string())),
+        ("key-window", key_window_ms.map(span_text)),
+        ("key-capacity", key_capacity.map(|count| count.to_string())),
+    ];
+    all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+}
+
+/// The same in one line.
+pub(super) fn text(settings: Option<&v1::ClusterSettings>) -> String {
+    rows(settings).iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Of the node that has applied most.
+pub(super) fn newest(nodes: &[v1::NodeStatus]) -> Option<&v1::IdempotencyStatus> {
+    let telling = nodes.iter().filter(|node| node.idempotency.is_some());
+    telling.max_by_key(|node| node.applied_index)?.idempotency.as_ref()
+}
+
+/// What stands below the table of nodes.
+pub(super) fn windows(status: &v1::IdempotencyStatus) -> String {
+    let line = |what, window_ms, used, capacity| {
+        format!("\n{what}: remembered for {}; table {used} of {capacity}", span_text(window_ms))
+    };
+    let mut text =
+        line("request ids", status.request_window_ms, status.request_table_used, status.request_capacity);
+    if status.key_capacity > 0 {
+        text += &line("idempotency keys", status.key_window_ms, status.key_table_used, status.key_capacity);
+    }
+    format!("\n{text}")
+}

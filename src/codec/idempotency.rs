@@ -1,0 +1,101 @@
+//! Idempotency keys: their hash, and where they stand in the messages of commands.
+
+use super::batch::fingerprint_of;
+use super::command;
+use super::command::Logged;
+use super::command::Message;
+use super::sha256::sha256;
+use crate::ledger::Command;
+use crate::ledger::Malformed;
+use crate::ledger::command::ByHoldKey;
+use crate::ledger::command::Keyed;
+use crate::ledger::key::Key;
+use crate::ledger::key::KeyHash;
+pub use crate::ledger::key::MAX_KEY_BYTES;
+use crate::proto::v1;
+
+/// Reads a key; `field` names it in the error. Keys are compared byte for byte.
+pub fn key(field: &str, text: &str) -> Result<Key, Malformed> {
+    Key::new(field, text, hash(text))
+}
+
+/// The one place where a key becomes what is remembered of it.
+fn hash(text: &str) -> KeyHash {
+    *sha256(&[b"quorate key\0", text.as_bytes()]).first_chunk().expect("SHA-256 is longer")
+}
+
+/// A command under a key; without one if `text` is empty.
+pub fn keyed(text: &str, command: Command) -> Result<Command, Malformed> {
+    Keys { key: text.to_owned(), ..Keys::default() }.wrap(command)
+}
+
+/// What the message of a command says about keys.
+#[derive(Default)]
+pub(super) struct Keys {
+    key: String,
+    hold_key: String,
+    from_now_ms: [u64; 2],
+}
+
+impl Keys {
+    pub(super) fn take(message: &mut Message) -> Self {
+        let mut from_now_ms = [0; 2];
+        for (taken, (_, from_now)) in from_now_ms.iter_mut().zip(times(message)) {
+            *taken = std::mem::take(from_now);
+        }
+        let key = message.key_mut().map(std::mem::take).unwrap_or_default();
+        Self { key, hold_key: message.hold_key_mut().map(std::mem::take).unwrap_or_default(), from_now_ms }
+    }
+
+    pub(super) fn wrap(self, mut command: Command) -> Result<Command, Malformed> {
+        if !self.hold_key.is_empty() {
+            command =
+                Command::ByHoldKey(Box::new(ByHoldKey::new(key("hold_key", &self.hold_key)?, command)?));
+        }
+        if self.key.is_empty() {
+            return Ok(command);
+        }
+        if let Command::Keyed(_) | Command::UpgradeCluster(_) = command {
+            return Err(Malformed::new("key", "cannot be given to this command"));
+        }
+        let (key, from_now_ms) = (key("key", &self.key)?, self.from_now_ms);
+        let mut meant = command::encode_logged(&command);
+        if let Logged::One(v1::BatchCommand { command: Some(message), .. }) = &mut meant {
+            for ((time, from_now), ms) in
+                times(message).into_iter().zip(from_now_ms).filter(|(_, ms)| *ms > 0)
+            {
+                (*time, *from_now) = (0, ms);
+            }
+        }
+        let fingerprint = *fingerprint_of(meant).first_chunk().expect("a fingerprint is longer");
+        Ok(Command::Keyed(Box::new(Keyed { key, fingerprint, from_now_ms, command })))
+    }
+}
+
+/// Each time in a command, with the field that says how far from now it was meant.
+fn times(message: &mut Message) -> Vec<(&mut u64, &mut u64)> {
+    match message {
+        Message::SetQuota(message) => {
+            vec![(&mut message.effective_at_ms, &mut message.effective_from_now_ms)]
+        }
+        Message::OverrideQuota(message) => vec![
+            (&mut message.start_ms, &mut message.start_from_now_ms),
+            (&mut message.end_ms, &mut message.end_from_now_ms),
+        ],
+        Message::TransferQuota(message) => vec![(&mut message.until_ms, &mut message.until_from_now_ms)],
+        _ => Vec::new(),
+    }
+}
+
+pub(super) fn encode_keyed(keyed: &Keyed) -> Message {
+    let mut message = command::encode(&keyed.command);
+    keyed.key.as_str().clone_into(message.key_mut().expect("the command came with a key"));
+    times(&mut message).into_iter().zip(keyed.from_now_ms).for_each(|((_, from_now), ms)| *from_now = ms);
+    message
+}
+
+pub(super) fn encode_by_hold_key(by_key: &ByHoldKey) -> Message {
+    let mut message = command::encode(by_key.command());
+    by_key.key().as_str().clone_into(message.hold_key_mut().expect("it is a command on a hold"));
+    message
+}

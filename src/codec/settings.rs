@@ -1,0 +1,27 @@
+//! Cluster settings from and to their message.
+
+use crate::ledger::Malformed;
+pub(crate) use crate::ledger::settings::Setting;
+use crate::ledger::settings::Settings;
+use crate::proto::v1;
+
+fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64> {
+    match setting {
+        Setting::RequestCapacity => &mut message.request_capacity,
+        Setting::KeyWindow => &mut message.key_window_ms,
+        Setting::KeyCapacity => &mut message.key_capacity,
+    }
+}
+
+pub(crate) fn encode(settings: &Settings) -> v1::ClusterSettings {
+    let mut message = v1::ClusterSettings::default();
+    settings.iter().for_each(|(setting, value)| *field(&mut message, setting) = Some(value));
+    message
+}
+
+pub(crate) fn decode(message: Option<v1::ClusterSettings>) -> Result<Settings, Malformed> {
+    let mut message = message.unwrap_or_default();
+    Settings::new(
+        Setting::ALL.iter().filter_map(|setting| Some((*setting, (*field(&mut message, *setting))?))),
+    )
+}

@@ -1,0 +1,95 @@
+//! Commands that carry a key of the caller: their own idempotency key, or that of the hold they are about.
+
+use super::Command;
+use crate::ledger::hold::HoldId;
+use crate::ledger::key::Key;
+use crate::ledger::key::KeyFingerprint;
+use crate::ledger::rejection::Malformed;
+
+/// A command under an idempotency key. Made by `codec::idempotency`, which knows how to hash.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Keyed {
+    pub(crate) key: Key,
+    pub(crate) fingerprint: KeyFingerprint,
+    /// For each time in the command: how far from now the caller meant it, or 0. The fingerprint covers these in place
+    /// of the times.
+    pub(crate) from_now_ms: [u64; 2],
+    /// Never keyed itself.
+    pub(crate) command: Command,
+}
+
+impl Keyed {
+    /// The idempotency key.
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// What is asked.
+    pub fn command(&self) -> &Command {
+        &self.command
+    }
+}
+
+/// A commit, release, renewal or resizing of the hold that was reserved under a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ByHoldKey {
+    key: Key,
+    command: Command,
+}
+
+impl ByHoldKey {
+    /// The hold id in `command` must be 0.
+    pub fn new(key: Key, mut command: Command) -> Result<Self, Malformed> {
+        match hold_of(&mut command) {
+            Some(0) => Ok(Self { key, command }),
+            Some(_) => Err(Malformed::new("hold_key", "is given together with hold_id; give one of them")),
+            None => Err(Malformed::new("hold_key", "is for commands on a hold")),
+        }
+    }
+
+    /// The key of the reservation.
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// What is asked, of hold 0.
+    pub fn command(&self) -> &Command {
+        &self.command
+    }
+
+    /// The same command with the id of the hold.
+    pub(in crate::ledger) fn on(&self, hold: HoldId) -> Command {
+        let mut command = self.command.clone();
+        *hold_of(&mut command).expect("it is a command on a hold") = hold;
+        command
+    }
+}
+
+fn hold_of(command: &mut Command) -> Option<&mut HoldId> {
+    match command {
+        Command::Commit(command) => Some(&mut command.hold),
+        Command::Release(command) => Some(&mut command.hold),
+        Command::Renew(command) => Some(&mut command.hold),
+        Command::Resize(command) => Some(&mut command.hold),
+        _ => None,
+    }
+}
+
+impl Command {
+    /// Without its idempotency key.
+    #[inline]
+    pub fn unkeyed(&self) -> &Self {
+        match self {
+            Self::Keyed(keyed) => &keyed.command,
+            command => command,
+        }
+    }
+
+    /// The name of what is asked, whatever keys it carries.
+    pub(crate) fn verb(&self) -> &'static str {
+        match self.unkeyed() {
+            Self::ByHoldKey(by_key) => by_key.command.name(),
+            command => command.name(),
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The keys of live holds. They lie beside the holds, so that a hold without a key pays nothing.
+
+use std::collections::BTreeMap;
+
+use super::Key;
+use super::KeyFingerprint;
+use super::KeyHash;
+use super::KeyOutcome;
+use crate::ledger::Revision;
+use crate::ledger::event::Cause;
+use crate::ledger::event::Event;
+use crate::ledger::hold::HoldId;
+use crate::ledger::outcome::Grant;
+use crate::ledger::rising::Rising;
+use crate::ledger::rows::RowKey;
+use crate::ledger::state::State;
+
+/// The key under which a live hold was reserved, with what a repeat is told.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HoldKey {
+    /// The key.
+    pub key: Key,
+    /// Of the reservation.
+    pub fingerprint: KeyFingerprint,
+    /// Of its event.
+    pub revision: Revision,
+    /// Its answer.
+    pub grant: Grant,
+}
+
+impl HoldKey {
+    pub(super) fn outcome(&self) -> KeyOutcome {
+        let Self { key, fingerprint, revision, grant } = self.clone();
+        KeyOutcome { hash: key.hash, fingerprint, revision, verdict: Ok(grant), made_hold: true }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::ledger) struct HoldKeys {
+    by_hold: Rising<HoldId, HoldKey, 32>,
+    by_hash: BTreeMap<KeyHash, HoldId>,
+}
+
+impl HoldKeys {
+    pub(in crate::ledger) fn named(&self, hash: KeyHash) -> Option<(HoldId, &HoldKey)> {
+        let hold = *self.by_hash.get(&hash)?;
+        Some((hold, self.by_hold.get(hold).expect("the index names keys that are there")))
+    }
+
+    pub(in crate::ledger) fn insert(&mut self, hold: HoldId, key: HoldKey) {
+        self.by_hash.insert(key.key.hash, hold);
+        self.by_hold.insert(hold, key);
+    }
+
+    pub(in crate::ledger) fn remove(&mut self, hold: HoldId) {
+        if let Some(removed) = self.by_hold.remove(hold) {
+            self.by_hash.remove(&removed.key.hash);
+        }
+    }
+}
+
+impl State {
+    /// The key of a live hold.
+    pub fn hold_key(&self, hold: HoldId) -> Option<&HoldKey> {
+        self.hold_keys.by_hold.get(hold)
+    }
+
+    /// The keys of live holds from an id on, ascending.
+    pub fn hold_keys_from(&self, hold: HoldId) -> impl Iterator<Item = (HoldId, &HoldKey)> {
+        self.hold_keys.by_hold.iter_from(hold)
+    }
+
+    /// Gives a new hold the key of its reservation. The key of an atomic batch names no hold: it may make many.
+    #[inline]
+    pub(in crate::ledger) fn add_hold_key(&mut self, hold: HoldId, event: &Event) {
+        if let Cause::Keyed(cause) = &event.cause
+            && event.part.is_none()
+        {
+            self.mark(RowKey::HoldKey(hold));
+            let grant = event.verdict().expect("a reservation that made a hold was granted");
+            let (key, fingerprint) = (cause.key.clone(), cause.key_fingerprint);
+            self.hold_keys.insert(hold, HoldKey { key, fingerprint, revision: event.revision, grant });
+        }
+    }
+
+    #[inline]
+    pub(in crate::ledger) fn drop_hold_key(&mut self, hold: HoldId) {
+        if !self.hold_keys.by_hash.is_empty() && self.hold_key(hold).is_some() {
+            self.mark(RowKey::HoldKey(hold));
+            self.hold_keys.remove(hold);
+        }
+    }
+}

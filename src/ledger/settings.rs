@@ -1,0 +1,109 @@
+//! Cluster settings: replicated values that rules depend on, changed by a command.
+//!
+//! To add one: a variant with its [`Bounds`] here, a field of `ClusterSettings` in the protos, its line in
+//! `codec::settings`, and a flag in `cli::settings`.
+
+use std::collections::BTreeMap;
+
+use super::rejection::Malformed;
+use super::request;
+use super::state::State;
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// One setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Setting {
+    /// How many outcomes the table of request ids holds.
+    RequestCapacity,
+    /// How long an idempotency key is remembered, in milliseconds.
+    KeyWindow,
+    /// How many outcomes the table of idempotency keys holds.
+    KeyCapacity,
+}
+
+/// A default is a rule: it never changes within a cluster version.
+struct Bounds {
+    field: &'static str,
+    least: u64,
+    default: u64,
+    most: u64,
+}
+
+impl Setting {
+    /// Every setting.
+    pub const ALL: &[Self] = &[Self::RequestCapacity, Self::KeyWindow, Self::KeyCapacity];
+
+    #[inline]
+    const fn bounds(self) -> Bounds {
+        let (field, least, default, most) = match self {
+            Self::RequestCapacity => ("request_capacity", 1_000, request::CAPACITY as u64, 1_000_000_000),
+            Self::KeyWindow => ("key_window_ms", 1_000, DAY_MS, 365 * DAY_MS),
+            Self::KeyCapacity => ("key_capacity", 1, 20_000_000, 1_000_000_000),
+        };
+        Bounds { field, least, default, most }
+    }
+
+    /// Its name in the protocol.
+    pub const fn field(self) -> &'static str {
+        self.bounds().field
+    }
+
+    /// The values it may have.
+    pub const fn range(self) -> std::ops::RangeInclusive<u64> {
+        self.bounds().least..=self.bounds().most
+    }
+}
+
+/// Values for some settings, each within its bounds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Settings(BTreeMap<Setting, u64>);
+
+impl Settings {
+    /// Checks the bounds.
+    pub fn new(values: impl IntoIterator<Item = (Setting, u64)>) -> Result<Self, Malformed> {
+        let check = |(setting, value): (Setting, u64)| {
+            let Bounds { field, least, most, .. } = setting.bounds();
+            if setting.range().contains(&value) {
+                return Ok((setting, value));
+            }
+            let problem = format!("is {value}; {least} to {most} are allowed");
+            Err(Malformed::new(format!("settings.{field}"), problem))
+        };
+        values.into_iter().map(check).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// The value given, or else the default.
+    #[inline]
+    pub fn get(&self, setting: Setting) -> u64 {
+        self.0.get(&setting).copied().unwrap_or(setting.bounds().default)
+    }
+
+    /// The values that are given.
+    pub fn iter(&self) -> impl Iterator<Item = (Setting, u64)> {
+        self.0.iter().map(|(setting, value)| (*setting, *value))
+    }
+
+    /// Whether none is given.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The values of exactly these settings, defaults included.
+    pub fn only(&self, settings: impl IntoIterator<Item = Setting>) -> Self {
+        Self(settings.into_iter().map(|setting| (setting, self.get(setting))).collect())
+    }
+
+    pub(super) fn update(&mut self, changed: &Self) {
+        self.0.extend(changed.iter());
+    }
+}
+
+impl State {
+    /// The cluster settings.
+    #[inline]
+    pub fn settings(&self) -> &Settings {
+        &self.globals.settings
+    }
+}

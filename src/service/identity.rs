@@ -1,0 +1,63 @@
+//! Request ids for commands that come without one. The receiving node makes each once, before the command is
+//! forwarded, so that its own retries are safe.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Service;
+use crate::codec::batch::Prepared;
+use crate::codec::command;
+use crate::ledger::Malformed;
+use crate::ledger::RequestId;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Times;
+
+/// How long the leader's time is reused: asking for it costs a linearizable read.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// What the leader last said about the time, and when.
+pub(super) type LastTimes = Mutex<Option<(Times, Instant)>>;
+
+/// The request id of a client. Without one it is the default, which is no UUIDv7 and stands in until
+/// [`Service::identify`].
+pub(super) fn request_id(text: &str) -> Result<RequestId, Malformed> {
+    if text.is_empty() { Ok(RequestId::default()) } else { command::request_id(text) }
+}
+
+#[inline]
+pub(super) fn lacks_id(prepared: &Prepared) -> bool {
+    prepared.request.id == RequestId::default()
+}
+
+impl Service {
+    /// Gives an id to each request that lacks one.
+    pub(super) async fn identify(&self, requests: &mut [Prepared], deadline: Instant) -> Result<(), Error> {
+        let time_ms = self.recent_times(deadline).await?.for_request_id(&self.node.state());
+        // Consecutive ids share their records on the disk. The cleared bits leave room for counting.
+        let first = self.node.random() & !(1 << 127 | 1 << 61);
+        for (random, prepared) in (first..).zip(requests.iter_mut().filter(|prepared| lacks_id(prepared))) {
+            let mut request = prepared.request.clone();
+            request.id = RequestId::made_at(time_ms, random);
+            *prepared = request.into();
+        }
+        Ok(())
+    }
+
+    async fn recent_times(&self, deadline: Instant) -> Result<Times, Error> {
+        let last = || self.last_times.lock().expect("nothing panics while it holds the time");
+        let known = last().filter(|(_, told)| told.elapsed() < FRESH);
+        if let Some((Times { log, day }, told)) = known {
+            let elapsed = u64::try_from(told.elapsed().as_millis()).expect("it is fresh");
+            return Ok(Times { log: log + elapsed, day: day + elapsed });
+        }
+        let times = self.leader_times_by(deadline).await.map_err(|error| match error.kind {
+            ErrorKind::Untried => error,
+            _ => Error::new(ErrorKind::Untried, format!("it was not tried: {error}")),
+        })?;
+        *last() = Some((times, Instant::now()));
+        Ok(times)
+    }
+}

@@ -1,0 +1,185 @@
+//! Idempotency keys, hold keys and cluster settings, as users meet them.
+
+use quorate::client::new_request_id;
+use quorate::client::v1;
+use quorate::client::v1::batch_command::Command;
+use quorate::proto::v1::ledger_client::LedgerClient;
+
+use crate::command_line::Shell;
+use crate::harness::Cluster;
+use crate::harness::Node;
+use crate::harness::Settings;
+use crate::harness::eventually;
+
+async fn furnish(cluster: &Cluster) -> Shell {
+    let shell = Shell::new(cluster);
+    for words in ["scope create acme", "quota set acme vcpus 10000 --allow-transfer"] {
+        shell.answer(words).await;
+    }
+    shell
+}
+
+async fn of_one() -> (Cluster, Shell) {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = furnish(&cluster).await;
+    (cluster, shell)
+}
+
+/// Runs a verb whose key is remembered.
+async fn assert_repeat(shell: &Shell, words: &str, first: &serde_json::Value) {
+    let mut again = shell.json(words).await;
+    assert_eq!(std::mem::replace(&mut again["replayed"], false.into()), true, "{words}");
+    assert_eq!(&again, first, "{words}");
+}
+
+fn reserve(key: &str) -> v1::ReserveRequest {
+    let line =
+        v1::Line { scope: "acme".into(), resource: "vcpus".into(), amount: "1".into(), ..Default::default() };
+    v1::ReserveRequest { lines: vec![line], key: key.into(), ..Default::default() }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_outlives_failover_compaction_and_restart_and_its_events_verify() {
+    let mut cluster = Cluster::of_three().await;
+    let shell = furnish(&cluster).await;
+    let file = |name: &str, text: &str| {
+        let path = shell.directory.path().join(name);
+        std::fs::write(&path, text).expect("a file");
+        path.display().to_string()
+    };
+    let line = r#"{"reserve": {"lines": [{"scope": "acme", "resource": "vcpus", "amount": 1}]}}"#;
+    let (one, two) = (file("one.jsonl", line), file("two.jsonl", &[line, line].join("\n")));
+    let plan = file("plan.yaml", "scopes: [{path: acme/a}, {path: acme/b}]");
+    let verbs = [
+        format!("apply -f {plan} --key plan"),
+        "--key a quota set acme/a vcpus 100".to_owned(),
+        "quota set acme/b vcpus 100 --key b".to_owned(),
+        "quota transfer vcpus acme/a acme/b 5 --until +2h --key loan".to_owned(),
+        "quota override acme/a vcpus 7 --from +3h --until +4h --key event".to_owned(),
+        "quota set acme/b vcpus 50 --at +5h --key later".to_owned(),
+        "reserve acme:vcpus=2 --key pod".to_owned(),
+        "release --hold-key pod acme:vcpus=1 --key part".to_owned(),
+        format!("batch -f {one} --atomic --key whole"),
+        format!("batch -f {one} --key each"),
+    ];
+    let mut firsts = Vec::new();
+    for words in &verbs {
+        firsts.push(shell.json(words).await);
+    }
+    shell.answer(&format!("batch -f {two} --atomic --key both")).await;
+    shell.failure("reserve acme:vcpus=20000 --key denied", 3, &["short by"]).await;
+    shell.answer("quota set acme vcpus 30000").await;
+    let export = shell.directory.path().join("events.jsonl").display().to_string();
+    assert_eq!(shell.run(&format!("events export -o {export}")).await.code, Some(0));
+    let verified = shell.run(&format!("verify {export}")).await;
+    assert_eq!(verified.code, Some(0), "{verified:?}");
+
+    let (revision, _) = cluster.converge().await;
+    shell.answer(&format!("events compact --through {revision} --key compaction")).await;
+    // One node recovers from its rows, the others from their events.
+    cluster.nodes[0].client().take_snapshot().await.expect("a snapshot");
+    let leader = cluster.leader().await;
+    cluster.nodes[leader].kill();
+    assert_repeat(&shell, &verbs[6], &firsts[6]).await;
+    cluster.nodes.iter_mut().filter(|node| node.is_up()).for_each(Node::kill);
+    (0..3).for_each(|at| cluster.start_node(at));
+    cluster.leader().await;
+    for (words, first) in verbs.iter().zip(&firsts).take(8) {
+        assert_repeat(&shell, &format!("{words} --why again"), first).await;
+    }
+    for words in &verbs[8..] {
+        assert_eq!(shell.json(words).await["replayed"], true, "{words}");
+    }
+    assert!(shell.answer(&verbs[3]).await.contains("until 2 h after the first attempt"));
+    shell.failure("reserve acme:vcpus=20000 --key denied", 3, &["short by"]).await;
+    shell.failure(&verbs[3].replace("+2h", "+3h"), 4, &["key reused", "\"loan\"", "another command"]).await;
+    assert_eq!(cluster.converge().await.0, revision + 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_verb_of_a_hold_takes_its_key_in_place_of_the_number() {
+    let (_cluster, shell) = of_one().await;
+    let reserved = shell.json("reserve acme:vcpus=2 --ttl 1h --key pod/1").await;
+    for words in [
+        "renew --hold-key pod/1 2h",
+        "resize acme:vcpus=5 --hold-key=pod/1",
+        "commit --hold-key pod/1 acme:vcpus=1 --keep-rest",
+        "release --hold-key pod/1 --preview",
+    ] {
+        shell.answer(words).await;
+    }
+    let hold = &shell.json("hold get --hold-key pod/1").await["hold"];
+    assert_eq!((&hold["hold_id"], &hold["key"]), (&reserved["hold_id"], &"pod/1".into()));
+    assert_eq!((&hold["lines"][0]["held"], &hold["lines"][0]["used"]), (&"4".into(), &"1".into()));
+    assert!(
+        shell.answer("release --hold-key pod/1").await.starts_with("released: hold with the key \"pod/1\"")
+    );
+    let then = shell.answer(&format!("hold get --hold-key pod/1 --at {}", reserved["revision"])).await;
+    assert!(then.contains("key pod/1"), "{then}");
+    shell.failure("release --hold-key pod/1", 4, &["closed"]).await;
+    for verb in ["release", "hold get"] {
+        shell.failure(&format!("{verb} --hold-key pod/2"), 1, &["not found", "pod/2"]).await;
+        shell.failure(&format!("{verb} 4 --hold-key pod/1"), 2, &[]).await;
+    }
+    shell.failure(&format!("scope create x --key {}", "k".repeat(256)), 2, &["--key", "256 bytes"]).await;
+    shell.failure("--key k scope list", 2, &["--key is for commands that change the ledger"]).await;
+    shell.failure("--key k scope create x --key l", 2, &["twice"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_warns_of_tables_that_the_settings_make_too_small() {
+    let (cluster, shell) = of_one().await;
+    assert_eq!(shell.json("cluster settings").await["settings"]["key_capacity"], 20_000_000);
+    assert!(shell.answer("cluster status").await.contains("request ids: remembered for 1 h"));
+    shell.failure("cluster settings --request-capacity 5", 2, &["--request-capacity", "1000"]).await;
+    let client = cluster.client(0);
+    let early = new_request_id();
+    client.reserve(early, reserve("")).await.expect("granted");
+    shell.answer("cluster settings --request-capacity 1000 --key-capacity 1").await;
+    shell.answer("reserve acme:vcpus=1 --key first").await;
+    shell.failure("reserve acme:vcpus=1 --key second", 1, &["is full", "retry in 2", "--key-capacity"]).await;
+
+    let command = v1::BatchCommand { tag: 0, command: Some(Command::Reserve(reserve(""))) };
+    let batch = v1::BatchRequest { commands: vec![command; 1_100], ..Default::default() };
+    client.batch(new_request_id(), batch).await.expect("results");
+    let status = shell.run("cluster status").await;
+    for advice in ["--request-capacity N", "--key-capacity N"] {
+        assert!(status.stderr.contains(advice), "{status:?}");
+    }
+    let told = cluster.nodes[0].told().await.idempotency.expect("it is told");
+    assert_eq!((told.request_table_used, told.keys), (1_000, 1));
+    assert!(told.request_window_ms < 600_000, "{told:?}");
+
+    shell.answer("cluster settings --request-capacity 5000 --key-capacity 10 --key room").await;
+    let late = client.reserve(early, reserve("")).await.expect_err("it stays forgotten");
+    assert!(late.to_string().contains("expired"), "{late}");
+    shell.answer("reserve acme:vcpus=1 --key second").await;
+    shell.answer("cluster status").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_makes_the_ids_that_a_stream_lacks_and_version_12_refuses_keys() {
+    let cluster = Cluster::start(Settings::default()).await.formed_at(12).await;
+    let shell = furnish(&cluster).await;
+    for words in ["reserve acme:vcpus=1 --key k", "release --hold-key k", "cluster settings --key-window 1h"]
+    {
+        shell.failure(words, 4, &["needs cluster version 13"]).await;
+    }
+    let ledger = LedgerClient::new(cluster.nodes[cluster.follower().await].channel());
+    let submit = async || {
+        let commands = ["", "", "k", "k"]
+            .map(|key| v1::BatchCommand { tag: 0, command: Some(Command::Reserve(reserve(key))) });
+        let mut results =
+            ledger.clone().submit(futures_util::stream::iter(commands)).await.expect("a stream").into_inner();
+        let mut told = Vec::new();
+        while let Some(result) = results.message().await.expect("a result") {
+            told.push(format!("{} {} {}", result.revision, result.replayed, result.reason));
+        }
+        told
+    };
+    let told = submit().await;
+    assert_eq!(told[..2], ["3 false ", "4 false "]);
+    assert!(told[2..].iter().all(|told| told.ends_with("UPGRADE_REQUIRED")), "{told:?}");
+    eventually("the cluster is upgraded", async || cluster.client(0).upgrade_cluster(0).await.ok()).await;
+    assert_eq!(submit().await, ["6 false ", "7 false ", "8 false ", "8 true "]);
+}
