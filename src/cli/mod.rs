@@ -259,7 +259,7 @@ fn exit_with(error: &clap::Error) -> ! {
     let escaped = |word: OsString| escape::line(&word.to_string_lossy()).into_owned();
     let is_unprintable = |word: &OsString| word.to_string_lossy().contains(escape::is_unprintable);
     if std::env::args_os().any(|word| is_unprintable(&word))
-        && let Err(error) = CommandLine::try_parse_from(std::env::args_os().map(escaped))
+        && let Err(error) = read(std::env::args_os().map(|word| escaped(word).into()).collect())
     {
         exit_escaped(&error);
     }
