@@ -46,7 +46,8 @@ pub fn answer(arguments: &[String]) {
     let number = |text: &str| text.parse::<u32>().expect("a number");
     let (users, holds) = (number(users), number(holds));
     let before = resident();
-    let state = State::from_rows(rows(users, holds)).expect("the rows make a state");
+    let mut state = State::from_rows(rows(users, holds)).expect("the rows make a state");
+    state.index_holds(usize::MAX);
     println!("{}", resident().saturating_sub(before));
     assert_eq!(state.holds_from(0).count(), holds as usize);
 }

@@ -1,4 +1,4 @@
-//! Names and field numbers of the oneofs `BatchCommand.command` and `Event.body`.
+//! Names and field numbers of the oneofs `BatchCommand.command`, `Event.body` and `Rejection.reason`.
 
 use protox::prost_reflect::DescriptorPool;
 use protox::prost_reflect::FieldDescriptor;
@@ -9,7 +9,15 @@ use super::oneof_fields;
 use super::type_of;
 
 pub fn generate(pool: &DescriptorPool) -> String {
-    commands(&oneof_fields(pool, "BatchCommand", "command")) + &events(&oneof_fields(pool, "Event", "body"))
+    commands(&oneof_fields(pool, "BatchCommand", "command"))
+        + &events(&oneof_fields(pool, "Event", "body"))
+        + &reasons(&oneof_fields(pool, "Rejection", "reason"))
+}
+
+fn reasons(fields: &[FieldDescriptor]) -> String {
+    let names: Vec<_> = fields.iter().map(FieldDescriptor::name).collect();
+    let constant = format!("pub(crate) const FIELD_NAMES: [&str; {}] = {names:?};", names.len());
+    format!("impl v1::rejection::Reason {{\n{constant}\n{}\n}}\n", field_name(fields))
 }
 
 fn commands(fields: &[FieldDescriptor]) -> String {

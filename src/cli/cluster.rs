@@ -149,7 +149,7 @@ impl ClusterCommand {
                 for warning in idempotency.iter().flat_map(|status| &status.warnings) {
                     context.output.note(&format!("warning: {warning}"));
                 }
-                if let Some(hint) = upgrade_hint(&response.nodes) {
+                if let Some(hint) = quorum_hint(&response.nodes).or_else(|| upgrade_hint(&response.nodes)) {
                     context.output.note(&hint);
                 }
                 return Ok(());
@@ -168,7 +168,13 @@ impl ClusterCommand {
             Self::Move(arguments) => return arguments.run(context).await,
             Self::Members => {
                 let response = client.list_members(v1::ListMembersRequest {}).await?;
-                return Ok(context.output.show(&response, members)?);
+                context.output.show(&response, members)?;
+                if response.members.is_empty() {
+                    context
+                        .output
+                        .note("the node asked belongs to no cluster yet; see: quorate cluster status");
+                }
+                return Ok(());
             }
             Self::Transfer(NodeArgs { node_id }) => {
                 (client.transfer_leadership(node_id).await?, format!("transferred: to node {node_id}"))
@@ -217,6 +223,26 @@ fn upgraded(response: &v1::UpgradeClusterResponse) -> String {
         lines if lines.is_empty() => format!("nothing to change: the cluster is at version {version}"),
         lines => lines.join("\n"),
     }
+}
+
+/// Why the cluster decides nothing, if the statuses show it.
+fn quorum_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
+    let answering = || nodes.iter().filter(|node| node.role() != v1::Role::Unreachable);
+    if answering().all(|node| node.term == 0) {
+        return Some(
+            "the cluster has not been formed; when all members run: quorate cluster init".to_owned(),
+        );
+    }
+    let voters = answering().filter(|node| node.voter).count();
+    // Whether a node that does not answer has a vote is not known.
+    let silent = nodes.len() - answering().count();
+    (silent > 0 && voters <= silent).then(|| {
+        format!(
+            "{silent} of {} members do not answer; if they are voters there is no quorum, and nothing is decided until \
+             more of them run",
+            nodes.len()
+        )
+    })
 }
 
 fn upgrade_hint(nodes: &[v1::NodeStatus]) -> Option<String> {

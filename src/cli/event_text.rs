@@ -14,10 +14,11 @@ use crate::client::v1::scheduled::Plan;
 use crate::describe;
 use crate::describe::over_text;
 
-/// One event in one line: revision, time, actor, what happened.
+/// One event in one line: revision, time, actor, what happened, and why.
 pub(super) fn line(event: &v1::Event) -> String {
     let (time, actor) = (utc(event.log_time_ms), text_or_dash(&event.actor));
-    one_line(&format!("{:>8}  {time}  {actor:<12}  {}", event.revision, happened(event)))
+    let why = if event.reason.is_empty() { String::new() } else { format!("  why: {}", event.reason) };
+    one_line(&format!("{:>8}  {time}  {actor:<12}  {}{why}", event.revision, happened(event)))
 }
 
 /// What happened, without when and by whom.

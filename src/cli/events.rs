@@ -12,6 +12,7 @@ use super::arguments;
 use super::audit;
 use super::event_text::line;
 use super::read::ReadArgs;
+use super::spelling;
 use super::times::Bound;
 use crate::client::v1;
 use crate::client::v1::watch_request::Start;
@@ -73,7 +74,8 @@ struct FilterArgs {
     /// Only what concerns this resource
     #[arg(long, value_name = "NAME", value_parser = arguments::wanted)]
     resource: Option<String>,
-    /// Only events of this kind, such as reserved, rejected or quota_set; may be repeated
+    /// Only events of this kind, such as reserved or quota_set, or rejections for this reason, such as denied; may be
+    /// repeated
     #[arg(long, value_name = "KIND")]
     kind: Vec<String>,
     /// Only what this actor asked for (--actor says who you are)
@@ -161,6 +163,9 @@ impl ListEventsArgs {
                 break;
             }
         }
+        if missing == self.limit {
+            spelling::note_unknown(context, &filter.scope, &filter.resource).await;
+        }
         Ok(())
     }
 }
@@ -175,7 +180,9 @@ impl TailEventsArgs {
             }
             None => (Start::Now(true), None),
         };
-        let filter = Some(self.filter.message(context.now_ms()));
+        let filter = self.filter.message(context.now_ms());
+        spelling::note_unknown(context, &filter.scope, &filter.resource).await;
+        let filter = Some(filter);
         let request = v1::WatchRequest { start: Some(start), epoch_id, filter, ..Default::default() };
         let mut watcher = context.client.watch(request);
         let mut is_unchecked = self.from.is_some() && epoch_id.is_none();
@@ -206,4 +213,37 @@ impl TailEventsArgs {
 fn shows_an_epoch(message: &v1::WatchResponse) -> bool {
     let begins = |event: &v1::Event| matches!(event.body, Some(v1::event::Body::EpochStarted(_)));
     matches!(&message.item, Some(Item::Events(watched)) if watched.events.iter().any(begins))
+}
+
+#[cfg(test)]
+mod tests {
+    use prost_reflect::DescriptorPool;
+    use prost_reflect::DynamicMessage;
+    use prost_reflect::Value;
+
+    use super::*;
+    use crate::codec::event::filter::Filter;
+    use crate::describe::label;
+
+    #[test]
+    fn every_rejection_is_found_by_the_word_that_it_is_printed_with() {
+        let pool = DescriptorPool::decode(v1::DESCRIPTORS).expect("descriptors");
+        let message = pool.get_message_by_name("quorate.v1.Rejection").expect("the message");
+        let rejections = message.oneofs().flat_map(|oneof| oneof.fields().collect::<Vec<_>>()).map(|field| {
+            let mut rejection = DynamicMessage::new(message.clone());
+            let reason = DynamicMessage::new(field.kind().as_message().expect("a message").clone());
+            rejection.set_field(&field, Value::Message(reason));
+            rejection.transcode_to::<v1::Rejection>().expect("a rejection")
+        });
+        let rejections: Vec<_> = rejections.collect();
+        for word in rejections.iter().map(label).filter(|word| *word != "rejected") {
+            let filter = v1::EventFilter { kinds: vec![word.to_owned()], ..Default::default() };
+            let filter = Filter::decode(Some(filter)).expect(word);
+            for rejection in &rejections {
+                let body = v1::Rejected { rejection: Some(rejection.clone()), ..Default::default() };
+                let event = v1::Event { body: Some(v1::event::Body::Rejected(body)), ..Default::default() };
+                assert_eq!(filter.passes(&event), label(rejection) == word, "{word}: {rejection:?}");
+            }
+        }
+    }
 }

@@ -9,6 +9,7 @@ use thiserror::Error;
 use tonic::Code;
 use uuid::Uuid;
 
+use super::flags;
 use super::output::json_value;
 use super::output::one_line;
 use crate::audit::AuditError;
@@ -100,12 +101,10 @@ impl Failure {
                 failure.explain(invocation, now_ms).replacen(": ", &format!(": {}: ", one_line(place)), 1)
             }
             Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
-                explain(rejection, now_ms)
+                explain(rejection, invocation, now_ms)
             }
             Self::Client(ClientError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
-                "error: the node asked does not know this call: it runs an older release, or the address is not a \
-                 client port\n"
-                    .to_owned()
+                format!("error: {}\n", unimplemented_text(status.message()))
             }
             Self::Client(ClientError::Unknown { request_id: Some(request_id), last }) => {
                 let input = input(invocation);
@@ -139,6 +138,10 @@ impl Failure {
                 )
             }
             Self::Client(ClientError::Unavailable { .. }) => {
+                if self.to_string().contains("quorate cluster ") {
+                    // A node has said what to do.
+                    return format!("error: {self}\n");
+                }
                 format!("error: {self}\ncheck that the cluster runs, or name its nodes with --endpoints\n")
             }
             // It may end with the log of a node.
@@ -177,7 +180,10 @@ impl Failure {
             _ => {}
         }
         if let Self::Client(ClientError::Rejected { status, .. }) = self {
-            error["message"] = json!(status.message());
+            error["message"] = json!(match status.code() {
+                Code::Unimplemented => unimplemented_text(status.message()),
+                _ => status.message(),
+            });
         }
         Some(json!({ "error": error }).to_string())
     }
@@ -213,8 +219,23 @@ pub(super) fn rejected_code(code: Code, rejection: Option<&v1::Rejection>) -> u8
     }
 }
 
-fn explain(rejection: &v1::Rejection, now_ms: u64) -> String {
+/// An older release says nothing with this code.
+fn unimplemented_text(message: &str) -> &str {
+    match message {
+        "" => {
+            "the node asked does not know this call: it runs an older release, or the address is not a client port"
+        }
+        message => message,
+    }
+}
+
+fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> String {
     let label = describe::label(rejection);
+    if let Some(Reason::Malformed(malformed)) = &rejection.reason
+        && let Some(text) = flags::malformed_text(invocation, malformed)
+    {
+        return format!("{label}: {}\n", one_line(&text));
+    }
     let reasons = describe::reasons_at(rejection, Some(now_ms));
     let reasons: Vec<String> = reasons.iter().map(|reason| one_line(reason)).collect();
     match &rejection.reason {

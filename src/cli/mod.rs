@@ -14,6 +14,7 @@ mod document;
 mod event_text;
 mod events;
 mod failure;
+mod flags;
 mod hold;
 mod key;
 mod man;
@@ -33,6 +34,7 @@ mod resource;
 mod rollout;
 mod scope;
 mod settings;
+mod spelling;
 mod template;
 mod times;
 mod usage;
@@ -291,12 +293,16 @@ pub fn print_error(message: &str) {
 /// Carries out a client verb, writes its answer, and says how it went.
 pub async fn run(global: Global, command: Command) -> ExitCode {
     let mut output = Output::new(global.output, Box::new(std::io::stdout()));
-    match carry_out(&global, command, &mut output).await {
+    let mut hint = None;
+    match carry_out(&global, command, &mut output, &mut hint).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             // The exit code tells what happened even when nobody listens.
             let explanation = failure.explain(&global.invocation, now_ms());
             let _ = write!(std::io::stderr(), "{}", escape::lines(&explanation));
+            if let Some(hint) = hint {
+                output.note(&hint);
+            }
             if let Some(json) = failure.json().filter(|_| global.output == Format::Json) {
                 let _ = output.line(&json);
             }
@@ -329,7 +335,12 @@ fn now_ms() -> u64 {
     request_time_ms(new_request_id())
 }
 
-async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Result<(), Failure> {
+async fn carry_out(
+    global: &Global,
+    command: Command,
+    output: &mut Output,
+    hint: &mut Option<String>,
+) -> Result<(), Failure> {
     let (key, command) = match command {
         Command::Keyed(key, command) => (Some(key), *command),
         command => (None, command),
@@ -366,7 +377,7 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
     let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
     let request_id = global.request_id.unwrap_or_else(new_request_id);
     let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), key, output };
-    match command {
+    let result = match command {
         Command::Scope(command) => command.run(&mut context).await,
         Command::Resource(command) => command.run(&mut context).await,
         Command::Quota(command) => command.run(&mut context).await,
@@ -399,7 +410,11 @@ async fn carry_out(global: &Global, command: Command, output: &mut Output) -> Re
         | Command::Bench(_) => {
             Err(Failure::Usage("this is not a verb of the client: its caller carries it out".to_owned()))
         }
+    };
+    if let (Err(failure), Format::Table) = (&result, global.output) {
+        *hint = spelling::hint(&context.client, failure).await;
     }
+    result
 }
 
 fn discovery_is_on() -> Result<bool, Failure> {

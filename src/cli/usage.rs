@@ -17,6 +17,7 @@ use super::pages::Extent;
 use super::pages::Page;
 use super::quota::QuotaName;
 use super::read::ReadArgs;
+use super::spelling;
 use super::times;
 use super::times::utc;
 use crate::client::Client;
@@ -136,6 +137,9 @@ pub enum HistoryCommand {
 pub struct HistoryOfQuota {
     #[command(flatten)]
     quota: QuotaName,
+    /// Also show the requests that this quota denied, for lack of headroom or by its lock
+    #[arg(long)]
+    denials: bool,
     #[command(flatten)]
     how: HistoryArgs,
 }
@@ -361,8 +365,9 @@ impl HoldersArgs {
 impl DenialsArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let now = context.now_ms();
+        let scope = self.scope.unwrap_or_default();
         let message = v1::GetDenialsRequest {
-            scope: self.scope.unwrap_or_default(),
+            scope: scope.clone(),
             from_ms: self.last.map_or(0, |last| now.saturating_sub(last)),
             ..Default::default()
         };
@@ -386,6 +391,9 @@ impl DenialsArgs {
             table(&["#count", "reason", "rule", "scope", "resource", "last", "#event"], rows)
         })?;
         context.output.note_omitted(response.omitted);
+        if response.denials.is_empty() {
+            spelling::note_unknown(context, &scope, "").await;
+        }
         Ok(())
     }
 }
@@ -412,14 +420,15 @@ impl ViewArgs {
 
 impl HistoryCommand {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let denials = matches!(self, Self::Quota(HistoryOfQuota { denials: true, .. }));
         let (of, HistoryArgs { newest_first, extent, read }) = match self {
-            Self::Quota(HistoryOfQuota { quota: QuotaName { scope, resource }, how }) => {
+            Self::Quota(HistoryOfQuota { quota: QuotaName { scope, resource }, how, .. }) => {
                 (Of::Quota(v1::QuotaName { scope, resource }), how)
             }
             Self::Hold(HistoryOfHold { hold, how }) => (Of::HoldId(hold), how),
             Self::Job(HistoryOfJob { job, how }) => (Of::Job(job), how),
         };
-        let message = &v1::GetHistoryRequest { of: Some(of), newest_first, ..Default::default() };
+        let message = &v1::GetHistoryRequest { of: Some(of), newest_first, denials, ..Default::default() };
         let client = &read.client(context);
         let listing = extent
             .collect(|page_size, page_token| async move {
@@ -431,6 +440,15 @@ impl HistoryCommand {
             .await?;
         for event in &listing.items {
             context.output.show(event, line)?;
+        }
+        if listing.items.is_empty() {
+            context.output.note(match &message.of {
+                Some(Of::Job(_)) => {
+                    "no retained event names this job; see the live ones with: quorate hold list"
+                }
+                Some(Of::HoldId(_)) => "there is no such hold, or its events have been compacted",
+                _ => "this quota has no retained events",
+            });
         }
         context.output.note_cut(extent.cut(&listing));
         Ok(())

@@ -84,6 +84,7 @@ impl Client {
         let (mut pauses, mut maybe_sent, mut last) = (Pauses::default(), false, None);
         let words_of = |last: Option<String>, otherwise: &str| last.unwrap_or_else(|| otherwise.to_owned());
         let is_command = matches!(repeat, Repeat::Command(_));
+        let mut is_answered = false;
         loop {
             let place = if is_command { inner.window.enter(deadline).await } else { None };
             if is_command && place.is_none() {
@@ -142,7 +143,10 @@ impl Client {
                 Failure::NotSent => {}
             }
             // That time ran out says less than what kept it from working before.
-            let said = last.filter(|_| Instant::now() >= deadline).unwrap_or(said);
+            // So does a refused connection, after the answer of a node that runs.
+            let says_less = Instant::now() >= deadline || (is_answered && was_not_reached(&status));
+            is_answered |= !was_not_reached(&status);
+            let said = last.filter(|_| says_less).unwrap_or(said);
             // What is not a command is refused by a node for its own sake: another one may have room.
             let is_refused = is_command && details.say_overloaded();
             let pause = inner.jitter.shorten(pauses.after(&details, is_refused));

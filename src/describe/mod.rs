@@ -5,8 +5,10 @@
 
 #[cfg_attr(not(feature = "server"), allow(dead_code))]
 pub(crate) mod escape;
+mod malformed;
 mod time;
 
+pub(crate) use self::malformed::problem_text;
 pub use self::time::distance;
 pub use self::time::span_text;
 pub use self::time::utc;
@@ -129,14 +131,9 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
 /// The reasons of which there is never more than one.
 fn reason(reason: &Reason) -> String {
     match reason {
-        // The words of the rejection itself are stored in events, and cannot change.
-        Reason::Malformed(malformed) if malformed.problem.contains("decimals, the resource allows") => {
-            format!(
-                "{}: {}; round it, or raise the decimals with: quorate resource update",
-                malformed.field, malformed.problem
-            )
+        Reason::Malformed(malformed) => {
+            format!("{}: {}", malformed.field, problem_text(&malformed.field, &malformed.problem))
         }
-        Reason::Malformed(malformed) => format!("{}: {}", malformed.field, malformed.problem),
         Reason::UnknownHold(unknown) => {
             format!("there is no hold {}; one closed long ago is forgotten", unknown.hold_id)
         }

@@ -46,6 +46,7 @@ use super::scope::ScopeId;
 use super::state::State;
 use super::transfer::Transfer;
 use super::tree::ChildPolicy;
+use super::version::Version;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -136,6 +137,9 @@ pub(super) fn parts_up_to(
     Some(Ok(events))
 }
 
+/// Before this cluster version the event of an applied template could step over the bound, which then did not hold.
+const STRICT_BOUND_SINCE: Version = 13;
+
 /// The parts of one request, as far as they have been carried out.
 struct Parts<'a> {
     state: &'a mut State,
@@ -172,11 +176,7 @@ impl Parts<'_> {
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());
         }
-        if self.is_full() {
-            let problem =
-                format!("leads to more than {} changes, which is the most at once: split it", self.most);
-            return Err(Rejection::Malformed(Malformed::new("plan", problem)));
-        }
+        self.check_room()?;
         self.touched += decision.touched.len();
         if let Body::ScopeMoved { scope, .. } = &decision.body {
             // The accounts that go along may be renumbered.
@@ -198,10 +198,19 @@ impl Parts<'_> {
         Ok(())
     }
 
-    /// The record of a template can step over the bound of a logged command, which then no longer applies: that is the
-    /// released rule. A dry run has no such gap.
-    fn is_full(&self) -> bool {
-        self.events.len() == self.most || self.most > MAX_BATCH && self.events.len() > self.most
+    /// A dry run of a large plan is never logged, so it is strict at every version.
+    fn is_bound_strict(&self) -> bool {
+        self.most > MAX_BATCH || self.state.version() >= STRICT_BOUND_SINCE
+    }
+
+    /// Refuses one event more than the most.
+    fn check_room(&self) -> Done {
+        if self.events.len() != self.most {
+            return Ok(());
+        }
+        let problem =
+            format!("leads to more than {} changes, which is the most at once: split it", self.most);
+        Err(Rejection::Malformed(Malformed::new("plan", problem)))
     }
 
     fn prune(&mut self, command: &ApplyAndPrune) -> Done {
@@ -271,6 +280,9 @@ impl Parts<'_> {
             applied.template == *template && applied.version == *version && applied.quotas == *quotas
         });
         if !known {
+            if self.is_bound_strict() {
+                self.check_room()?;
+            }
             self.fold(decision);
         }
         Ok(present.version)

@@ -392,6 +392,9 @@ impl State {
         self.children_mut(parent).remove(name.as_str());
         self.children_mut(above).insert(path.name().into(), id);
         self.scope_mut(id).parent = above;
+        if above != parent {
+            self.hold_index.scope_moved();
+        }
         self.promise_all(id, above, 1);
         self.change_path(id, path.clone());
         let below: Vec<ScopeId> = self.subtree(id).skip(1).map(|scope| scope.id).collect();
@@ -567,8 +570,12 @@ impl State {
         }
         let hold = self.holds.get_mut(id).expect("a changed hold is live");
         let before = hold.expires_at;
+        let indexed = self.hold_index.before_change(hold);
         change(hold);
         hold.revision = revision;
+        if let Some(indexed) = indexed {
+            self.hold_index.changed(&self.scopes, &indexed, hold);
+        }
         let after = hold.expires_at;
         if before != after {
             if let Some(before) = before {
@@ -584,11 +591,13 @@ impl State {
         if let Some(end) = hold.expires_at {
             self.hold_deadlines.insert((end.get(), hold.id), ());
         }
+        self.hold_index.set(&self.scopes, &hold, true);
         self.holds.insert(hold.id, Box::new(hold));
     }
 
     pub(super) fn drop_hold(&mut self, id: HoldId) {
         let hold = self.holds.remove(id).expect("a closed hold was live");
+        self.hold_index.set(&self.scopes, &hold, false);
         if let Some(end) = hold.expires_at {
             self.hold_deadlines.remove((end.get(), id));
         }

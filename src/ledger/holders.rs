@@ -1,6 +1,6 @@
 //! Who takes most: an answer to "why is there no room".
 //!
-//! Reads every live hold. Nothing of it is part of a decision.
+//! Nothing of it is part of a decision.
 
 use std::cmp::Reverse;
 
@@ -32,17 +32,16 @@ impl State {
     /// For each of some quotas the `count` holds that take most of its resource at or below its
     /// scope, the largest first; of equal ones the oldest.
     pub fn largest_holders(&self, quotas: &[(ScopeId, ResourceId)], count: usize) -> Vec<Vec<Holder>> {
-        let mut largest: Vec<Vec<Holder>> = vec![Vec::with_capacity(count + 1); quotas.len()];
-        for hold in self.holds_from(0) {
-            for ((scope, resource), largest) in quotas.iter().zip(&mut largest) {
-                if let Some(holder) = self.holder(hold, *scope, *resource) {
-                    let position =
-                        largest.partition_point(|other| Reverse(other.live()) <= Reverse(holder.live()));
-                    if position < count {
-                        largest.insert(position, holder);
-                        largest.truncate(count);
-                    }
-                }
+        quotas.iter().map(|(scope, resource)| self.largest_of(*scope, *resource, count)).collect()
+    }
+
+    fn largest_of(&self, scope: ScopeId, resource: ResourceId, count: usize) -> Vec<Holder> {
+        let rank = |holder: &Holder| (Reverse(holder.live()), holder.hold);
+        let mut largest = Vec::new();
+        for hold in self.holds_maybe_largest(scope, resource, count) {
+            if let Some(holder) = self.holder(hold, scope, resource) {
+                largest.insert(largest.partition_point(|other| rank(other) < rank(&holder)), holder);
+                largest.truncate(count);
             }
         }
         largest

@@ -11,7 +11,7 @@
 //! | `text` | the characters of names; which need cluster version 13 |
 //! | `resource`, `scope`, `quota`, `hold` | what the state is made of |
 //! | `tree`, `template`, `transfer` | what there is once per tree, and between scopes |
-//! | `state`, `index`, `rising` | all of it, and how it is looked up |
+//! | `state`, `index`, `hold_index/`, `rising` | all of it, and how it is looked up |
 //! | `holders`, `drift`, `export` | what readers ask of the state |
 //! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
 //! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
@@ -46,6 +46,7 @@ mod evolve;
 pub mod export;
 pub mod floors;
 pub mod hold;
+mod hold_index;
 pub mod holders;
 mod index;
 pub mod key;
@@ -89,6 +90,7 @@ pub use event::Event;
 pub use hold::Hold;
 pub use hold::HoldId;
 pub use hold::HoldState;
+pub(crate) use hold_index::Tag;
 pub use labels::Labels;
 pub use name::Name;
 pub use name::Path;

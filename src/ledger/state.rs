@@ -18,6 +18,7 @@ use super::hold::ClosedHolds;
 use super::hold::Closing;
 use super::hold::Hold;
 use super::hold::HoldId;
+use super::hold_index::HoldIndex;
 use super::index::PathIndex;
 use super::key::HoldKeys;
 use super::key::KeyTable;
@@ -68,6 +69,8 @@ pub struct State {
     pub(super) loans: BTreeSet<(ScopeId, ResourceId, Revision)>,
     /// Boxed: a hold that is closed moves those after it in its chunk.
     pub(super) holds: Rising<HoldId, Box<Hold>>,
+    /// Follows from the holds, lazily.
+    pub(super) hold_index: HoldIndex,
     pub(super) closed: ClosedHolds,
     pub(super) requests: RequestTable,
     pub(super) keys: KeyTable,
@@ -167,6 +170,7 @@ impl State {
             transfers: BTreeMap::new(),
             loans: BTreeSet::new(),
             holds: Rising::default(),
+            hold_index: HoldIndex::default(),
             closed: ClosedHolds::default(),
             requests: RequestTable::default(),
             keys: KeyTable::default(),

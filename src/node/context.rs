@@ -31,6 +31,9 @@ use crate::rng::Rng;
 
 type Client = RelayClient<PeerChannel>;
 
+pub(super) const NOT_FORMED: &str =
+    "this node belongs to no cluster yet; when all members run, form it with: quorate cluster init";
+
 pub(super) struct Context {
     pub id: NodeId,
     pub cluster: String,
@@ -136,7 +139,7 @@ impl Context {
             "there is no leader at the moment; one is elected as soon as a majority of nodes is up and \
              connected; see: quorate cluster status"
         } else {
-            "this node belongs to no cluster yet; when all members run, form it with: quorate cluster init"
+            NOT_FORMED
         })
     }
 

@@ -9,6 +9,9 @@ use tonic::Status;
 use crate::ledger::Revision;
 use crate::raft::NodeId;
 
+const NO_QUORUM: &str = "no quorum: this node cannot reach a majority of the voters; start the nodes that \
+                                    are down, see: quorate cluster status";
+
 /// Why a node could not do what it was asked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{problem}")]
@@ -60,8 +63,8 @@ impl Error {
     }
 
     pub(super) fn too_late() -> Self {
-        let problem = "the deadline passed before it was the turn of the command, and it was not tried: much is \
-                       waiting, or no majority of nodes stores what is decided";
+        let problem = "the deadline passed while the command was queued (the cluster is overloaded or has no quorum); \
+                       it was not tried, and can be retried";
         Self::new(ErrorKind::Untried, problem)
     }
 
@@ -71,6 +74,14 @@ impl Error {
 
     pub(super) fn refused(problem: impl fmt::Display) -> Self {
         Self::new(ErrorKind::Refused, problem)
+    }
+
+    /// This node led, or thought so, and Raft says otherwise.
+    pub(super) fn not_leading(leader: Option<NodeId>) -> Self {
+        Self::unavailable(match leader {
+            Some(leader) => format!("leadership has moved to node {leader}; try again"),
+            None => NO_QUORUM.to_owned(),
+        })
     }
 
     /// The consensus engine has ended.

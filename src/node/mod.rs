@@ -247,6 +247,7 @@ impl Node {
         tasks.spawn(background::joint_consensus::run(Arc::downgrade(&background.joint_consensus)));
         tasks.spawn(membership::addresses::greet::run(Arc::downgrade(&membership.addresses)));
         tasks.spawn(background::member_keys::run(Arc::downgrade(&background.member_keys)));
+        tasks.spawn(background::hold_index::run(Arc::downgrade(&context.replica)));
         Ok(Arc::new(Self {
             context,
             writes,

@@ -98,7 +98,7 @@ fn kind_of(key: &[u8]) -> Option<Kind> {
 }
 
 /// What a rejection is counted as: once for each quota that it names.
-fn kinds(rejection: &v1::Rejection) -> Vec<Kind> {
+pub(super) fn kinds(rejection: &v1::Rejection) -> Vec<Kind> {
     let reason = describe::label(rejection).to_owned();
     let of = |rule: i32, scope: &str, resource: &str| Kind {
         reason: reason.clone(),

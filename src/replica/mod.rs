@@ -375,6 +375,11 @@ impl Replica {
         }
     }
 
+    /// Indexes some holds, unless the state is in use: no reader or entry queues behind this.
+    pub(crate) fn try_index_holds(&self, most: usize) -> bool {
+        self.current.try_write().map(|mut current| current.state.index_holds(most)).is_ok()
+    }
+
     /// Applies one entry: decide, evolve, write. Returns the outcomes for the client, and whether it is time to
     /// write rows.
     pub(crate) fn apply_entry(

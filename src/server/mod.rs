@@ -201,6 +201,7 @@ pub async fn run_with(
         &connections,
         Recognize::new(&config.cluster, config.node_id, &node.verifier_key(), faults.clone())
             .at_version(applied.shared_version()),
+        wrong_port(&config),
     ));
     let (finish, finished) = tokio::sync::oneshot::channel();
     let health = Health::default();
@@ -301,6 +302,16 @@ fn announce(config: &Config, clients: &dyn Listener, peers: &dyn Listener) {
     );
 }
 
+/// What a client is told that calls the peer port.
+fn wrong_port(config: &Config) -> String {
+    let member = config.members.iter().find(|member| member.node_id == config.node_id);
+    let address = member.map_or(&config.client.listen, |member| &member.client_address);
+    format!(
+        "this is the peer port of node {}, not a client port; clients connect to {address}",
+        config.node_id
+    )
+}
+
 /// The answering side of the peer port.
 fn serve_peers(
     listener: Box<dyn Listener>,
@@ -308,6 +319,7 @@ fn serve_peers(
     node: &Arc<Node>,
     peers: &Arc<Peers>,
     recognize: Recognize,
+    wrong_port: String,
 ) -> impl Future<Output = ()> + use<> {
     let raft = RaftServer::new(raft)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -317,9 +329,17 @@ fn serve_peers(
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let raft = tonic::service::interceptor::InterceptedService::new(raft, Fence::for_raft(peers));
     let relay = tonic::service::interceptor::InterceptedService::new(relay, Fence::for_relay(peers));
-    let router = listen::server(listen::SILENT_PEER)
-        .add_service(tonic::service::interceptor::InterceptedService::new(raft, recognize.clone()))
-        .add_service(tonic::service::interceptor::InterceptedService::new(relay, recognize));
+    let routes = tonic::service::Routes::new(tonic::service::interceptor::InterceptedService::new(
+        raft,
+        recognize.clone(),
+    ))
+    .add_service(tonic::service::interceptor::InterceptedService::new(relay, recognize));
+    let to_clients = tower::service_fn(move |_| {
+        let status = tonic::Status::unimplemented(wrong_port.clone());
+        std::future::ready(Ok(status.into_http::<tonic::body::Body>()))
+    });
+    let routes = routes.into_axum_router().fallback_service(to_clients);
+    let router = listen::server(listen::SILENT_PEER).add_routes(routes.into());
     async move {
         if let Err(error) =
             router.serve_with_incoming(listen::incoming(listener, Semaphore::MAX_PERMITS)).await

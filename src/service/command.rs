@@ -58,7 +58,7 @@ impl CommandResult {
 /// Most bytes that the warnings of one answer take.
 const MAX_WARNINGS: usize = 1 << 20;
 
-/// Of how many blocking quotas a denial names the largest holders: every live hold is looked at.
+/// Of how many blocking quotas a denial names the largest holders.
 const MAX_EXPLAINED: usize = 3;
 
 /// What a command would do.
@@ -132,7 +132,7 @@ impl Service {
         if holders == 0 {
             return failure;
         }
-        // Every live hold is looked at.
+        // Holds that are not indexed yet are scanned.
         aside(|| with_holders(&self.node.state(), failure, holders))
     }
 

@@ -160,6 +160,11 @@ impl Service {
             "" => None,
             token => Some(token.parse::<Revision>().map_err(|_| page::strange_token())?),
         };
+        let denied = match &request.of {
+            Some(Of::Quota(quota)) => request.denials.then(|| quota.clone()),
+            _ if request.denials => return Err(malformed("denials", "is for the history of a quota")),
+            _ => None,
+        };
         let subject = match request.of {
             Some(Of::Quota(quota)) => {
                 let (scope, resource) = self.account(&quota.scope, &quota.resource)?;
@@ -182,7 +187,17 @@ impl Service {
         let made = subject.hold().and_then(|hold| self.node.state().revision_of_hold(hold));
         let read = |store: &_| match (&subject, made) {
             (Subject::Hold(_), None) => Ok(Vec::new()),
-            _ => history::revisions_since(store, &subject, made, request.newest_first, from, size + 1),
+            _ => {
+                let newest_first = request.newest_first;
+                let mut found =
+                    history::revisions_since(store, &subject, made, newest_first, from, size + 1)?;
+                if let Some(quota) = &denied {
+                    found.extend(history::denied::revisions(store, quota, newest_first, from, size + 1)?);
+                    found.sort_by(|one, other| if newest_first { other.cmp(one) } else { one.cmp(other) });
+                    found.truncate(size + 1);
+                }
+                Ok(found)
+            }
         };
         let (found, revision) = self.read_views(history::ABOUT, wanted, read).await?;
         let found: Vec<_> = found.into_iter().filter(|revision| *revision > compacted_at).collect();

@@ -9,12 +9,14 @@ use super::usage;
 use crate::codec::command;
 use crate::codec::view;
 use crate::ledger::Hold;
+use crate::ledger::HoldId;
 use crate::ledger::Malformed;
 use crate::ledger::Path;
 use crate::ledger::Rejection;
 use crate::ledger::ResourceId;
 use crate::ledger::Scope;
 use crate::ledger::State;
+use crate::ledger::Tag;
 use crate::ledger::hold::Tags;
 use crate::ledger::rejection::QuotaName;
 use crate::ledger::scope::Account;
@@ -59,6 +61,15 @@ impl Filter {
         };
         let labels = command::labels("labels", request.labels.clone())?;
         Ok(Self { within, tags: Tags::new(&request.job, &request.consumer, labels)? })
+    }
+
+    /// The holds to look at, from an id on.
+    fn candidates<'a>(&self, state: &'a State, from: HoldId) -> impl Iterator<Item = &'a Hold> + use<'a> {
+        let Tags { job, consumer, .. } = &self.tags;
+        let tag = job.as_deref().map(Tag::Job).or(consumer.as_deref().map(Tag::Consumer));
+        let tagged = tag.map(|tag| state.holds_maybe_tagged(tag, from));
+        let all = tagged.is_none().then(|| state.holds_from(from));
+        tagged.into_iter().flatten().chain(all.into_iter().flatten())
     }
 
     fn passes(&self, state: &State, hold: &Hold) -> bool {
@@ -172,7 +183,7 @@ impl Service {
             return Err(Failure::not_found(rejection, state.revision()));
         }
         let (holds, next_page_token) = page::take(
-            state.holds_from(from),
+            filter.candidates(&state, from),
             size,
             |hold| filter.passes(&state, hold).then(|| view::hold(&state, hold)),
             |hold| hold.id.to_string(),

@@ -40,6 +40,7 @@ mod load;
 mod lost_tail;
 mod man;
 mod membership;
+mod messages;
 mod misuse;
 mod names;
 mod overload;

@@ -92,3 +92,31 @@ fn a_batch_that_would_scan_a_large_ledger_very_often_is_refused() {
     assert!(format!("{refused:?}").contains("split the batch"), "{refused:?}");
     assert!(outcomes.iter().all(|outcome| outcome.verdict.is_ok()));
 }
+
+#[test]
+fn a_template_cannot_step_over_the_bound_of_a_plan_from_version_13_on() {
+    let scope = |path: Path, template: Option<&str>| command::PlannedScope {
+        path,
+        kind: None,
+        labels: None,
+        schema: None,
+        child_policy: None,
+        template: template.map(|name| Name::parse(name).expect("a name")),
+        quotas: Vec::new(),
+    };
+    // A scope and the five quotas of its tier reach the bound, and the record of the tier is one more.
+    let plain = (0..8_192 - 6).map(|number| scope(path(&[&format!("a{number}")]), None));
+    let scopes = plain.chain([scope(path(&["z"]), Some("free"))]).collect();
+    let plan = command::Plan { resources: Vec::new(), templates: Vec::new(), scopes };
+    let verdict = |before: Option<Command>| {
+        let commands = before.into_iter().chain([Command::ApplyPlan(Box::new(plan.clone()))]);
+        let requests: Vec<_> = (0..)
+            .zip(commands)
+            .map(|(number, command)| request(request_id(BEGIN_MS, number), "", command))
+            .collect();
+        apply(&mut State::default(), BEGIN_MS, &requests).outcomes.pop().expect("one for each").verdict
+    };
+    assert!(verdict(None).is_ok());
+    let refused = verdict(Some(Command::UpgradeCluster(version::UpgradeCluster::to(13).expect("a version"))));
+    assert!(format!("{:?}", refused.err()).contains("more than 8192 changes"));
+}

@@ -244,7 +244,8 @@ impl Pair {
             self.count("previewed");
             prop_assert_eq!(previewed, applied, "a preview is not what then happened");
         }
-        Ok(())
+        self.ledger.index_holds(1);
+        rules::check_hold_index(&self.ledger)
     }
 
     /// The ledger does what the model has done.

@@ -287,3 +287,14 @@ pub fn tell(event: &Event, mut tell: impl FnMut(&str)) {
         _ => {}
     }
 }
+
+/// The index names the same largest holders as a scan, which is what a copy of the state does.
+pub fn check_hold_index(state: &State) -> Result<(), TestCaseError> {
+    let quotas: Vec<_> = scopes(state)
+        .flat_map(|scope| scope.accounts().iter().map(|account| (scope.id, account.resource)))
+        .collect();
+    let unindexed = state.clone();
+    prop_assert_eq!(unindexed.unindexed_holds(), state.holds_from(0).count());
+    prop_assert_eq!(state.largest_holders(&quotas, 2), unindexed.largest_holders(&quotas, 2));
+    Ok(())
+}

@@ -1,5 +1,6 @@
 //! Which events a reader wants.
 
+use super::kinds::Kind;
 use super::names;
 use super::names::Named;
 use crate::codec::command;
@@ -23,7 +24,7 @@ pub struct Filter {
     scope: Option<Path>,
     resource: Option<Name>,
     /// Empty is any.
-    kinds: Vec<&'static str>,
+    kinds: Vec<Kind>,
     /// "" is any.
     actor: String,
     /// As events write it; "" is any.
@@ -46,12 +47,18 @@ impl Filter {
         let scope = said(&scope).map(|scope| command::path("filter.scope", scope)).transpose()?;
         let resource = said(&resource).map(|name| command::name("filter.resource", name)).transpose()?;
         let known = |(position, given): (usize, &String)| {
-            KINDS.into_iter().find(|kind| kind.eq_ignore_ascii_case(given)).ok_or_else(|| {
+            Some(Kind::parse(given)).filter(|kinds| !kinds.is_empty()).ok_or_else(|| {
                 let field = format!("filter.kinds[{position}]");
-                Malformed::new(field, format!("is no kind of event; these are: {}", KINDS.join(" ")))
+                Malformed::new(
+                    field,
+                    format!(
+                        "is no kind of event and no reason of a rejection, such as denied; the kinds are: {}",
+                        KINDS.join(" ")
+                    ),
+                )
             })
         };
-        let kinds = kinds.iter().enumerate().map(known).collect::<Result<_, _>>()?;
+        let kinds = kinds.iter().enumerate().map(known).collect::<Result<Vec<_>, _>>()?.concat();
         let request_id = match said(&request_id) {
             None => String::new(),
             Some(id) => {
@@ -105,7 +112,7 @@ impl Filter {
             && is(&self.actor, &event.actor)
             && is(&self.request_id, &event.request_id)
             && (self.kinds.is_empty()
-                || event.body.as_ref().is_some_and(|body| self.kinds.contains(&kind(body))))
+                || event.body.as_ref().is_some_and(|body| self.kinds.iter().any(|kind| kind.matches(body))))
             && (self.hold_id == 0 || names::any(event, |named| named == Named::Hold(self.hold_id)))
             && (self.is_taken_along(event) || self.names_the_place(event))
     }

@@ -15,6 +15,7 @@ pub mod abridged;
 mod entry;
 pub mod filter;
 mod hold;
+mod kinds;
 mod names;
 mod policy;
 pub mod stored;

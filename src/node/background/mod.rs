@@ -11,10 +11,12 @@
 //! | `election_delay` | delays the first election of a restarted node |
 //! | `joint_consensus` | completes an abandoned change of voters |
 //! | `member_keys` | records the keys of a restored cluster's members |
+//! | `hold_index` | indexes new holds |
 
 pub(super) mod clock_check;
 pub(super) mod disk_monitor;
 pub(super) mod election_delay;
+pub(super) mod hold_index;
 pub(super) mod joint_consensus;
 pub(super) mod member_keys;
 pub(super) mod retention;

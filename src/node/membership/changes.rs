@@ -248,7 +248,9 @@ fn change_error(error: ChangeError) -> Error {
     use openraft::errors::RaftError;
     match error {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => Error::refused(error),
-        RaftError::APIError(error) => Error::unavailable(format!("the leader changed: {error}")),
+        error @ RaftError::APIError(_) => {
+            Error::not_leading(error.forward_to_leader().and_then(|forward| forward.leader_id))
+        }
         RaftError::Fatal(error) => Error::stopping(error),
     }
 }

@@ -16,6 +16,7 @@ use crate::ledger::version;
 use crate::node::Error;
 use crate::node::backup::Backups;
 use crate::node::context::Context;
+use crate::node::context::NOT_FORMED;
 use crate::node::disk_space::DiskSpace;
 use crate::node::time::LeaderClock;
 use crate::proto::v1;
@@ -137,6 +138,11 @@ impl ClusterStatus {
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
         let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
+        let unformed = metrics.membership_config.nodes().next().is_none().then(|| {
+            let is_founder = self.context.configured_members.iter().any(|(other, _)| *other == id);
+            let joining = "this node belongs to no cluster yet; add it to one with: quorate cluster add";
+            if is_founder { NOT_FORMED } else { joining }.to_owned()
+        });
         let room = self.disk.seen();
         let backups = self.backups.schedule();
         let member = metrics.membership_config.get_node(&id).or_else(|| {
@@ -158,7 +164,7 @@ impl ClusterStatus {
             digest: told,
             voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            problem: [fault, unreadable, unsettled, room.problem, of_time, backups.problem]
+            problem: [fault, unformed, unreadable, unsettled, room.problem, of_time, backups.problem]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()

@@ -41,6 +41,7 @@ use super::time::Times;
 use super::write;
 use super::write::WritePath;
 use crate::codec::batch;
+use crate::describe::utc;
 use crate::ledger;
 use crate::ledger::LogTime;
 use crate::ledger::Request;
@@ -278,7 +279,7 @@ impl ReadPath {
         }
         let now = self.clock.believed_time().await.ok_or_else(|| self.context.no_leader())?;
         if now <= time {
-            let problem = format!("{time} ms is not past yet: log time is {now} ms since 1970");
+            let problem = format!("{} is not past yet: log time is {}", utc(time), utc(now));
             return Err(Error::new(ErrorKind::NotYet, problem));
         }
         self.writes.tick(deadline).await?;

@@ -6,6 +6,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use openraft::ReadPolicy;
+use openraft::errors::RaftError;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
@@ -23,6 +24,9 @@ use crate::node::time::Times;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::peer::v1 as peer;
+
+const UNCONFIRMED: &str =
+    "no majority of nodes confirmed the leader in time; try again, or see: quorate cluster status";
 
 /// How many reads may wait.
 const QUEUE: usize = 65_536;
@@ -75,7 +79,7 @@ impl ReadIndex {
         match timeout_at(deadline, index).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(Error::unavailable("this node is stopping")),
-            Err(_) => Err(Error::unavailable("no majority of nodes confirmed the leader in time; try again")),
+            Err(_) => Err(Error::unavailable(UNCONFIRMED)),
         }
     }
 
@@ -94,10 +98,13 @@ impl ReadIndex {
                 let time = self.clock.times().await.unwrap_or_default();
                 Ok(ReadPoint { index, time, asked })
             }
-            Ok(Err(error)) => {
-                Err(Error::unavailable(format!("this node could not confirm that it leads: {error}")))
+            Ok(Err(RaftError::Fatal(fatal))) => {
+                Err(Error::unavailable(format!("this node is stopping: {fatal}")))
             }
-            Err(_) => Err(Error::unavailable("no majority of nodes confirmed the leader in time; try again")),
+            Ok(Err(error)) => {
+                Err(Error::not_leading(error.forward_to_leader().and_then(|forward| forward.leader_id)))
+            }
+            Err(_) => Err(Error::unavailable(UNCONFIRMED)),
         }
     }
 

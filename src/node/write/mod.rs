@@ -285,8 +285,8 @@ impl WritePath {
         let error = match timeout(ATTEMPT, self.context.raft.client_write(payload)).await {
             Ok(Ok(response)) => return Ok(response.data.outcomes),
             Ok(Err(RaftError::Fatal(fatal))) => Error::unavailable(format!("this node is stopping: {fatal}")),
-            Ok(Err(RaftError::APIError(error))) => {
-                Error::unavailable(format!("this node does not lead: {error}"))
+            Ok(Err(error)) => {
+                Error::not_leading(error.forward_to_leader().and_then(|forward| forward.leader_id))
             }
             Err(_) => {
                 Error::unavailable(format!("no majority of nodes stored the command within {ATTEMPT:?}"))

@@ -10,10 +10,14 @@
 //! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`; the one that made it follows from its id |
 //! | stretch, 4 bytes; 3; job; 0; first revision, 8 bytes | `Revisions` |
 //! | stretch, 4 bytes; 4; holds, the first 7 bytes; first revision, 8 bytes | `Revisions` that closed them (`ends`); earlier programs put those under 2 |
+//! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` that the quota denied (`denied`) |
+//! | 0xff, 5 times; revision, 8 bytes | `ScopeMoved`, its paths only |
 
+pub(crate) mod denied;
 mod ends;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use prost::encoding::decode_varint;
 use smallvec::SmallVec;
@@ -26,6 +30,7 @@ use super::ProjectionError;
 use super::backlog;
 use super::backlog::Backlog;
 use super::backlog::Tally;
+use super::denials;
 use super::views::ViewBatch;
 use super::views::Views;
 use crate::codec::Corrupt;
@@ -40,6 +45,7 @@ use crate::ledger::ScopeId;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::storage::v1 as storage;
+use crate::proto::v1;
 use crate::store::Space;
 use crate::store::StateStore;
 
@@ -49,7 +55,7 @@ pub const ABOUT: About = About {
     purpose: "the events of each quota, hold and job",
     space: Space::History,
     number: 0x12,
-    version: 3,
+    version: 4,
     needs_all_events: false,
 };
 
@@ -180,6 +186,9 @@ struct Stretch {
     holds: BTreeMap<HoldId, Run>,
     jobs: BTreeMap<Box<[u8]>, Run>,
     ends: Ends,
+    /// By the prefix of their keys.
+    denied: BTreeMap<Vec<u8>, Run>,
+    moves: Vec<(Revision, v1::ScopeMoved)>,
 }
 
 impl Stretch {
@@ -198,6 +207,10 @@ impl Stretch {
         self.holds.iter().for_each(|(hold, run)| run.write(&hold_prefix(*hold), batch));
         self.jobs.iter().for_each(|(job, run)| run.write(&job_prefix(job), batch));
         self.ends.write(number, batch);
+        self.denied.iter().for_each(|(prefix, run)| run.write(prefix, batch));
+        self.moves
+            .iter()
+            .for_each(|(revision, moved)| batch.put_message(&denied::move_key(*revision), moved));
     }
 }
 
@@ -219,7 +232,9 @@ impl Projection for History {
     }
 
     fn records(&self) -> usize {
-        let of = |stretch: &Stretch| stretch.holds.len() + stretch.jobs.len() + stretch.ends.len();
+        let of = |stretch: &Stretch| {
+            stretch.holds.len() + stretch.jobs.len() + stretch.ends.len() + stretch.denied.len()
+        };
         self.quotas.records() + self.stretches.values().map(of).sum::<usize>()
     }
 
@@ -238,6 +253,20 @@ impl Projection for History {
             Happened::Closed(hold, origin) => {
                 now.ends.push(*hold, revision);
                 now.note_job(origin.job, revision);
+            }
+            Happened::Rejected(rejected) => {
+                let quotas =
+                    rejected.rejection.iter().flat_map(denials::kinds).filter(|kind| !kind.scope.is_empty());
+                for quota in quotas {
+                    let run = now.denied.entry(denied::prefix(&quota.scope, &quota.resource)).or_default();
+                    if run.last != revision {
+                        run.push(revision);
+                    }
+                }
+            }
+            Happened::ScopeMoved(moved) => {
+                let (from, to) = (moved.from.clone(), moved.to.clone());
+                now.moves.push((revision, v1::ScopeMoved { from, to, ..Default::default() }));
             }
             _ => {}
         }
@@ -306,13 +335,30 @@ pub(crate) fn revisions_since(
     let made = Vec::from_iter(made.filter(is_asked));
     let (mut found, behind) =
         if newest_first { (latest.into_iter().rev().collect(), made) } else { (made, latest) };
+    search(&views, &prefix, first..=last, newest_first, from, limit, &mut found)?;
+    found.extend(behind);
+    found.truncate(limit);
+    Ok(found)
+}
+
+/// Adds the revisions in the runs under a prefix, after or before one, until there are `limit` or more.
+fn search(
+    views: &Views<'_>,
+    prefix: &[u8],
+    stretches: RangeInclusive<u32>,
+    newest_first: bool,
+    from: Option<Revision>,
+    limit: usize,
+    found: &mut Vec<Revision>,
+) -> Result<(), ProjectionError> {
+    let (first, last) = stretches.into_inner();
     if newest_first {
         let before = from.unwrap_or(Revision::MAX);
         for number in (first..=last.min(stretch(before))).rev() {
             if found.len() >= limit {
                 break;
             }
-            descending(&views, &within(number, &prefix), before, limit, &mut found)?;
+            descending(views, &within(number, prefix), before, limit, found)?;
         }
     } else {
         let after = from.unwrap_or(0);
@@ -320,16 +366,14 @@ pub(crate) fn revisions_since(
             if found.len() >= limit {
                 break;
             }
-            let prefix = within(number, &prefix);
+            let prefix = within(number, prefix);
             // Only in the stretch of `after` there is something before it.
             let start =
-                if number == stretch(after) { run_with(&views, &prefix, after)? } else { key_at(&prefix, 0) };
-            ascending(&views, &prefix, &start, after, limit, &mut found)?;
+                if number == stretch(after) { run_with(views, &prefix, after)? } else { key_at(&prefix, 0) };
+            ascending(views, &prefix, &start, after, limit, found)?;
         }
     }
-    found.extend(behind);
-    found.truncate(limit);
-    Ok(found)
+    Ok(())
 }
 
 /// What the keys of a subject begin with in a stretch.

@@ -1,0 +1,74 @@
+//! The problem of a malformed field, with times as times and a remedy. The words of the rules are in events that must
+//! verify, so they cannot change, and are improved when they are shown.
+
+use super::span_text;
+use super::utc;
+
+/// Fields that are points in time; other fields that end in `_ms` are durations.
+const TIMES: [&str; 7] =
+    ["start_ms", "end_ms", "until_ms", "effective_at_ms", "from_ms", "to_ms", "at_time_ms"];
+
+/// The problem of a field, for people.
+pub(crate) fn problem_text(field: &str, problem: &str) -> String {
+    if problem.contains("decimals, the resource allows") {
+        return format!("{problem}; round it, or raise the decimals with: quorate resource update");
+    }
+    let name = field.rsplit('.').next().unwrap_or(field);
+    let problem = problem.replace(" ms since 1970", MARK);
+    let mut words = problem.split(' ').peekable();
+    let mut text = Vec::new();
+    while let Some(word) = words.next() {
+        let (digits, rest) = word.split_at(word.bytes().take_while(u8::is_ascii_digit).count());
+        let is_alone = matches!(rest, "" | "," | ";");
+        // "100 years" says its unit already.
+        let has_unit =
+            rest.is_empty() && words.peek().is_some_and(|next| UNITS.contains(&next.trim_end_matches(',')));
+        text.push(match (digits.parse::<u64>(), rest.strip_prefix(MARK)) {
+            (Ok(ms), Some(rest)) => format!("{}{rest}", utc(ms)),
+            (Ok(ms), None) if is_alone && !has_unit && ms > 0 && TIMES.contains(&name) => {
+                format!("{}{rest}", utc(ms))
+            }
+            (Ok(ms), None) if is_alone && !has_unit && ms > 0 && name.ends_with("ttl_ms") => {
+                format!("{}{rest}", span_text(ms))
+            }
+            _ => word.to_owned(),
+        });
+    }
+    text.join(" ")
+}
+
+/// Stands for " ms since 1970" while the text is split into words.
+const MARK: &str = "ms-since-1970";
+
+const UNITS: [&str; 4] = ["ms", "years", "periods;", "periods"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn milliseconds_become_times_and_durations_and_other_numbers_stay() {
+        for (field, problem, shown) in [
+            (
+                "end_ms",
+                "is 1577836800000, and it is 1577840400000 already",
+                "is 2020-01-01T00:00:00.000Z, and it is 2020-01-01T01:00:00.000Z already",
+            ),
+            (
+                "policy.default_ttl_ms",
+                "is 7200000, over max_ttl_ms of 3600000",
+                "is 2h, over max_ttl_ms of 1h",
+            ),
+            (
+                "request_id",
+                "was made at 1577836800000 ms since 1970, over",
+                "was made at 2020-01-01T00:00:00.000Z, over",
+            ),
+            ("policy.max_ttl_ms", "is over 5 ms, which is 100 years", "is over 5 ms, which is 100 years"),
+            ("policy.soft", "is 9, over the effective limit of 4", "is 9, over the effective limit of 4"),
+            ("ttl_ms", "is 0; leave it out", "is 0; leave it out"),
+        ] {
+            assert_eq!(problem_text(field, problem), shown);
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Secondary indexes of live holds: by job, by consumer, and by size.
+//!
+//! They are built lazily, oldest hold first, so that deciding a reservation does not pay for them and a short-lived
+//! hold never enters them. A lookup reads the index and then scans the holds after it, so its answer never depends on
+//! how far indexing has come. No rule reads them.
+
+mod by_size;
+mod by_tag;
+#[cfg(test)]
+mod tests;
+
+use self::by_size::BySize;
+use self::by_tag::ByTag;
+pub(crate) use self::by_tag::Tag;
+use super::hold::Hold;
+use super::hold::HoldId;
+use super::resource::ResourceId;
+use super::scope::Scope;
+use super::scope::ScopeId;
+use super::state::State;
+
+/// `State::scopes`, borrowed apart from the index.
+type Scopes = [Option<Box<Scope>>];
+
+#[derive(Debug, Default)]
+pub(super) struct HoldIndex {
+    by_tag: Partial<ByTag>,
+    by_size: Partial<BySize>,
+}
+
+/// A copy starts empty: copies of the state are short-lived, and answer the same without it.
+impl Clone for HoldIndex {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+trait Index: Default {
+    /// Adds or removes the entries of a hold.
+    fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool);
+}
+
+/// An index of the live holds with ids below `end`.
+#[derive(Debug, Default)]
+struct Partial<I> {
+    index: I,
+    end: HoldId,
+    holds: usize,
+}
+
+impl<I: Index> Partial<I> {
+    #[inline]
+    fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool) {
+        if hold.id < self.end {
+            self.index.set(scopes, hold, is_live);
+            self.holds = if is_live { self.holds + 1 } else { self.holds - 1 };
+        }
+    }
+
+    fn extend<'a>(&mut self, scopes: &Scopes, next: impl Iterator<Item = &'a Hold>) {
+        for hold in next {
+            self.end = hold.id + 1;
+            self.set(scopes, hold, true);
+        }
+    }
+}
+
+impl HoldIndex {
+    /// To be called when a hold comes or goes.
+    #[inline]
+    pub(super) fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool) {
+        self.by_tag.set(scopes, hold, is_live);
+        self.by_size.set(scopes, hold, is_live);
+    }
+
+    /// The hold as it is before a change, if the index has to know.
+    #[inline]
+    pub(super) fn before_change(&self, hold: &Hold) -> Option<Hold> {
+        (hold.id < self.by_size.end).then(|| hold.clone())
+    }
+
+    pub(super) fn changed(&mut self, scopes: &Scopes, before: &Hold, after: &Hold) {
+        if !by_size::are_equal(before, after) {
+            self.by_size.set(scopes, before, false);
+            self.by_size.set(scopes, after, true);
+        }
+    }
+
+    /// The index by size follows the shape of the tree, so it is rebuilt when a scope gets another parent.
+    pub(super) fn scope_moved(&mut self) {
+        self.by_size = Partial::default();
+    }
+}
+
+impl State {
+    /// How many holds wait for [`State::index_holds`].
+    pub fn unindexed_holds(&self) -> usize {
+        let HoldIndex { by_tag, by_size } = &self.hold_index;
+        self.holds.len() - by_tag.holds.min(by_size.holds)
+    }
+
+    /// Indexes up to `most` more holds. That makes lookups by job, consumer and size faster, and changes no answer.
+    pub fn index_holds(&mut self, most: usize) {
+        let (holds, HoldIndex { by_tag, by_size }) = (&self.holds, &mut self.hold_index);
+        let next = |end| holds.iter_from(end).map(|(_, hold)| &**hold).take(most);
+        // The one by size may have to catch up after a move.
+        if by_tag.holds <= by_size.holds {
+            by_tag.extend(&self.scopes, next(by_tag.end));
+        }
+        by_size.extend(&self.scopes, next(by_size.end));
+    }
+
+    /// The live holds from an id on that may have a tag, oldest first. The caller checks each.
+    pub(crate) fn holds_maybe_tagged<'a>(
+        &'a self,
+        tag: Tag<'_>,
+        from: HoldId,
+    ) -> impl Iterator<Item = &'a Hold> + use<'a> {
+        let Partial { index, end, .. } = &self.hold_index.by_tag;
+        index.find(tag, from).map(|id| self.indexed(id)).chain(self.holds_from(from.max(*end)))
+    }
+
+    /// Holds among which are the `count` that take most of a resource at or below a scope.
+    pub(super) fn holds_maybe_largest(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        count: usize,
+    ) -> impl Iterator<Item = &Hold> {
+        let Partial { index, end, .. } = &self.hold_index.by_size;
+        let largest = index.largest(scope, resource, count);
+        largest.into_iter().map(|id| self.indexed(id)).chain(self.holds_from(*end))
+    }
+
+    fn indexed(&self, id: HoldId) -> &Hold {
+        self.hold(id).expect("an indexed hold is live")
+    }
+}
