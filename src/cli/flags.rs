@@ -2,9 +2,8 @@
 
 use clap::Arg;
 use clap::ArgMatches;
-use clap::CommandFactory as _;
 
-use super::CommandLine;
+use super::definition_for;
 use crate::client::v1;
 use crate::describe::problem_text;
 
@@ -22,6 +21,7 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("scope", &["path"]),
     ("resource", &["name"]),
     ("hold_id", &["hold"]),
+    ("key", &["idempotency_key"]),
     ("schedule_id", &["id"]),
     ("through_revision", &["through"]),
     ("from_revision", &["from"]),
@@ -55,7 +55,7 @@ pub(super) fn malformed_text(invocation: &[String], malformed: &v1::rejection::M
 
 impl Verb {
     fn of(invocation: &[String]) -> Option<Self> {
-        let mut definition = CommandLine::command();
+        let mut definition = definition_for(invocation);
         definition.build();
         let words = std::iter::once("quorate").chain(invocation.iter().map(String::as_str));
         let mut given = definition.try_get_matches_from_mut(words).ok()?;

@@ -229,9 +229,14 @@ fn definition() -> clap::Command {
     key::with_flag(CommandLine::command())
 }
 
+/// The definition that a command line is read with.
+fn definition_for(words: &[String]) -> clap::Command {
+    key::with_hold_key(in_any_case(definition()), words)
+}
+
 fn read(words: Vec<std::ffi::OsString>) -> Result<CommandLine, clap::Error> {
     let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    let mut definition = key::with_hold_key(in_any_case(definition()), &texts);
+    let mut definition = definition_for(&texts);
     let matches = definition.try_get_matches_from_mut(words)?;
     let mut line = CommandLine::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))?;
     match &key::given(&matches)[..] {

@@ -109,7 +109,7 @@ fn a_template_cannot_step_over_the_bound_of_a_plan_from_version_13_on() {
     let scopes = plain.chain([scope(path(&["z"]), Some("free"))]).collect();
     let plan = command::Plan { resources: Vec::new(), templates: Vec::new(), scopes };
     let verdict = |before: Option<Command>| {
-        let commands = before.into_iter().chain([Command::ApplyPlan(Box::new(plan.clone()))]);
+        let commands = before.into_iter().chain([Command::ApplyPlan(plan.clone())]);
         let requests: Vec<_> = (0..)
             .zip(commands)
             .map(|(number, command)| request(request_id(BEGIN_MS, number), "", command))
