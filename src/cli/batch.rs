@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use super::Context;
 use super::Failure;
+use super::claim::Claim;
 use super::document;
 use super::document::Commands;
 use super::failure::rejected_code;
@@ -40,7 +41,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 const NOT_APPLIED: &str = "NOT_APPLIED";
 
 /// … and of one that it did not try, which it may take later.
-const UNTRIED: [&str; 3] = ["OVERLOADED", "NOT_TRIED", "DISK_NEARLY_FULL"];
+const UNTRIED: [&str; 4] = ["OVERLOADED", "NOT_TRIED", "DISK_NEARLY_FULL", "KEY_TABLE_FULL"];
 
 const HELP: &str = "\
 Each line of the file is one command as JSON, as in the message BatchCommand of
@@ -57,8 +58,9 @@ atomic batch together. Repeating a batch under its request id, with the same fil
 A node that is overloaded for too long, or whose disk is nearly full, leaves commands untried: then
 nothing more is sent, and if some were decided, what is printed says how to have the rest done.
 
-A command may have an idempotency \"key\". With --key K, those without one get K#0, K#1, … by their
-position; with --atomic, K is the key of the whole batch, and a line must not have its own.
+A command may have an idempotency \"key\". With --key K, K is bound to the file, and those without
+one get K#0, K#1, … by their position; with --atomic, K is the key of the whole batch, and a line
+must not have its own.
 
 One result is shown for each command, in order. The exit code is that of the worst: 1 before 2
 before 4 before 3.";
@@ -128,9 +130,13 @@ impl BatchArgs {
         } else {
             // Numbered over all chunks, so that a repeat of the file is a repeat of each command.
             let request_id = context.settle_request_id().await?;
+            let claim = context.key.as_deref().map(|key| claim(key, &commands));
             number_commands(request_id, 0, &mut commands);
             if let Some(key) = &context.key {
                 add_keys(key, &mut commands)?;
+            }
+            if let Some(claim) = claim {
+                claim.make(&context.client).await?;
             }
             let (mut sent, mut most) = (0, CHUNK);
             while sent < commands.len() {
@@ -173,6 +179,13 @@ impl BatchArgs {
         }
         shown.verdict(context.request_id)
     }
+}
+
+/// Binds the key to the whole file: with a line more, the others would have new positions and take effect again.
+fn claim(key: &str, commands: &[v1::BatchCommand]) -> Claim {
+    let encoded: Vec<u8> =
+        commands.iter().flat_map(v1::BatchCommand::encode_length_delimited_to_vec).collect();
+    Claim::new(key, &[b"batch", &encoded])
 }
 
 /// Gives each command that has no key the one of its position.

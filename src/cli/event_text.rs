@@ -242,6 +242,9 @@ fn other_event(event: &v1::Event, body: &Body) -> String {
             utc(refused.clock_ms)
         ),
         Body::Rejected(rejected) => refused(rejected),
+        Body::Unchanged(unchanged) if unchanged.command == "ClaimKey" => {
+            format!("claimed the key {}", event.key)
+        }
         Body::Unchanged(unchanged) => {
             let version = if unchanged.version > 0 {
                 format!(" (version {})", unchanged.version)

@@ -9,6 +9,7 @@ mod audit;
 mod backup;
 mod batch;
 mod bench;
+mod claim;
 mod cluster;
 mod document;
 mod event_text;
@@ -26,7 +27,6 @@ mod preview;
 mod quota;
 mod quota_view;
 mod read;
-mod receipt;
 mod recover;
 mod request;
 mod reserve;
@@ -350,7 +350,8 @@ async fn carry_out(
         Command::Keyed(key, command) => (Some(key), *command),
         command => (None, command),
     };
-    if key.is_some() && !command.has_request_id() {
+    let is_preview = global.invocation.iter().any(|word| word == "--preview");
+    if key.is_some() && !command.has_request_id() && !is_preview {
         let message = "--key is for commands that change the ledger: this one changes nothing, leave it out";
         return Err(Failure::Usage(message.to_owned()));
     }

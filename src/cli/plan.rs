@@ -3,10 +3,12 @@
 //! Knows nothing of YAML or JSON.
 
 use clap::Args;
+use prost::Message as _;
 
 use super::Context;
 use super::Failure;
 use super::arguments;
+use super::claim::Claim;
 use super::document;
 use super::document::LoadedPlan;
 use super::document::PlanFiles;
@@ -15,10 +17,11 @@ use super::output::name_warnings;
 use super::output::replayed;
 use super::preview::changes;
 use super::read::ReadArgs;
-use super::receipt::Receipt;
 use super::rollout;
 use crate::client::Client;
+use crate::client::ClientError;
 use crate::client::v1;
+use crate::client::v1::rejection::Reason;
 
 const PLAN_HELP: &str = "\
 A plan names resources, templates, scopes and their quotas; what it does not name stays as it is:
@@ -36,8 +39,8 @@ A plan names resources, templates, scopes and their quotas; what it does not nam
             enforcement: warn
 
 The fields are those of the message Plan in proto/quorate/v1/policy.proto. A limit is an amount,
-'unlimited' or 'inherit'; amounts are decimal, in the unit of the resource; lengths of time have ms,
-s, m, h or d. `quorate export` writes such a document of what is there.
+'unlimited' or 'inherit'. An amount is in the unit of the resource or has its own (3Gi, 750m); a
+duration is like 90s or 1h30m. `quorate export` writes such a document of what is there.
 
 A template is applied once in each of its versions: a quota that was changed by hand since then
 stays as it is, and neither apply nor diff says so. `quorate template drift` shows such quotas, and
@@ -102,9 +105,9 @@ pub struct ExportArgs {
 
 impl ApplyArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let LoadedPlan { plan, places } = Box::pin(self.files.load(&context.client)).await?;
+        let LoadedPlan { plan, places, source } = Box::pin(self.files.load(&context.client)).await?;
         let response =
-            Box::pin(apply(context, plan, self.prune)).await.map_err(|error| places.locate(error))?;
+            Box::pin(apply(context, plan, source, self.prune)).await.map_err(|error| places.locate(error))?;
         context.output.show(&response, |response| {
             let v1::ApplyPlanResponse { changed, revision, replayed: again, parts, .. } = response;
             let what = match (changed, parts) {
@@ -120,43 +123,78 @@ impl ApplyArgs {
     }
 }
 
+/// `source` is the digest of the files, if the plan depends on the ledger as well.
 async fn apply(
     context: &mut Context<'_>,
     plan: v1::Plan,
+    source: Option<[u8; 32]>,
     prune: bool,
 ) -> Result<v1::ApplyPlanResponse, Failure> {
-    let receipt = context.key.as_deref().map(|key| Receipt::new(key, &plan, prune));
-    if let Some(receipt) = &receipt
-        && let Some(repeat) = receipt.find(context).await?
+    let claim = context.key.as_deref().map(|key| {
+        let input = source.map_or_else(|| plan.encode_to_vec(), Vec::from);
+        Claim::new(key, &[b"apply", &[u8::from(prune)], &input])
+    });
+    let mut is_claimed = false;
+    if let Some(claim) = &claim {
+        if let Some(revision) = claim.completion().find(&context.client).await? {
+            return Ok(v1::ApplyPlanResponse { revision, replayed: true, ..Default::default() });
+        }
+        is_claimed = claim.find(&context.client).await?.is_some();
+    }
+    let parts = context.client.plan_rollout(&plan, prune).await?;
+    // Otherwise the one command carries the key.
+    let claim = claim.filter(|_| is_claimed || parts.is_some() || source.is_some());
+    if let Some(claim) = &claim {
+        claim.make(&context.client).await?;
+        context.key = None;
+    }
+    let response = match parts {
+        Some(parts) => {
+            drop(plan);
+            rollout::apply(context, parts).await?
+        }
+        None => apply_at_once(context, plan, source.is_some(), prune).await?,
+    };
+    if let Some(claim) = claim
+        && let Err(failure) = claim.completion().make(&context.client).await
     {
-        return Ok(repeat);
+        context
+            .output
+            .note(&format!("warning: it is applied, but a repeat under --key will apply it anew: {failure}"));
     }
-    if let Some(parts) = context.client.plan_rollout(&plan, prune).await? {
-        drop(plan);
-        if let Some(receipt) = &receipt {
-            receipt.check_key(context).await?;
-        }
-        let response = rollout::apply(context, parts).await?;
-        if let Some(receipt) = &receipt {
-            receipt.record(context).await?;
-        }
-        return Ok(response);
-    }
-    let plan = Some(plan);
-    Ok(match prune {
+    Ok(response)
+}
+
+async fn apply_at_once(
+    context: &mut Context<'_>,
+    plan: v1::Plan,
+    depends_on_ledger: bool,
+    prune: bool,
+) -> Result<v1::ApplyPlanResponse, ClientError> {
+    let send = async |context: &Context<'_>, plan| match prune {
         true => {
-            let message = v1::ApplyAndPruneRequest { plan, ..Default::default() };
-            context.send(message, Client::apply_and_prune).await?
+            context
+                .send(v1::ApplyAndPruneRequest { plan, ..Default::default() }, Client::apply_and_prune)
+                .await
         }
-        false => {
-            context.send(v1::ApplyPlanRequest { plan, ..Default::default() }, Client::apply_plan).await?
+        false => context.send(v1::ApplyPlanRequest { plan, ..Default::default() }, Client::apply_plan).await,
+    };
+    let spare = (depends_on_ledger && context.is_id_settled).then(|| plan.clone());
+    match Box::pin(send(context, Some(plan))).await {
+        // The first attempt made scopes or resources, so the same files are another plan now.
+        Err(ClientError::Rejected { rejection: Some(rejection), .. })
+            if spare.is_some() && matches!(rejection.reason, Some(Reason::RequestIdReused(_))) =>
+        {
+            context.is_id_settled = false;
+            Box::pin(send(context, spare)).await
         }
-    })
+        result => result,
+    }
 }
 
 impl DiffArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let LoadedPlan { plan, places } = Box::pin(self.files.load(&context.client)).await?;
+        let LoadedPlan { plan, places, .. } = Box::pin(self.files.load(&context.client)).await?;
         let response = Box::pin(context.client.diff_plan(&plan, self.prune))
             .await
             .map_err(|error| places.locate(error))?;

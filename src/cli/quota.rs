@@ -69,8 +69,8 @@ Examples:
   quorate quota set acme gpu --patch --burst none --max-burst none
   quorate quota set acme gpu 40 --at 2026-12-01T00:00:00Z --preview
 
-Without --patch the policy is replaced: what is not said is not kept. Amounts are decimal, in the
-unit of the resource; durations have ms, s, m, h or d.";
+Without --patch the policy is replaced: what is not said is not kept. An amount is in the unit
+of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.";
 
 #[derive(Debug, Args)]
 #[command(after_help = SET_EXAMPLES)]

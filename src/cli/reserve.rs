@@ -23,8 +23,8 @@ Examples:
   quorate reserve acme/ml:memory_gb=16 --check                # would it fit?
   quorate reserve acme/ml:memory_gb=16 --largest-holders 3    # and if not, who takes most?
 
-All lines are granted together with all scopes above them, or nothing is. Amounts are decimal, in
-the unit of the resource; durations have ms, s, m, h or d.
+All lines are granted together with all scopes above them, or nothing is. An amount is in the
+unit of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
 Exit codes: 0 granted, 3 denied or locked, 4 another sequence.";
 
 #[derive(Debug, Args)]

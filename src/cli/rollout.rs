@@ -85,6 +85,7 @@ pub(super) fn summary(events: &[v1::Event]) -> String {
             Some(Body::QuotaSet(_)) => ("quotas to change", 1),
             Some(Body::QuotaDeleted(_)) => ("quotas to delete", 1),
             Some(Body::TemplateApplied(_)) => ("scopes to apply a template to", 1),
+            Some(Body::TransferReturned(_)) => ("loans to end", 1),
             _ => ("resources and templates", 1),
         };
         *counts.entry(kind).or_default() += count;

@@ -252,9 +252,11 @@ impl Failure {
             _ => match details.rejection.as_ref().map(|rejection| &rejection.reason) {
                 // Nothing was done now, but an earlier try may have been, so long ago that it is forgotten.
                 Some(Some(Reason::RequestIdExpired(_))) | None => Self::Refused,
-                // Not recorded either: the cluster may be upgraded, or have room, while an earlier try is on its way.
+                // Not recorded either: the cluster may be upgraded, have room or forget the key while an earlier try
+                // is on its way.
                 Some(Some(Reason::PreconditionFailed(failed)))
-                    if ["UPGRADE_REQUIRED", "KEY_TABLE_FULL"].contains(&failed.reason.as_str()) =>
+                    if ["UPGRADE_REQUIRED", "KEY_TABLE_FULL", "KEY_REUSED"]
+                        .contains(&failed.reason.as_str()) =>
                 {
                     Self::Refused
                 }

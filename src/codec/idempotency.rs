@@ -38,13 +38,23 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    pub(super) fn take(message: &mut Message) -> Self {
+    pub(super) fn take(message: &mut Message) -> Result<Self, Malformed> {
         let mut from_now_ms = [0; 2];
-        for (taken, (_, from_now)) in from_now_ms.iter_mut().zip(times(message)) {
+        for (taken, (field, time, from_now)) in from_now_ms.iter_mut().zip(times(message)) {
+            if *time == 0 && *from_now > 0 {
+                return Err(Malformed::new(
+                    field,
+                    "is missing: a distance from now only describes it, so give both",
+                ));
+            }
             *taken = std::mem::take(from_now);
         }
         let key = message.key_mut().map(std::mem::take).unwrap_or_default();
-        Self { key, hold_key: message.hold_key_mut().map(std::mem::take).unwrap_or_default(), from_now_ms }
+        Ok(Self {
+            key,
+            hold_key: message.hold_key_mut().map(std::mem::take).unwrap_or_default(),
+            from_now_ms,
+        })
     }
 
     pub(super) fn wrap(self, mut command: Command) -> Result<Command, Malformed> {
@@ -61,7 +71,7 @@ impl Keys {
         let (key, from_now_ms) = (key("key", &self.key)?, self.from_now_ms);
         let mut meant = command::encode_logged(&command);
         if let Logged::One(v1::BatchCommand { command: Some(message), .. }) = &mut meant {
-            for ((time, from_now), ms) in
+            for ((_, time, from_now), ms) in
                 times(message).into_iter().zip(from_now_ms).filter(|(_, ms)| *ms > 0)
             {
                 (*time, *from_now) = (0, ms);
@@ -72,17 +82,19 @@ impl Keys {
     }
 }
 
-/// Each time in a command, with the field that says how far from now it was meant.
-fn times(message: &mut Message) -> Vec<(&mut u64, &mut u64)> {
+/// Each time in a command, with its name and the field that says how far from now it was meant.
+fn times(message: &mut Message) -> Vec<(&'static str, &mut u64, &mut u64)> {
     match message {
         Message::SetQuota(message) => {
-            vec![(&mut message.effective_at_ms, &mut message.effective_from_now_ms)]
+            vec![("effective_at_ms", &mut message.effective_at_ms, &mut message.effective_from_now_ms)]
         }
         Message::OverrideQuota(message) => vec![
-            (&mut message.start_ms, &mut message.start_from_now_ms),
-            (&mut message.end_ms, &mut message.end_from_now_ms),
+            ("start_ms", &mut message.start_ms, &mut message.start_from_now_ms),
+            ("end_ms", &mut message.end_ms, &mut message.end_from_now_ms),
         ],
-        Message::TransferQuota(message) => vec![(&mut message.until_ms, &mut message.until_from_now_ms)],
+        Message::TransferQuota(message) => {
+            vec![("until_ms", &mut message.until_ms, &mut message.until_from_now_ms)]
+        }
         _ => Vec::new(),
     }
 }
@@ -90,7 +102,7 @@ fn times(message: &mut Message) -> Vec<(&mut u64, &mut u64)> {
 pub(super) fn encode_keyed(keyed: &Keyed) -> Message {
     let mut message = command::encode(&keyed.command);
     keyed.key.as_str().clone_into(message.key_mut().expect("the command came with a key"));
-    times(&mut message).into_iter().zip(keyed.from_now_ms).for_each(|((_, from_now), ms)| *from_now = ms);
+    times(&mut message).into_iter().zip(keyed.from_now_ms).for_each(|((.., from_now), ms)| *from_now = ms);
     message
 }
 

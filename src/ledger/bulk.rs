@@ -344,6 +344,8 @@ impl Parts<'_> {
         for position in &order {
             self.planned_scope(&plan.scopes[*position])?;
         }
+        // Lenders last: a loan may have to end, and its borrower's new limit decides whether it can.
+        order.sort_by_cached_key(|position| self.state.lends_under_plans(&plan.scopes[*position].path));
         for position in order {
             let PlannedScope { path, template, quotas, .. } = &plan.scopes[position];
             let scope = self.scope_at(path)?;

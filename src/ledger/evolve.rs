@@ -392,8 +392,8 @@ impl State {
         self.children_mut(parent).remove(name.as_str());
         self.children_mut(above).insert(path.name().into(), id);
         self.scope_mut(id).parent = above;
-        if above != parent {
-            self.hold_index.scope_moved();
+        if let Some((from, to)) = parent.zip(above).filter(|(from, to)| from != to) {
+            self.hold_index.scope_moved(&self.scopes, id, from, to);
         }
         self.promise_all(id, above, 1);
         self.change_path(id, path.clone());

@@ -87,19 +87,35 @@ fn delete_quotas(state: &State, scope: &Scope, wanted: &BTreeSet<&Name>, deletio
 
 /// Why a deletion is refused. Any other rejection is reported when the deletion is carried out.
 fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
-    let rejection = deletion.decide(cx).err()?;
     let what = match deletion {
         Command::DeleteQuota(quota) => format!("quota {} {}", quota.scope, quota.resource),
         Command::DeleteScope(scope) => format!("scope {}", scope.path),
         _ => return None,
     };
-    let why = match rejection {
-        Rejection::InUse(taken) => {
+    let why = match deletion.decide(cx).err() {
+        Some(Rejection::InUse(taken)) => {
             let resources: Vec<&str> = taken.iter().map(|taken| taken.quota.resource.as_str()).collect();
             format!("it has {} in use; release that", resources.join(", "))
         }
-        Rejection::OnLoan(loans) => format!("loan {} is outstanding; cancel it", loans.first()?),
-        _ => return None,
+        Some(Rejection::OnLoan(loans)) => format!("loan {} is outstanding; cancel it", loans.first()?),
+        _ => format!("{} is locked; unlock it", lock_in(cx.state, deletion)?),
     };
     Some(format!("cannot prune {what}: {why}, or keep it in the plan"))
+}
+
+/// A locked quota that a deletion would take with it: a plan that runs unattended must not lift an operator's lock.
+fn lock_in(state: &State, deletion: &Command) -> Option<String> {
+    let locked = |scope: &Scope, resource| {
+        scope.quota(resource)?.lock.as_ref()?;
+        Some(format!("{} {}", scope.path, state.resource(resource).name))
+    };
+    match deletion {
+        Command::DeleteQuota(quota) => {
+            locked(state.scope_at(&quota.scope)?, state.resource_id(&quota.resource)?)
+        }
+        Command::DeleteScope(top) => state
+            .subtree(state.scope_at(&top.path)?.id)
+            .find_map(|scope| scope.accounts().iter().find_map(|account| locked(scope, account.resource))),
+        _ => None,
+    }
 }

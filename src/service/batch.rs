@@ -36,7 +36,6 @@ use crate::ledger::Malformed;
 use crate::ledger::Outcome;
 use crate::ledger::Rejection;
 use crate::long_work::Aside;
-use crate::node;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::proto::v1;
@@ -159,7 +158,7 @@ impl Service {
             return;
         }
         let mut waiting = std::mem::take(&mut each.waiting);
-        let state = self.node.view(node::Read::Linearizable, caller.deadline).await;
+        let state = self.view_for_units(caller).await;
         for (sent, checked) in waiting.iter_mut().filter(|(_, checked)| checked.is_ok()) {
             *checked = match (&state, message_of(sent)) {
                 (Ok(state), Some(message)) => each.units.convert(state, message),

@@ -75,7 +75,12 @@ fn level(scope: &Scope) -> usize {
     scope.path.segments().count()
 }
 
-fn lowest_level(state: &State, within: Option<ScopeId>, depth: usize) -> usize {
+/// Whether an export omits its children. It must say so, or pruning would take that for the wish to delete them.
+pub(super) fn is_cut(scope: &Scope, lowest: usize) -> bool {
+    level(scope) == lowest && !scope.children.is_empty()
+}
+
+pub(super) fn lowest_level(state: &State, within: Option<ScopeId>, depth: usize) -> usize {
     within.map_or(1, |scope| level(state.scope(scope))).saturating_add(depth)
 }
 
@@ -142,8 +147,7 @@ impl Page {
             }
             let items = 1 + planned.quotas.len();
             let mut one = plan::encode(&Plan { scopes: vec![planned], ..Plan::default() });
-            if level(scope) == lowest && !scope.children.is_empty() {
-                // Or pruning would take the cut for the wish to delete all below it.
+            if is_cut(scope, lowest) {
                 one.scopes.iter_mut().for_each(|scope| scope.keep_unnamed = true);
                 cursor.scope = last_below(state, scope).path.to_string();
                 scopes = page::scopes(state, within, &cursor.scope)?;

@@ -66,6 +66,7 @@ pub(crate) use self::operation::Command;
 pub(crate) use self::operation::Operation;
 pub(crate) use self::operation::Query;
 use crate::codec::command::sent::SentBefore;
+use crate::ledger::text::EXTENDED_SINCE;
 use crate::node::Node;
 
 /// The timeout of a caller that sets none.
@@ -100,7 +101,10 @@ impl Service {
         caller: &Caller,
         mut query: Q,
     ) -> Result<Q::Response, Failure> {
-        let as_sent = normalize::text::query(&mut query);
+        let mut as_sent = normalize::text::query(&mut query);
+        if let Some(exact) = as_sent.take_if(|_| self.node.state().version() < EXTENDED_SINCE) {
+            query = exact;
+        }
         let response = query.answer(self, caller).await?;
         match as_sent {
             Some(query) if Q::is_empty_page(&response) => Box::pin(query.answer(self, caller)).await,

@@ -3,6 +3,8 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::export::is_cut;
+use super::export::lowest_level;
 use super::page;
 use crate::codec::command;
 use crate::codec::plan;
@@ -163,7 +165,11 @@ impl Service {
             );
             return Err(Failure::from(Malformed::new("scope", problem)));
         }
-        let plan = Some(plan::encode(&export_to(&state, within, depth)));
-        Ok(v1::ExportPlanResponse { plan, revision: state.revision(), ..Default::default() })
+        let exported = export_to(&state, within, depth);
+        let (mut plan, lowest) = (plan::encode(&exported), lowest_level(&state, within, depth));
+        for (message, planned) in plan.scopes.iter_mut().zip(&exported.scopes) {
+            message.keep_unnamed = state.scope_at(&planned.path).is_some_and(|scope| is_cut(scope, lowest));
+        }
+        Ok(v1::ExportPlanResponse { plan: Some(plan), revision: state.revision(), ..Default::default() })
     }
 }

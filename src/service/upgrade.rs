@@ -47,7 +47,8 @@ impl Service {
             };
             raised.await.map_err(|failure| {
                 let problem = format!(
-                    "the cluster is formed, but may still be at version {OLDEST} ({}); run: quorate cluster upgrade",
+                    "the cluster is formed, but may still be at version {OLDEST} ({}); run: quorate cluster upgrade; \
+                     for the 9 decimals of a new ledger then: quorate resource update",
                     failure.detail(usize::MAX).message
                 );
                 Error::new(ErrorKind::Unavailable, problem)

@@ -93,7 +93,35 @@ async fn a_key_outlives_failover_compaction_and_restart_and_its_events_verify() 
     assert!(shell.answer(&verbs[3]).await.contains("until 2 h after the first attempt"));
     shell.failure("reserve acme:vcpus=20000 --key denied", 3, &["short by"]).await;
     shell.failure(&verbs[3].replace("+2h", "+3h"), 4, &["key reused", "\"loan\"", "another command"]).await;
+    for other in [format!("batch -f {two} --key each"), format!("batch -f {one} --atomic --key each")] {
+        shell.failure(&other, 4, &["key reused", "\"each\""]).await;
+    }
     assert_eq!(cluster.converge().await.0, revision + 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_can_be_repeated_although_its_first_run_changes_its_plan() {
+    let (_cluster, shell) = of_one().await;
+    let file = |name: &str, text: &str| {
+        let path = shell.directory.path().join(name);
+        std::fs::write(&path, text).expect("a file");
+        path.display().to_string()
+    };
+    let by_id = format!("apply -f {} --request-id {}", file("a.csv", "new/ml,vcpus,8\n"), new_request_id());
+    assert_eq!(shell.json(&by_id).await["changed"], 3);
+    assert_eq!(shell.json(&by_id).await["changed"], 0);
+
+    let by_key = format!("apply -f {} --key sheet", file("b.csv", "other/ml,vcpus,8\n"));
+    assert_eq!(shell.json(&by_key).await["changed"], 3);
+    shell.answer("quota set other/ml vcpus 5").await;
+    assert_eq!(shell.json(&by_key).await["replayed"], true);
+    assert_eq!(shell.json("quota get other/ml vcpus").await["quota"]["policy"]["limit"]["amount"], "5");
+    file("b.csv", "other/ml,vcpus,9\n");
+    shell.failure(&by_key, 4, &["key reused"]).await;
+
+    let line = r#"{"transfer_quota": {"resource": "vcpus", "from": "a/b", "to": "a/c", "amount": 1, "until_from_now_ms": 5}}"#;
+    let refused = shell.run(&format!("batch -f {}", file("c.jsonl", line))).await;
+    assert!(refused.code == Some(2) && refused.stderr.contains("until_ms: is missing"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,7 +45,7 @@ async fn compare_apply_export_and_prune(count: usize) {
     let listed = json["would_write"].as_array().map(Vec::len);
     assert_eq!((diff.code, &json["changed"], listed), (Some(5), &changes.into(), Some(changes)));
 
-    let applied = run(format!("apply -f {file} --request-id {}", new_request_id())).await;
+    let applied = run(format!("apply -f {file} --key import --request-id {}", new_request_id())).await;
     assert!(applied.stdout.starts_with(&format!("applied: {changes} changes in ")), "{applied:?}");
     assert!(applied.stderr.contains("not atomic") && applied.stderr.contains("part 2 of"), "{applied:?}");
 
@@ -55,8 +55,12 @@ async fn compare_apply_export_and_prune(count: usize) {
 
     // Only what differs is sent: the root, and the tenants that go.
     let fewer = write(&shell, "fewer.yaml", &tenants(count - 3, 2));
+    let reused = run(format!("apply -f {fewer} --key import")).await;
+    assert!(reused.code == Some(4) && reused.stderr.contains("key reused"), "{reused:?}");
     let pruned = run(format!("apply --prune -f {fewer}")).await;
     assert!(pruned.stdout.starts_with("applied: 7 changes"), "{pruned:?}");
+    let repeat = run(format!("apply -f {file} --key import")).await;
+    assert!(repeat.stdout.starts_with("applied: nothing to change"), "{repeat:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

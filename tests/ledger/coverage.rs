@@ -58,7 +58,7 @@ kinds! {
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
         ApplyAndPrune
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
-        UpdateClusterSettings ByHoldKey Keyed;
+        UpdateClusterSettings ClaimKey ByHoldKey Keyed;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;

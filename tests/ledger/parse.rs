@@ -64,6 +64,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))
         }
+        "claim" => Ok(Ok(Command::ClaimKey(arguments.word(0)?.into()))),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
         "update_resource" => {
             let update = command::UpdateResource::new(arguments.name(0)?, arguments.word(1)?.parse()?);

@@ -195,6 +195,7 @@ impl World {
                 )
             }
             Wish::DeleteResource(text) => Command::DeleteResource(name(text)),
+            Wish::ClaimKey(digest) => Command::ClaimKey(digest.to_string().into()),
             Wish::KeyWindow(ms) => {
                 Command::UpdateClusterSettings(Settings::new([(Setting::KeyWindow, *ms)]).ok()?)
             }

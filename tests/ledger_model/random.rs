@@ -247,6 +247,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         1 => Just(Wish::Upgrade),
         2 => (select(&RESOURCES[..4]), select(&[-1, 0, 1, 1, 1, 2, 9][..])).prop_map(|(name, more)| Wish::UpdateResource(name, more)),
         1 => select(&[1_000, 2_500, 3_600_000][..]).prop_map(Wish::KeyWindow),
+        1 => any::<bool>().prop_map(Wish::ClaimKey),
         1 => select(&RESOURCES[2..]).prop_map(Wish::DeleteResource),
         1 => prop_oneof![2 => Just(Wish::DeleteResource(SPARE)), 1 => Just(Wish::Register(SPARE, false))],
     ]

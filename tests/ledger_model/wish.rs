@@ -139,6 +139,7 @@ pub enum Wish {
     Compact(i64),
     Upgrade,
     KeyWindow(u64),
+    ClaimKey(bool),
     DeleteResource(&'static str),
     /// By so many decimals.
     UpdateResource(&'static str, i32),

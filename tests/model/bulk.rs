@@ -212,6 +212,14 @@ impl World {
                 self.unnamed(&command.plan, planned, &mut deletions);
             }
             for deletion in deletions {
+                let goes = |(path, resource): &Place| match &deletion {
+                    Command::DeleteQuota(quota) => {
+                        (quota.scope.as_str(), quota.resource.as_str()) == (path, resource)
+                    }
+                    Command::DeleteScope(top) => Path::parse(path).expect("a path").is_within(&top.path),
+                    _ => false,
+                };
+                is_blocked |= self.quotas.iter().any(|(place, quota)| quota.lock.is_some() && goes(place));
                 let done = self.carry_out(&deletion, "");
                 is_blocked |= work.add(self.log.len(), done).is_err();
             }
@@ -294,6 +302,9 @@ impl World {
         for (_, scope) in &scopes {
             self.plan_scope(scope, &mut work)?;
         }
+        let lends =
+            |scope: &PlannedScope| self.transfers.values().any(|loan| loan.from == scope.path.as_str());
+        scopes.sort_by_key(|(_, scope)| self.version >= 13 && lends(scope));
         for (position, scope) in &scopes {
             for (at, quota) in scope.quotas.iter().enumerate() {
                 let place = place_of(&scope.path, &quota.resource);

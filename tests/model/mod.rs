@@ -228,6 +228,7 @@ impl World {
             Command::UpdateClusterSettings(settings) => {
                 Ok(self.set_key_window(settings.get(Setting::KeyWindow)))
             }
+            Command::ClaimKey(_) => Ok(self.unchanged(0)),
             Command::ByHoldKey(_) | Command::Keyed(_) => unreachable!("keys are taken off first"),
             Command::Batch(batch) => self.batch(batch.commands(), actor),
         }
@@ -261,7 +262,10 @@ fn needs_version_13(command: &Command) -> bool {
         command if format!("{command:?}").contains('Ü') => true,
         Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
         Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
-        Command::Keyed(_) | Command::ByHoldKey(_) | Command::UpdateClusterSettings(_) => true,
+        Command::Keyed(_)
+        | Command::ByHoldKey(_)
+        | Command::UpdateClusterSettings(_)
+        | Command::ClaimKey(_) => true,
         command => matches!(
             command,
             Command::ApplyAndPrune(_) | Command::DeleteResource(_) | Command::UpdateResource(_)

@@ -130,6 +130,32 @@ async fn parts_are_each_legal_and_end_as_one_atomic_command_does_also_after_an_i
 }
 
 #[tokio::test]
+async fn an_old_limit_holds_until_the_new_ones_below_it_do() {
+    let mut bench = Bench::of(600).await;
+    let plan = |limits: &[(&str, Option<&str>)]| {
+        let scope = |(path, amount): &(&str, Option<&str>)| v1::PlannedScope {
+            path: (*path).into(),
+            quotas: amount.map(|amount| quota(limit(amount))).into_iter().collect(),
+            ..Default::default()
+        };
+        v1::Plan { scopes: limits.iter().map(scope).collect(), ..Default::default() }
+    };
+    let before = plan(&[("org", Some("9")), ("org/ml", Some("2")), ("org/ml/a", None)]);
+    for part in bench.parts(&before).await.expect("parts") {
+        bench.apply_part(part).await;
+    }
+    for (own, deletions) in [("1", [0, 1]), ("5", [1, 0])] {
+        let after = plan(&[("org", Some("9")), ("org/ml", None), ("org/ml/a", Some(own))]);
+        let parts = bench.parts(&after).await.expect("parts");
+        assert_eq!(parts.iter().map(|part| part.deletions.len()).collect::<Vec<_>>(), deletions, "{own}");
+    }
+
+    let cut = v1::ExportPlanRequest { scope: "org".into(), depth: Some(1), ..Default::default() };
+    let scopes = bench.exported(cut).await.plan.expect("a plan").scopes;
+    assert_eq!(scopes.iter().map(|scope| scope.keep_unnamed).collect::<Vec<_>>(), [false, true]);
+}
+
+#[tokio::test]
 async fn the_pages_of_an_export_show_the_revision_of_the_first() {
     let mut bench = Bench::new().await;
     let whole = bench.exported(v1::ExportPlanRequest::default()).await;

@@ -143,7 +143,13 @@ fn a_table_is_read_as_spreadsheets_save_it() {
         assert!(table::is_table(Path::new("-"), text.as_bytes()), "{text}");
         assert_eq!(rows(text), Ok(vec![format!("{line} a/b r limit=12.5")]), "{text}");
     }
-    for yaml in [TWO_QUOTAS, "# a, b, c\nscopes:\n", "---\n", "{\"a\":1,\"b\":2}"] {
+    for yaml in [
+        TWO_QUOTAS,
+        "# a, b, c\nscopes:\n",
+        "---\n",
+        "scopes:\n# each with scope, resource, limit\n",
+        "{\"a\":1,\"b\":2}",
+    ] {
         assert!(!table::is_table(Path::new("-"), yaml.as_bytes()), "{yaml}");
     }
 }
@@ -157,6 +163,8 @@ fn a_table_is_not_guessed_at() {
         ("a;r;1.234,5", "without thousands separators"),
         ("a,r,1,000", "4 cells"),
         ("scope,resource,limit,note\na,r,1,000,", "5 cells"),
+        ("scope,resource,limit,note\na,r,1,000", "line 2: limit: 1,000 may be one number or two cells"),
+        (&format!("a,r,1\nb,r,2,{}", "\"\n\",".repeat(600_000)), "line 2: the row is longer"),
         ("scope,resource,limit\nTotal,,5", "line 2: resource: is empty"),
         ("scope,resource,limit,sofft\na,r,1,1", "did you mean soft?"),
         ("scope,resource,limit,unit\na,r,1,TB", "column of units"),

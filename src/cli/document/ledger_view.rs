@@ -121,7 +121,7 @@ async fn keep_settings(
     rows: &Rows,
     kept: &mut Vec<String>,
 ) -> Result<(), ClientError> {
-    let LoadedPlan { plan, places } = loaded;
+    let LoadedPlan { plan, places, .. } = loaded;
     let mut token = String::new();
     loop {
         let page = client.list_quotas(top, PAGE, &token).await?;
@@ -191,7 +191,7 @@ fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u
 /// An existing ancestor above all that the files name is left out: it would be a root of the plan, and `--prune`
 /// would remove its other children.
 fn add_ancestors(loaded: &mut LoadedPlan, rows: &Rows, existing: &HashSet<String>) {
-    let LoadedPlan { plan, places } = loaded;
+    let LoadedPlan { plan, places, .. } = loaded;
     for index in 0..plan.scopes.len() {
         let Some(path) = rows.scopes.get(&plan.scopes[index].path) else { continue };
         let mut is_in_plan = false;

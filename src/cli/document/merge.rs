@@ -52,8 +52,11 @@ pub(super) type Conflict = (String, Problem);
 
 /// A path as the ledger spells it.
 pub(super) fn canonical(path: &str) -> String {
-    let path = path.strip_suffix('/').unwrap_or(path);
-    if path.is_ascii() { path.to_owned() } else { path.nfc().collect() }
+    composed(path.trim_end_matches('/'))
+}
+
+fn composed(name: &str) -> String {
+    if name.is_ascii() { name.to_owned() } else { name.nfc().collect() }
 }
 
 /// Decodes the items. Documents may name the same thing as long as they agree; one document may not.
@@ -175,7 +178,8 @@ impl Places {
         };
         let known = &mut scopes[index].quotas;
         for (quota, mark) in quotas.into_iter().zip(self.map.items(Some(origin.mark), QUOTAS)) {
-            let (key, origin) = ((index, quota.resource.as_str().into()), Origin { mark, ..origin });
+            let (key, origin) =
+                ((index, composed(&quota.resource).as_str().into()), Origin { mark, ..origin });
             note_use(&mut self.resource_uses, &quota.resource, mark);
             match self.quotas.get(&key) {
                 Some(&(first, at)) if first.document == origin.document || known[at] != quota => {
@@ -199,7 +203,9 @@ impl Places {
     /// The index of a quota's scope, its index there, and its mark.
     pub(super) fn quota_index(&self, path: &str, resource: &str) -> Option<(usize, usize, Mark)> {
         let scope = self.scope_index(path)?;
-        self.quotas.get(&(scope, resource.into())).map(|(origin, index)| (scope, *index, origin.mark))
+        self.quotas
+            .get(&(scope, composed(resource).as_str().into()))
+            .map(|(origin, index)| (scope, *index, origin.mark))
     }
 
     /// Adds a scope that no file names, with the place of the scope that needs it.

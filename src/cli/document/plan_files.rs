@@ -35,6 +35,7 @@ use crate::cli::Failure;
 use crate::cli::output::descriptor;
 use crate::client::Client;
 use crate::client::v1;
+use crate::codec::sha256::sha256;
 use crate::describe::escape;
 use crate::text_file;
 
@@ -57,6 +58,8 @@ pub(in crate::cli) struct PlanFiles {
 pub(in crate::cli) struct LoadedPlan {
     pub(in crate::cli) plan: v1::Plan,
     pub(in crate::cli) places: Places,
+    /// A digest of the input, if it has tables or manifests: their plan depends on what the ledger has.
+    pub(in crate::cli) source: Option<[u8; 32]>,
 }
 
 impl PlanFiles {
@@ -69,13 +72,13 @@ impl PlanFiles {
         if !loader.hard_limits.is_empty() {
             loader.add_hard_limits(ledger_view::resources(client).await?)?;
         }
-        let Loader { encoder, rows, .. } = loader;
+        let Loader { encoder, rows, digest, .. } = loader;
         if self.under.is_some() && rows.is_empty() {
             let problem = "--under is for a CSV or for manifests: a plan names whole paths, so leave it out";
             return Err(Failure::Usage(problem.to_owned()));
         }
         let (plan, places) = merge::merge(encoder).map_err(|(file, problem)| problem.in_file(&file))?;
-        let mut loaded = LoadedPlan { plan, places };
+        let mut loaded = LoadedPlan { plan, places, source: (!rows.is_empty()).then_some(digest) };
         if !rows.is_empty() {
             ledger_view::complete(client, &mut loaded, &rows).await?;
         }
@@ -112,6 +115,8 @@ struct Loader {
     scopes: FieldDescriptor,
     encoder: Encoder,
     rows: Rows,
+    /// Of `--under` and the files so far.
+    digest: [u8; 32],
     /// By file. They wait until the ledger's resources are known.
     hard_limits: Vec<(String, Vec<HardLimit>)>,
 }
@@ -127,11 +132,13 @@ impl Loader {
         let plan = descriptor::<v1::Plan>()?;
         let scopes = plan.get_field_by_name("scopes").expect("a plan has scopes");
         let (encoder, rows) = (Encoder::default(), Rows::default());
-        Ok(Self { under, plan, scopes, encoder, rows, hard_limits: Vec::new() })
+        let digest = sha256(&[under.as_deref().unwrap_or_default().as_bytes()]);
+        Ok(Self { under, plan, scopes, encoder, rows, digest, hard_limits: Vec::new() })
     }
 
     fn file(&mut self, file: &Path) -> Result<(), Failure> {
         let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
+        self.digest = sha256(&[&self.digest, &bytes]);
         let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
         let text = match is_table.then(|| text_file::windows_1252(&bytes)).flatten() {
             Some(text) => {

@@ -1,5 +1,6 @@
 //! A CSV of scope, resource and limit, as spreadsheets save it.
 
+use std::io::Read as _;
 use std::path::Path;
 
 use super::problem::Position;
@@ -44,11 +45,15 @@ const DURATIONS: [(&str, &str); 4] = [
 ];
 const SEPARATORS: [u8; 3] = *b",;\t";
 
+/// A file that begins with one of these keys is YAML, whatever its comments look like.
+const YAML_KEYS: [&str; 7] = ["scopes", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
+
 /// The header is looked for in so many lines.
 const TITLE_LINES: usize = 50;
 
 /// Longer than any row, and a bound on the memory of its cells.
 const LINE_BYTES: usize = 1 << 20;
+const TOO_LONG: &str = "the row is longer than the limit of 1 MiB; is a closing quote missing?";
 
 /// A quota that a row or a manifest sets. Its policy has only the settings that were given.
 pub(super) struct Row {
@@ -74,6 +79,10 @@ pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
     if first.to_ascii_lowercase().trim_matches('"').starts_with("sep=") {
         return true;
     }
+    let first_key = first.split(':').next().unwrap_or_default().trim_matches(['"', '\'', ' ']);
+    if first.contains(':') && YAML_KEYS.contains(&first_key) {
+        return false;
+    }
     let is_yaml =
         first.contains(": ") || first.contains(":\t") || first.contains("\":") || first.ends_with(':');
     !first.starts_with(['{', '[', '-', '%'])
@@ -81,24 +90,42 @@ pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
 }
 
 /// The rows that are not empty, with their lines and trimmed cells.
-fn records(text: &str, separator: u8) -> impl Iterator<Item = (Position, Vec<String>)> {
+fn records(text: &str, separator: u8) -> impl Iterator<Item = Result<(Position, Vec<String>), Problem>> {
     let mut builder = csv::ReaderBuilder::new();
-    let reader = builder.has_headers(false).flexible(true).delimiter(separator).from_reader(text.as_bytes());
+    let input = text.as_bytes().take(0);
+    let mut reader = builder.has_headers(false).flexible(true).delimiter(separator).from_reader(input);
     let cell = |cell: &str| {
         // After padding, the parser takes quotes for text.
         let trimmed = cell.trim();
         let padded = trimmed.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
         padded.filter(|_| cell.starts_with(' ')).unwrap_or(trimmed).trim().to_owned()
     };
-    reader.into_records().filter_map(move |record| {
-        let record = record.expect("text in memory is UTF-8, and rows may have any length");
+    let mut record = csv::ByteRecord::new();
+    let rows = std::iter::from_fn(move || {
+        // Quoted line breaks could make one row of the whole file, so the parser gets only a little more than a row.
+        reader.get_mut().set_limit(2 * LINE_BYTES as u64);
+        let is_read = reader
+            .read_byte_record(&mut record)
+            .expect("the text is in memory, and rows may have any length");
+        if !is_read {
+            // Blank lines alone can use up the limit too.
+            let is_cut =
+                std::mem::take(reader.get_mut().get_mut()).iter().any(|byte| !byte.is_ascii_whitespace());
+            return is_cut.then(|| Err(Position::new(reader.position().line(), 0).problem(TOO_LONG)));
+        }
         let start = record.position().expect("a record that was read has a position");
         // That position is before the blank lines that the parser skipped.
         let rest = &text.as_bytes()[usize::try_from(start.byte()).expect("the text is in memory")..];
         let blank = rest.iter().take_while(|byte| **byte == b'\n').count() as u64;
-        let cells: Vec<String> = record.iter().map(cell).collect();
-        cells.iter().any(|cell| !cell.is_empty()).then(|| (Position::new(start.line() + blank, 0), cells))
-    })
+        let at = Position::new(start.line() + blank, 0);
+        Some(match reader.position().byte() - start.byte() > LINE_BYTES as u64 + 1 {
+            true => Err(at.problem(TOO_LONG)),
+            false => {
+                Ok((at, record.iter().map(|bytes| cell(&String::from_utf8_lossy(bytes))).collect::<Vec<_>>()))
+            }
+        })
+    });
+    rows.filter(|row| !row.as_ref().is_ok_and(|(_, cells)| cells.iter().all(String::is_empty)))
 }
 
 fn heading(cell: &str) -> String {
@@ -119,7 +146,8 @@ fn is_header(cells: &[String]) -> bool {
 fn find_header(text: &str, separators: &[u8]) -> Option<(u8, Position, Vec<String>)> {
     let end = text.match_indices('\n').nth(TITLE_LINES).map_or(text.len(), |(end, _)| end);
     separators.iter().find_map(|&separator| {
-        let (at, cells) = records(&text[..end], separator).find(|(_, cells)| is_header(cells))?;
+        let (at, cells) =
+            records(&text[..end], separator).map_while(Result::ok).find(|(_, cells)| is_header(cells))?;
         Some((separator, at, cells))
     })
 }
@@ -129,10 +157,17 @@ struct Layout {
     /// The header, or the `sep=` line; the rows are below.
     skipped_lines: u32,
     columns: Vec<Option<&'static str>>,
+    /// The columns that are read, with their positions: a header may have thousands of others.
+    known: Vec<(usize, &'static str)>,
     has_header: bool,
 }
 
 impl Layout {
+    fn new(separator: u8, skipped_lines: u32, columns: Vec<Option<&'static str>>, has_header: bool) -> Self {
+        let known = columns.iter().enumerate().filter_map(|(index, name)| Some((index, (*name)?))).collect();
+        Self { separator, skipped_lines, columns, known, has_header }
+    }
+
     fn of(text: &str, notes: &mut Vec<Problem>) -> Result<Self, Problem> {
         let declared = match text.lines().next().unwrap_or_default().trim_matches(['"', ' ']).as_bytes() {
             [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator, ..] if separator.is_ascii() => {
@@ -143,20 +178,16 @@ impl Layout {
         let separators = if declared.is_some() { declared.as_slice() } else { &SEPARATORS };
         if let Some((separator, at, cells)) = find_header(text, separators) {
             let columns = header(at, &cells, notes)?;
-            return Ok(Self { separator, skipped_lines: at.line, columns, has_header: true });
+            return Ok(Self::new(separator, at.line, columns, true));
         }
         let skipped_lines = u32::from(declared.is_some());
         // Commas last: they may be decimal commas.
         let layout = separators.iter().rev().find_map(|&separator| {
-            let (_, cells) = records(text, separator).find(|(at, _)| at.line > skipped_lines)?;
+            let (_, cells) =
+                records(text, separator).map_while(Result::ok).find(|(at, _)| at.line > skipped_lines)?;
             let mut columns = vec![None; cells.iter().take_while(|cell| cell.is_empty()).count()];
             columns.extend(COLUMNS[..REQUIRED].iter().copied().map(Some));
-            (cells.len() >= columns.len()).then_some(Self {
-                separator,
-                skipped_lines,
-                columns,
-                has_header: false,
-            })
+            (cells.len() >= columns.len()).then(|| Self::new(separator, skipped_lines, columns, false))
         });
         layout.ok_or_else(|| {
             Position::new(1, 0)
@@ -170,8 +201,7 @@ impl Layout {
             return Ok(());
         }
         let is_group = |cell: &String| cell.len() == 3 && cell.bytes().all(|byte| byte.is_ascii_digit());
-        let after_limit =
-            self.columns.iter().position(|column| *column == Some("limit")).map_or(0, |at| at + 1);
+        let after_limit = self.known.iter().find(|(_, name)| *name == "limit").map_or(0, |(at, _)| at + 1);
         let may_be_split = self.separator == b',' && self.has_header && is_group(&cells[after_limit]);
         if may_be_split || cells[width..].iter().any(|cell| !cell.is_empty()) {
             return Err(at.problem(format!(
@@ -183,11 +213,23 @@ impl Layout {
         Ok(())
     }
 
+    /// An unquoted `1,000` is two cells. No number of its own is written `000` or `050`.
+    fn check_not_split(&self, at: Position, cell: &str, next: Option<&String>) -> Result<(), Problem> {
+        let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+        let is_group = |next: &&String| next.len() == 3 && next.starts_with('0') && is_digits(next);
+        match next.filter(is_group).filter(|_| self.separator == b',' && cell.len() <= 3 && is_digits(cell)) {
+            Some(next) => Err(at.problem(format!(
+                "{cell},{next} may be one number or two cells: write {cell}{next}, or move the next column elsewhere"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     fn row(&self, at: Position, cells: &[String], commas: &mut DecimalCommas) -> Result<Row, Problem> {
         self.check_width(at, cells)?;
         let mut row = Row { at, scope: String::new(), resource: String::new(), policy: Vec::new() };
-        for (index, name) in self.columns.iter().enumerate() {
-            let (Some(name), cell) = (*name, cells.get(index).map_or("", String::as_str)) else { continue };
+        for &(index, name) in &self.known {
+            let cell = cells.get(index).map_or("", String::as_str);
             let is_none = cell.eq_ignore_ascii_case("none");
             let duration = DURATIONS.iter().find(|(duration, _)| *duration == name);
             match (name, duration) {
@@ -204,6 +246,8 @@ impl Layout {
                 }
                 (_, Some((_, in_ms))) if is_none => row.policy.push((in_ms, Node::from_text(at, "0"))),
                 _ if AMOUNTS.contains(&name) => {
+                    self.check_not_split(at, cell, cells.get(index + 1))
+                        .map_err(|problem| problem.under(name))?;
                     let amount = commas.amount(at, cell).map_err(|problem| problem.under(name))?;
                     row.policy.push((name, Node::from_text(at, &amount)));
                 }
@@ -303,14 +347,15 @@ pub(super) fn read(
         return Err(problem);
     }
     if let Some(index) = text.lines().position(|line| line.len() > LINE_BYTES) {
-        return Err(Position::new(index + 1, 0).problem("the row is longer than the limit of 1 MiB"));
+        return Err(Position::new(index + 1, 0).problem(TOO_LONG));
     }
     let layout = Layout::of(text, notes)?;
     let separator = layout.separator;
     let mut commas =
         DecimalCommas { are_possible: separator != b',', are_likely: separator == b';', doubtful: None };
     let (mut rows, mut header) = (0, None);
-    for (at, cells) in records(text, separator) {
+    for record in records(text, separator) {
+        let (at, cells) = record?;
         // The parser lets an open quote swallow the rest of the file.
         if cells.last().is_some_and(|cell| cell.contains('\n') && text.trim_end().ends_with(cell.as_str())) {
             return Err(at.problem("the closing quote of a cell is missing"));

@@ -151,7 +151,7 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
             "is for calls on their own, not for batches and streams",
         ));
     }
-    let keys = Keys::take(&mut message);
+    let keys = Keys::take(&mut message)?;
     keys.wrap(decode_without_keys(message)?)
 }
 
@@ -192,6 +192,9 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
             none if none.is_empty() => Err(Malformed::new("settings", "names no setting; give at least one")),
             settings => Ok(Command::UpdateClusterSettings(settings)),
         },
+        Message::ClaimKey(message) => {
+            idempotency::key("digest", &message.digest).map(|_| Command::ClaimKey(message.digest.into()))
+        }
         Message::UpgradeCluster(message) => upgrade(message).map(Command::UpgradeCluster),
     }
 }
@@ -263,6 +266,9 @@ pub fn encode(command: &Command) -> Message {
                 settings: Some(settings::encode(asked)),
                 ..Default::default()
             })
+        }
+        Command::ClaimKey(digest) => {
+            Message::ClaimKey(v1::ClaimKeyRequest { digest: digest.to_string(), ..Default::default() })
         }
         Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
         Command::ByHoldKey(by_key) => idempotency::encode_by_hold_key(by_key),

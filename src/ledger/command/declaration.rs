@@ -343,6 +343,14 @@ commands! {
         grows: Grows::Never,
         decide: decide::settings::update,
     }
+    /// Changes nothing: under a key, it binds the key to a digest.
+    ClaimKey(digest: Box<str>) {
+        since: 13,
+        subject: Subject::Ledger,
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::claim_key,
+    }
     /// A command on the hold that was reserved under a key.
     ByHoldKey(by_key: Box<ByHoldKey>) {
         since: by_key.command().since().max(13),

@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use super::State;
 use super::transfer::Side;
 use super::transfer::most;
+use crate::ledger::name::Path;
 use crate::ledger::quota::Limit;
 use crate::ledger::quota::Policy;
 use crate::ledger::resource::ResourceId;
@@ -67,6 +68,12 @@ impl State {
             let loans = self.loans(scope.id, resource).filter(|loan| (loan.from == scope.id) == (lent > 0));
             *loans.last().expect("a balance comes from a loan")
         })
+    }
+
+    /// Whether a scope has lent something that a plan may have to call back.
+    pub(in crate::ledger) fn lends_under_plans(&self, path: &Path) -> bool {
+        let lends = |scope: &Scope| self.loans_at(scope.id).any(|loan| loan.from == scope.id);
+        self.version() >= SINCE && self.scope_at(path).is_some_and(lends)
     }
 
     /// What a quota has lent less what it has borrowed, in units.

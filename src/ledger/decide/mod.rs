@@ -146,6 +146,11 @@ pub(super) fn unchanged(command: &'static str, version: u64) -> Decision {
     Decision::plain(Body::Unchanged { command: Arc::from(command), version })
 }
 
+/// The key is remembered as that of any command.
+pub(super) fn claim_key(_: Context<'_>, _digest: &str) -> Decided {
+    Ok(unchanged("ClaimKey", 0))
+}
+
 /// The scope and resource a policy command names.
 fn find<'a>(state: &'a State, scope: &Path, resource: &Name) -> Result<(&'a Scope, ResourceId), Rejection> {
     let scope = state.scope_at(scope).ok_or_else(|| Rejection::UnknownScopes(vec![scope.clone()]))?;

@@ -54,6 +54,8 @@ pub(super) struct BySize {
     entries: BTreeSet<(ResourceId, ScopeId, Rank)>,
     /// Parent, the best rank in the subtree of a child, and that child.
     winners: BTreeSet<(ResourceId, ScopeId, Rank, ScopeId)>,
+    /// How many holds take one resource at several scopes. Their entries depend on the shape of the tree.
+    spanning: usize,
 }
 
 /// A position in the entries of a scope, or with a child in its winners.
@@ -106,15 +108,36 @@ impl BySize {
         self.open(resource, scope).map(|Reverse((rank, ..))| rank).min()
     }
 
-    /// Adds or removes one entry, and replays the tournament as far up as its winner changes.
     fn set_entry(&mut self, scopes: &Scopes, entry: (ResourceId, ScopeId, Rank), is_live: bool) {
         let (resource, scope, rank) = entry;
-        let mut before = self.best(resource, scope);
+        let before = self.best(resource, scope);
         let is_changed = if is_live { self.entries.insert(entry) } else { self.entries.remove(&entry) };
         assert!(is_changed, "the index by size follows every change of a hold");
-        if before.is_some_and(|best| best < rank) {
-            return;
+        if before.is_none_or(|best| best >= rank) {
+            self.replay(scopes, resource, scope, before);
         }
+    }
+
+    /// Follows a scope from one parent to another. False if that takes a rebuild.
+    pub(super) fn rehang(&mut self, scopes: &Scopes, scope: ScopeId, from: ScopeId, to: ScopeId) -> bool {
+        let accounts = scopes[scope.0 as usize].as_ref().expect("a moved scope is there").accounts();
+        for resource in accounts.iter().map(|account| account.resource) {
+            let Some(best) = self.best(resource, scope) else { continue };
+            if self.spanning > 0 {
+                return false;
+            }
+            let before = self.best(resource, from);
+            self.winners.remove(&(resource, from, best, scope));
+            self.replay(scopes, resource, from, before);
+            let before = self.best(resource, to);
+            self.winners.insert((resource, to, best, scope));
+            self.replay(scopes, resource, to, before);
+        }
+        true
+    }
+
+    /// Replays the tournament above a scope whose best rank was `before`, as far up as the winner changes.
+    fn replay(&mut self, scopes: &Scopes, resource: ResourceId, scope: ScopeId, mut before: Option<Rank>) {
         for (child, parent) in path_up(scopes, scope).zip(path_up(scopes, scope).skip(1)) {
             let after = self.best(resource, child);
             if after == before {
@@ -138,8 +161,10 @@ impl Index for BySize {
         for line in hold.lines.iter().filter(is_alone) {
             set(line.resource, line.scope, line.live());
         }
-        for ((resource, scope), amount) in sums(scopes, hold.lines.iter().filter(|line| !is_alone(line))) {
-            set(resource, scope, amount);
+        let sums = sums(scopes, hold.lines.iter().filter(|line| !is_alone(line)));
+        sums.iter().for_each(|((resource, scope), amount)| set(*resource, *scope, *amount));
+        if !sums.is_empty() {
+            self.spanning = if is_live { self.spanning + 1 } else { self.spanning - 1 };
         }
     }
 }

@@ -86,9 +86,11 @@ impl HoldIndex {
         }
     }
 
-    /// The index by size follows the shape of the tree, so it is rebuilt when a scope gets another parent.
-    pub(super) fn scope_moved(&mut self) {
-        self.by_size = Partial::default();
+    /// To be called when a scope has got another parent.
+    pub(super) fn scope_moved(&mut self, scopes: &Scopes, scope: ScopeId, from: ScopeId, to: ScopeId) {
+        if !self.by_size.index.rehang(scopes, scope, from, to) {
+            self.by_size = Partial::default();
+        }
     }
 }
 
@@ -103,10 +105,7 @@ impl State {
     pub fn index_holds(&mut self, most: usize) {
         let (holds, HoldIndex { by_tag, by_size }) = (&self.holds, &mut self.hold_index);
         let next = |end| holds.iter_from(end).map(|(_, hold)| &**hold).take(most);
-        // The one by size may have to catch up after a move.
-        if by_tag.holds <= by_size.holds {
-            by_tag.extend(&self.scopes, next(by_tag.end));
-        }
+        by_tag.extend(&self.scopes, next(by_tag.end));
         by_size.extend(&self.scopes, next(by_size.end));
     }
 

@@ -144,8 +144,10 @@ impl State {
     pub(super) fn check_room_for_key(&self, command: &Command, now: LogTime) -> Result<(), Rejection> {
         let Command::Keyed(keyed) = command else { return Ok(()) };
         let capacity = self.settings().get(Setting::KeyCapacity);
+        // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
+        let lacks_hold = || matches!(&keyed.command, Command::ByHoldKey(by_key) if self.hold_with_key(by_key.key(), now).is_err());
         match self.keys.full_until(capacity, now) {
-            Some(until) if !self.gives_back(&keyed.command) => {
+            Some(until) if !self.gives_back(&keyed.command) || lacks_hold() => {
                 let violation = format!(
                     "the table of idempotency keys is full (capacity {capacity}), so nothing was done or recorded; \
                      retry in {}, when its oldest key expires, or make room: quorate cluster settings --key-capacity N",

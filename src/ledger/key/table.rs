@@ -238,10 +238,19 @@ impl KeyTable {
         Some(slot)
     }
 
-    /// When the next key expires, if there is no room now. A row that has expired makes room for a new one.
+    /// When the next key expires, if there is no room now. Rows that have expired take none.
     pub(super) fn full_until(&self, capacity: u64, now: LogTime) -> Option<LogTime> {
-        let (first, _) = self.seconds.first_key_value()?;
-        (self.weight >= capacity && !is_expired(*first, now)).then(|| first * 1_000)
+        let mut weight = self.weight;
+        for (number, second) in &self.seconds {
+            if weight < capacity {
+                break;
+            }
+            if !is_expired(*number, now) {
+                return Some(number * 1_000);
+            }
+            weight -= second.weight;
+        }
+        None
     }
 
     pub(super) fn usage(&self, now: LogTime) -> KeyUsage {
@@ -279,6 +288,15 @@ mod tests {
             table.insert(5_000, alike(number));
         }
         assert_eq!([2, 3].map(|number| table.find(alike(number).hash, 0)), [Some(alike(2)), None]);
+    }
+
+    #[test]
+    fn one_expired_key_makes_no_room_in_a_table_far_over_its_capacity() {
+        let mut table = KeyTable::default();
+        for number in 1..=4 {
+            table.insert(number * 1_000, outcome(number));
+        }
+        assert_eq!([1_000, 3_000].map(|now| table.full_until(2, now)), [Some(2_000), None]);
     }
 
     #[test]

@@ -11,6 +11,7 @@
 mod order;
 mod pack;
 
+use self::order::Removal;
 use super::LogTime;
 use super::apply::apply;
 use super::bulk;
@@ -70,18 +71,34 @@ pub(crate) fn parts(
     state.undo = Some(Vec::new());
     let events = run(&mut state, time, &whole, MAX_CHANGES)?;
     let plan = plan_of(&mut whole.command);
-    let steps = order::steps(&state, &before, plan, &events);
+    let commands = |removal| {
+        let is_late =
+            |deletion: &Command| removal == Removal::Last && matches!(deletion, Command::DeleteQuota(_));
+        let (late, early) = deletions.iter().cloned().partition(is_late);
+        let steps = pack::steps(order::steps(&state, &before, plan, &events, removal), part_bytes);
+        [pack::deletions(early, part_bytes), steps, pack::deletions(late, part_bytes)]
+            .into_iter()
+            .flatten()
+            .collect()
+    };
+    let removes_limits = events
+        .iter()
+        .any(|event| matches!(event.body, Body::QuotaDeleted { .. }) || order::drops_limit(event));
+    let (cautious, always_legal) =
+        (removes_limits.then(|| commands(Removal::Last)), commands(Removal::First));
     drop(events);
     state.roll_back();
 
-    let mut parts = Vec::new();
-    for command in pack::deletions(deletions, part_bytes).into_iter().chain(pack::steps(steps, part_bytes)) {
-        let request = Request { command, ..blank() };
-        let changes = run(&mut state, time, &request, super::command::MAX_BATCH)?.len();
-        if changes > 0 {
-            parts.push(Part { command: request.command, changes });
-        }
-    }
+    let tried = cautious.and_then(|commands| {
+        state.undo = Some(Vec::new());
+        let parts = dry_run(&mut state, time, commands).inspect_err(|_| state.roll_back());
+        state.undo = None;
+        parts.ok()
+    });
+    let parts = match tried {
+        Some(parts) => parts,
+        None => dry_run(&mut state, time, always_legal)?,
+    };
     // Success is reported after the last part, so nothing may be left by then.
     plan.templates.iter_mut().for_each(|template| template.if_version = None);
     match run(&mut state, time, &whole, MAX_CHANGES)?.len() {
@@ -93,6 +110,19 @@ pub(crate) fn parts(
             )],
         }),
     }
+}
+
+/// Decides the commands in turn, and keeps those that change something.
+fn dry_run(state: &mut State, time: LogTime, commands: Vec<Command>) -> Result<Vec<Part>, Rejection> {
+    let mut parts = Vec::new();
+    for command in commands {
+        let request = Request { command, ..blank() };
+        let changes = run(state, time, &request, super::command::MAX_BATCH)?.len();
+        if changes > 0 {
+            parts.push(Part { command: request.command, changes });
+        }
+    }
+    Ok(parts)
 }
 
 /// The request of a whole plan. A template that an interrupted rollout has put already meets its `if_version`.

@@ -4,6 +4,9 @@
 //! that go are removed first and new ones are added last. In between, lowering from the leaves up reaches the minimum of
 //! both states, which is legal under every child policy, and raising from the roots down reaches the new one. A tree whose
 //! child policy changes has the laxer of the two meanwhile.
+//!
+//! That order is always legal, but leaves scopes without the old limits or the new ones for a while. So the caller first
+//! tries [`Removal::Last`], which is legal unless a limit that goes is in the way of another.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -38,7 +41,15 @@ enum Phase {
     Raise,
     /// New scopes together with their limits, and all that has no bearing on nesting.
     Rest,
+    DropLimitLast,
     TightenTree,
+}
+
+/// When the limits that go are removed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Removal {
+    First,
+    Last,
 }
 
 /// The changes of a plan, in the order of the fields.
@@ -88,7 +99,13 @@ struct Changes {
 }
 
 /// The steps of a plan that led to `events` and to the state `after`.
-pub(super) fn steps(after: &State, before: &Before, plan: &Plan, events: &[Event]) -> Steps {
+pub(super) fn steps(
+    after: &State,
+    before: &Before,
+    plan: &Plan,
+    events: &[Event],
+    removal: Removal,
+) -> Steps {
     let mut scopes: BTreeMap<ScopeId, Changes> = BTreeMap::new();
     let mut templates: BTreeSet<&Name> = BTreeSet::new();
     for event in events {
@@ -110,6 +127,11 @@ pub(super) fn steps(after: &State, before: &Before, plan: &Plan, events: &[Event
         let Some(changes) = changes else { continue };
         let depth = planned.path.segments().count();
         for (phase, step) in steps_of(after, before, planned, changes) {
+            let phase = if (phase, removal) == (Phase::DropLimit, Removal::Last) {
+                Phase::DropLimitLast
+            } else {
+                phase
+            };
             ordered.push(((phase, if phase == Phase::Lower { MAX_DEPTH - depth } else { depth }), step));
         }
     }
@@ -119,6 +141,11 @@ pub(super) fn steps(after: &State, before: &Before, plan: &Plan, events: &[Event
         templates: plan.templates.iter().filter(|put| templates.contains(&put.name)).cloned().collect(),
         scopes: ordered.into_iter().map(|(_, step)| step).collect(),
     }
+}
+
+/// Whether a limit becomes `inherit`.
+pub(super) fn drops_limit(event: &Event) -> bool {
+    matches!(&event.body, Body::QuotaSet { policy, previous, .. } if phase(previous.as_ref(), policy) == Phase::DropLimit)
 }
 
 fn phase(previous: Option<&Policy>, policy: &Policy) -> Phase {

@@ -2,15 +2,18 @@
 //! fingerprint and the rules never see a spelling.
 //!
 //! `1e3` needs no state. `3Gi` needs the resource's unit, and a linearizable read to learn it: this node may not have
-//! applied the registration yet. A resource never changes its unit, so a retry is converted in the same way.
+//! applied the registration yet. A resource keeps its unit until it is deleted, so a retry is converted in the same way.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use crate::codec::command;
 use crate::codec::command::Message;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::State;
+use crate::node;
+use crate::node::ErrorKind;
 use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
@@ -135,6 +138,20 @@ impl Units {
 }
 
 impl Service {
+    /// A state with every registration so far. Nothing is proposed before this, so a failure leaves nothing unknown.
+    pub(in crate::service) async fn view_for_units(
+        &self,
+        caller: &Caller,
+    ) -> Result<impl Deref<Target = State>, node::Error> {
+        self.node.linearize(caller.deadline).await.map_err(|error| match error.kind {
+            ErrorKind::Unavailable => {
+                node::Error::new(ErrorKind::Untried, format!("it was not tried: {error}"))
+            }
+            _ => error,
+        })?;
+        Ok(self.node.state())
+    }
+
     /// Converts the amounts of a command on its own.
     pub(in crate::service) async fn convert(
         &self,
@@ -145,7 +162,7 @@ impl Service {
             return Ok(());
         }
         // Boxed: it would make the future of every command large.
-        let state = Box::pin(self.view(caller, None)).await?;
+        let state = Box::pin(self.view_for_units(caller)).await?;
         Units::atomic().convert(&state, message)
     }
 
@@ -162,7 +179,7 @@ impl Service {
         if !has_suffixes {
             return Ok(());
         }
-        let state = self.view(caller, None).await?;
+        let state = self.view_for_units(caller).await?;
         let mut units = Units::atomic();
         messages(commands).try_for_each(|(index, message)| {
             units.convert(&state, message).map_err(|failure| of_part(index, message, failure))

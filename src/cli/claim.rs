@@ -1,0 +1,59 @@
+//! `--key` for a verb that sends several commands, or one that depends on the ledger.
+//!
+//! No single command can carry the key, so it is claimed first, bound to a digest of the verb's input. Other input under
+//! the key is then refused before anything is sent.
+
+use std::fmt::Write as _;
+
+use super::Failure;
+use crate::client::Client;
+use crate::client::ClientError;
+use crate::client::new_request_id;
+use crate::client::v1;
+use crate::codec::sha256::sha256;
+
+pub(super) struct Claim {
+    key: String,
+    digest: String,
+}
+
+impl Claim {
+    /// `input` is all that tells one use of the verb from another.
+    pub(super) fn new(key: &str, input: &[&[u8]]) -> Self {
+        Self { key: key.to_owned(), digest: hex_digest(input) }
+    }
+
+    /// A second claim, to be made when the work is done.
+    pub(super) fn completion(&self) -> Self {
+        let key = format!("done#{}", hex_digest(&[self.digest.as_bytes(), self.key.as_bytes()]));
+        Self { key, digest: self.digest.clone() }
+    }
+
+    fn message(&self) -> v1::ClaimKeyRequest {
+        v1::ClaimKeyRequest { key: self.key.clone(), digest: self.digest.clone(), ..Default::default() }
+    }
+
+    /// Succeeds on a repeat too.
+    pub(super) async fn make(&self, client: &Client) -> Result<(), Failure> {
+        Box::pin(client.with_new_id(|id| client.claim_key(id, self.message()))).await?;
+        Ok(())
+    }
+
+    /// The revision at which it was made, if it was.
+    pub(super) async fn find(&self, client: &Client) -> Result<Option<u64>, Failure> {
+        let question = v1::ClaimKeyRequest { validate_only: true, ..self.message() };
+        match Box::pin(client.claim_key(new_request_id(), question)).await {
+            Ok(response) => Ok(response.replayed.then_some(response.revision)),
+            // What stands in the way is reported when the key is used.
+            Err(ClientError::Rejected { .. }) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+fn hex_digest(input: &[&[u8]]) -> String {
+    sha256(input).iter().fold(String::new(), |mut text, byte| {
+        write!(text, "{byte:02x}").expect("a string takes it");
+        text
+    })
+}
