@@ -17,6 +17,7 @@ use super::times::Bound;
 use crate::client::v1;
 use crate::client::v1::watch_request::Start;
 use crate::client::v1::watch_response::Item;
+use crate::codec::event::filter::KINDS;
 
 /// The most that the server gives at once.
 const LARGEST_PAGE: u64 = 1_000;
@@ -76,7 +77,7 @@ struct FilterArgs {
     resource: Option<String>,
     /// Only events of this kind, such as reserved or quota_set, or rejections for this reason, such as denied; may be
     /// repeated
-    #[arg(long, value_name = "KIND")]
+    #[arg(long, value_name = "KIND", long_help = kind_help())]
     kind: Vec<String>,
     /// Only what this actor asked for (--actor says who you are)
     #[arg(long, value_name = "ACTOR", value_parser = arguments::wanted)]
@@ -93,6 +94,14 @@ struct FilterArgs {
     /// Only what is about this hold
     #[arg(long, value_name = "HOLD", value_parser = clap::value_parser!(u64).range(1..))]
     hold: Option<u64>,
+}
+
+fn kind_help() -> String {
+    format!(
+        "Only events of this kind; may be repeated. The kinds are {}. The last word alone stands for all that end with \
+         it. The reason of a rejection, as events print it, is a kind too: denied, locked, not-found",
+        KINDS.join(", ")
+    )
 }
 
 impl FilterArgs {

@@ -441,14 +441,14 @@ impl HistoryCommand {
         for event in &listing.items {
             context.output.show(event, line)?;
         }
-        if listing.items.is_empty() {
-            context.output.note(match &message.of {
-                Some(Of::Job(_)) => {
-                    "no retained event names this job; see the live ones with: quorate hold list"
-                }
-                Some(Of::HoldId(_)) => "there is no such hold, or its events have been compacted",
-                _ => "this quota has no retained events",
-            });
+        match message.of.as_ref().filter(|_| listing.items.is_empty()) {
+            Some(Of::Job(_)) => {
+                context.output.note("no retained event names this job; see: quorate hold list")
+            }
+            Some(Of::HoldId(_)) => {
+                context.output.note("there is no such hold, or its events have been compacted")
+            }
+            Some(Of::Quota(_)) | None => {}
         }
         context.output.note_cut(extent.cut(&listing));
         Ok(())

@@ -57,7 +57,7 @@ mod tests {
             (
                 "policy.default_ttl_ms",
                 "is 7200000, over max_ttl_ms of 3600000",
-                "is 2h, over max_ttl_ms of 1h",
+                "is 2 h, over max_ttl_ms of 1 h",
             ),
             (
                 "request_id",

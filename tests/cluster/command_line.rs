@@ -95,8 +95,10 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
     shell.failure("scope create acme", 4, &["scope acme is there already"]).await;
     shell.failure("scope get nowhere", 1, &["nowhere"]).await;
     shell.failure("reserve acme/ml:gravity=1", 1, &["gravity"]).await;
-    shell.failure("reserve acme/ml:memory_gb=0.0000000001", 2, &["lines[0].amount", "9"]).await;
-    shell.failure("reserve acme/ml:memory_gb=0", 2, &["lines[0].amount", "zero"]).await;
+    shell
+        .failure("reserve acme/ml:memory_gb=0.0000000001", 2, &["the amount in acme/ml:memory_gb=", "9"])
+        .await;
+    shell.failure("reserve acme/ml:memory_gb=0", 2, &["the amount in acme/ml:memory_gb=0", "zero"]).await;
     shell.failure("reserve acme/ml", 2, &["SCOPE:RESOURCE=AMOUNT"]).await;
     shell.failure("reserve acme/ml:memory_gb=1@0", 4, &["sequence", "acme/ml"]).await;
 
@@ -146,7 +148,7 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
     assert_eq!(shell.answer("events list --by bob").await, "");
     let of_the_hold = shell.answer(&format!("events list --hold {id} --output json")).await;
     assert!(of_the_hold.lines().count() >= 3, "reserved, committed, released: {of_the_hold}");
-    shell.failure("events list --kind reserve", 2, &["filter.kinds[0]", "reserved"]).await;
+    shell.failure("events list --kind reserve", 2, &["--kind reserve", "reserved"]).await;
     shell.failure("events tail --from 1000000", 1, &["revision 1000000", "the newest there is"]).await;
 }
 

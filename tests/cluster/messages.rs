@@ -82,7 +82,7 @@ async fn mistakes_are_named_as_they_were_typed_and_denials_can_be_found() {
     let past = "quota override acme/ai vcpus 9 --until 2020-01-01T00:00:00Z";
     says(node, past, 2, "malformed: --until: is 2020-01-01T00:00:00.000Z, and it is 20").await;
     let ttl = "quota set acme vcpus 4 --default-ttl 2h --max-ttl 1h";
-    says(node, ttl, 2, "--default-ttl: is 2h, over --max-ttl of 1h").await;
+    says(node, ttl, 2, "--default-ttl: is 2 h, over --max-ttl of 1 h").await;
     for verb in ["events list --scope", "usage denials", "events tail --until-caught-up --scope"] {
         says(node, &format!("{verb} acme/mll"), 0, "there is no scope acme/mll; did you mean acme/ml?").await;
     }

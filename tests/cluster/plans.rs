@@ -55,7 +55,7 @@ async fn compare_apply_export_and_prune(count: usize) {
 
     // Only what differs is sent: the root, and the tenants that go.
     let fewer = write(&shell, "fewer.yaml", &tenants(count - 3, 2));
-    let reused = run(format!("apply -f {fewer} --key import")).await;
+    let reused = run(format!("apply --prune -f {fewer} --key import")).await;
     assert!(reused.code == Some(4) && reused.stderr.contains("key reused"), "{reused:?}");
     let pruned = run(format!("apply --prune -f {fewer}")).await;
     assert!(pruned.stdout.starts_with("applied: 7 changes"), "{pruned:?}");

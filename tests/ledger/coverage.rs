@@ -107,6 +107,7 @@ impl Seen {
         self.note(command);
         match command {
             Command::Reserve(reserve) => self.note(&reserve.mode),
+            Command::Keyed(keyed) => self.command(keyed.command()),
             Command::Batch(batch) => batch.commands().iter().for_each(|command| self.command(command)),
             _ => {}
         }

@@ -507,6 +507,8 @@ impl Pair {
 fn resizes(command: &Command) -> bool {
     match command {
         Command::Batch(batch) => batch.commands().iter().any(resizes),
+        Command::Keyed(keyed) => resizes(keyed.command()),
+        Command::ByHoldKey(by_key) => resizes(by_key.command()),
         command => matches!(command, Command::Resize(_)),
     }
 }

@@ -185,12 +185,7 @@ async fn a_watch_that_cannot_begin_there_says_why() {
         assert_eq!((refused.code(), field(&refused).as_str()), (Code::InvalidArgument, name));
     }
     let refused = bench.refused_watch(v1::WatchRequest { filter: of_kind("reserve"), ..now() }).await;
-    assert!(
-        refused.message().ends_with(
-            "time_refused rejected unchanged events_compacted cluster_upgraded resource_deleted epoch_started resource_updated"
-        ),
-        "{refused:?}"
-    );
+    assert!(refused.message().contains("did you mean reserved?"), "{refused:?}");
 }
 
 /// All parts of the state with which a watch begins, and the revision of which it is.

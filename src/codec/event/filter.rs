@@ -49,13 +49,7 @@ impl Filter {
         let known = |(position, given): (usize, &String)| {
             Some(Kind::parse(given)).filter(|kinds| !kinds.is_empty()).ok_or_else(|| {
                 let field = format!("filter.kinds[{position}]");
-                Malformed::new(
-                    field,
-                    format!(
-                        "is no kind of event and no reason of a rejection, such as denied; the kinds are: {}",
-                        KINDS.join(" ")
-                    ),
-                )
+                Malformed::new(field, Kind::why_unknown(given))
             })
         };
         let kinds = kinds.iter().enumerate().map(known).collect::<Result<Vec<_>, _>>()?.concat();
@@ -224,7 +218,7 @@ mod tests {
         let kinds = vec!["reserved".to_owned(), "reserve".to_owned()];
         let unknown = refused(v1::EventFilter { kinds, ..none() });
         assert_eq!(unknown.field, "filter.kinds[1]");
-        assert!(KINDS.iter().all(|kind| unknown.problem.contains(kind)), "{}", unknown.problem);
+        assert!(unknown.problem.contains("did you mean reserved?"), "{}", unknown.problem);
         assert_eq!(refused(v1::EventFilter { from_ms: 7, to_ms: 7, ..none() }).field, "filter.to_ms");
     }
 

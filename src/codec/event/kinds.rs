@@ -45,6 +45,17 @@ impl Kind {
         bodies.map(Self::Body).chain(reasons.map(Self::Rejected)).collect()
     }
 
+    /// The problem with a word that stands for nothing. All kinds would not fit into a message.
+    pub(super) fn why_unknown(word: &str) -> String {
+        let word: String = word.chars().take(64).map(|c| c.to_ascii_lowercase()).collect();
+        let names = KINDS.into_iter().chain(Reason::FIELD_NAMES);
+        let hint = match names.map(|name| (strsim::osa_distance(&word, name), name)).min() {
+            Some((..=3, name)) => format!("did you mean {name}?"),
+            _ => "these are like reserved, quota_set or denied;".to_owned(),
+        };
+        format!("is no kind of event and no reason of a rejection; {hint} see: quorate events list --help")
+    }
+
     pub(super) fn matches(self, body: &Body) -> bool {
         match (self, body) {
             (Self::Body(kind), body) => body.field_name() == kind,

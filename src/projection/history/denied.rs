@@ -13,8 +13,8 @@ use crate::projection::views::Views;
 use crate::proto::v1;
 use crate::store::StateStore;
 
-/// After every stretch.
-const MOVES: [u8; 5] = [0xff; 5];
+/// After every stretch, and before the backlog.
+const MOVES: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 6];
 
 pub(super) fn prefix(scope: &str, resource: &str) -> Vec<u8> {
     [&[5], scope.as_bytes(), &[0], resource.as_bytes(), &[0]].concat()

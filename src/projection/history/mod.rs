@@ -11,7 +11,7 @@
 //! | stretch, 4 bytes; 3; job; 0; first revision, 8 bytes | `Revisions` |
 //! | stretch, 4 bytes; 4; holds, the first 7 bytes; first revision, 8 bytes | `Revisions` that closed them (`ends`); earlier programs put those under 2 |
 //! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` that the quota denied (`denied`) |
-//! | 0xff, 5 times; revision, 8 bytes | `ScopeMoved`, its paths only |
+//! | 0xff, 4 times; 6; revision, 8 bytes | `ScopeMoved`, its paths only |
 
 pub(crate) mod denied;
 mod ends;

@@ -28,7 +28,8 @@ async fn nothing_of_the_lost_future_is_taken_for_something_of_the_new_epoch() {
     let holds = [reserve(&new, 4).await, reserve(&new, 5).await];
     for hold in lost {
         new.failure(&format!("release {hold}"), 1, &["no hold"]).await;
-        assert!(!new.answer(&format!("history hold {hold}")).await.contains("reserved"));
+        let history = new.run(&format!("history hold {hold}")).await;
+        assert!(history.code == Some(0) && !history.stdout.contains("reserved"), "{history:?}");
     }
     assert_eq!(held(&new).await, "10");
     for hold in [kept, holds[0]] {
