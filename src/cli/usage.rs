@@ -443,10 +443,10 @@ impl HistoryCommand {
         }
         match message.of.as_ref().filter(|_| listing.items.is_empty()) {
             Some(Of::Job(_)) => {
-                context.output.note("no retained event names this job; see: quorate hold list")
+                context.output.note("no retained event names this job; see: quorate hold list");
             }
             Some(Of::HoldId(_)) => {
-                context.output.note("there is no such hold, or its events have been compacted")
+                context.output.note("there is no such hold, or its events have been compacted");
             }
             Some(Of::Quota(_)) | None => {}
         }

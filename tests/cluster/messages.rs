@@ -3,6 +3,7 @@
 use crate::harness::Cluster;
 use crate::harness::Directory;
 use crate::harness::Finished;
+use crate::harness::Node;
 use crate::harness::Settings;
 use crate::harness::eventually;
 use crate::harness::run;
@@ -52,7 +53,7 @@ async fn a_cluster_that_cannot_decide_says_why_and_what_to_do() {
     assert!(at(&peer, "scope list --output json").await.stdout.contains("peer port"));
 
     let leader = cluster.leader().await;
-    let all: Vec<_> = cluster.nodes.iter().map(|node| node.client_address()).collect();
+    let all: Vec<_> = cluster.nodes.iter().map(Node::client_address).collect();
     (0..3).filter(|at| *at != leader).for_each(|at| cluster.nodes[at].kill());
     says(&all[leader], "cluster status", 0, "2 of 3 members do not answer").await;
     for verb in ["scope create acme", "scope list"] {
