@@ -14,7 +14,7 @@ set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
-readonly WAIT_SECONDS=120
+readonly WAIT_SECONDS=120 EMPTY_NODE_KB=45000
 
 usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "${BASH_SOURCE[0]}"; }
 
@@ -79,6 +79,11 @@ start_node() { # TEXT-BEFORE-THE-ADDRESS ARGUMENT…
         sleep 0.1
     done
     address=${BASH_REMATCH[1]}
+    if [[ -r /proc/$node/status ]]; then
+        local resident
+        resident=$(awk '$1 == "VmRSS:" { print $2 }' "/proc/$node/status")
+        ((resident < EMPTY_NODE_KB)) || die "an empty node has $resident kB resident"
+    fi
 }
 
 stop_node() {

@@ -222,6 +222,11 @@ impl Process {
         self.memory_kb("VmRSS:").expect("a live process")
     }
 
+    /// The part of it that is no mapped file, such as the program.
+    pub fn anonymous_kb(&self) -> u64 {
+        self.memory_kb("RssAnon:").expect("a live process")
+    }
+
     /// The most that ever was resident, however short a time.
     pub fn peak_kb(&self) -> u64 {
         self.peak_kb_if_alive().expect("a live process")

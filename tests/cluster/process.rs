@@ -7,8 +7,9 @@ use crate::history::History;
 use crate::load;
 use crate::load::Load;
 
-/// An empty node must be cheap to keep.
-const EMPTY_NODE_KB: u64 = 45_000;
+/// An empty node must be cheap to keep. This bounds what it allocates: the rest is the code of a test build, which is far
+/// larger than the release. scripts/test-install.sh bounds all the memory of that.
+const EMPTY_NODE_KB: u64 = 12_000;
 
 async fn stops_cleanly_on(signal: &str) {
     let mut cluster = Cluster::of_three().await;
@@ -74,7 +75,7 @@ async fn an_empty_node_needs_little_memory() {
     let cluster = Cluster::of_three().await;
     cluster.converge().await;
     for node in &cluster.nodes {
-        let resident = node.process().resident_kb();
-        assert!(resident < EMPTY_NODE_KB, "node {} has {resident} kB resident", node.id);
+        let allocated = node.process().anonymous_kb();
+        assert!(allocated < EMPTY_NODE_KB, "node {} has {allocated} kB of anonymous memory", node.id);
     }
 }
