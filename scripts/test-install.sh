@@ -178,7 +178,8 @@ cargo_install() { # PREFIX SOURCE…
 }
 
 step_path() { cargo_install "$work/path" --path "$QUORATE_ROOT"; }
-step_git() { cargo_install "$work/git" --git "file://$QUORATE_ROOT"; }
+# Without --rev, cargo takes what the shared directory has from an earlier commit for fresh.
+step_git() { cargo_install "$work/git" --git "file://$QUORATE_ROOT" --rev "$(git -C "$QUORATE_ROOT" rev-parse HEAD)"; }
 
 for step in "${steps[@]}"; do
     printf '\n== %s\n' "$step"
