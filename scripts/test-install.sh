@@ -178,8 +178,16 @@ cargo_install() { # PREFIX SOURCE…
 }
 
 step_path() { cargo_install "$work/path" --path "$QUORATE_ROOT"; }
-# Without --rev, cargo takes what the shared directory has from an earlier commit for fresh.
-step_git() { cargo_install "$work/git" --git "file://$QUORATE_ROOT" --rev "$(git -C "$QUORATE_ROOT" rev-parse HEAD)"; }
+
+# Cargo takes an earlier commit's build in the shared directory for fresh: it never looks at the files of a git checkout,
+# and names the build after neither URL nor revision. Those are the builds without the flags of .cargo/config.toml.
+step_git() {
+    local fingerprint
+    for fingerprint in "${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}"/release/.fingerprint/quorate-*/*.json; do
+        if [[ -f $fingerprint ]] && ! grep -q tokio_unstable "$fingerprint"; then rm -r "${fingerprint%/*}"; fi
+    done
+    cargo_install "$work/git" --git "file://$QUORATE_ROOT"
+}
 
 for step in "${steps[@]}"; do
     printf '\n== %s\n' "$step"
