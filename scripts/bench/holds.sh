@@ -25,6 +25,8 @@ python3 - "$program" "${targets[@]}" <<'PYTHON'
 import statistics, subprocess, sys, time
 program, *targets = sys.argv[1:]
 lookups = {
+    # Meanwhile the node catches up with indexing.
+    "by job, at once": ("hold list --job wanted", 0),
     "by job": ("hold list --job wanted", 0),
     "by consumer": ("hold list --consumer wanted", 0),
     "by key": ("hold get --hold-key wanted", 0),
