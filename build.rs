@@ -58,6 +58,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure()
         // The one well-known type that needs a JSON form.
         .compile_well_known_types(true)
+        .generate_default_stubs(true)
         .codec_path("crate::proto::Codec")
         .extern_path(FIELD_MASK, "crate::proto::FieldMask")
         // Sorted: equal messages have equal bytes, on every node.
@@ -72,7 +73,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".quorate.v1.ExportEventsResponse.block")
         .bytes(".quorate.v1.BackupChunk.data")
         .compile_fds_with_config(descriptors, messages)?;
-    Ok(())
+    codegen::restore_stream_types(&out)
 }
 
 /// RocksDB that `scripts/rocksdb.sh` has compiled must be the one of `Cargo.lock`: a shell may have been told of it

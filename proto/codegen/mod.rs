@@ -14,6 +14,7 @@ mod client;
 mod names;
 mod rpc;
 mod server;
+mod stubs;
 mod tables;
 mod texts;
 
@@ -24,6 +25,8 @@ use prost_types::FileDescriptorSet;
 use protox::prost_reflect::DescriptorPool;
 use protox::prost_reflect::FieldDescriptor;
 use protox::prost_reflect::MessageDescriptor;
+
+pub use self::stubs::restore_stream_types;
 
 pub fn generate(public: FileDescriptorSet, out: &Path) -> Result<(), Box<dyn Error>> {
     let pool = DescriptorPool::from_file_descriptor_set(public)?;

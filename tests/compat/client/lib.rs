@@ -1,4 +1,6 @@
-//! Uses all of `quorate::client` as commit 57ea054 has it. This file never changes.
+//! Uses all of `quorate::client` as commit 57ea054 has it. What is here never changes.
+
+pub mod servers;
 
 use std::time::Duration;
 
