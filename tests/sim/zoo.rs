@@ -80,7 +80,7 @@ pub struct Keeper {
     schedules: Vec<(String, String, u64)>,
     /// Counts down to the first deletion of a resource, so that the upgrade which it needs may come among the faults.
     put_off: u64,
-    /// Whether a command of cluster version 13 was decided: from then on reservations have idempotency keys.
+    /// Whether a command of cluster version 13 was decided: from then on reservations and claims have idempotency keys.
     has_keys: bool,
 }
 
@@ -117,8 +117,10 @@ impl Keeper {
             (0..count).map(|tag| BatchCommand { tag, command: Some(self.next(now_ms)) }).collect();
         number_commands(base, 0, &mut commands);
         for command in commands.iter_mut().filter(|_| self.has_keys) {
-            if let Some(Command::Reserve(reserve)) = &mut command.command {
-                reserve.key.clone_from(&reserve.request_id);
+            match &mut command.command {
+                Some(Command::Reserve(reserve)) => reserve.key.clone_from(&reserve.request_id),
+                Some(Command::ClaimKey(claim)) => claim.key.clone_from(&claim.request_id),
+                _ => {}
             }
         }
         let streamed = self.random.random_ratio(1, 3);
@@ -377,7 +379,10 @@ impl Keeper {
                 }),
                 ..Default::default()
             }),
-            23 if self.put_off == 0 => Command::UpdateResource(quorate::client::v1::UpdateResourceRequest {
+            21 if self.has_keys && random.random() => {
+                Command::ClaimKey(ClaimKeyRequest { digest: units, ..Default::default() })
+            }
+            23 if self.put_off == 0 && random.random() => Command::UpdateResource(UpdateResourceRequest {
                 resource: pick(random, &RESOURCES[1..]).into(),
                 decimals: random.random_range(0..10),
                 ..Default::default()

@@ -71,6 +71,26 @@ async fn nothing_of_the_lost_future_is_taken_for_something_of_the_new_epoch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn idempotency_keys_and_hold_keys_survive_a_restore() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    let first = shell.json("reserve acme:memory_gb=2 --key pod").await;
+    shell.answer("quota adjust acme memory_gb 5 --key raise").await;
+    let backup = file(&shell, "backup");
+    shell.answer(&format!("backup create -o {backup}")).await;
+    drop(renew(&mut cluster, &[11]));
+    let new = restore_all(&mut cluster, &shell, &backup).await;
+
+    let again = new.json("reserve acme:memory_gb=2 --key pod").await;
+    assert_eq!((&again["hold_id"], &again["replayed"]), (&first["hold_id"], &true.into()));
+    assert_eq!(new.json("quota adjust acme memory_gb 5 --key raise").await["replayed"], true);
+    new.failure("reserve acme:memory_gb=3 --key pod", 4, &["key reused"]).await;
+    new.answer("release --hold-key pod").await;
+    assert_eq!(held(&new).await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn members_of_another_restore_and_one_that_is_restored_again_are_refused() {
     let mut cluster = Cluster::start(alone()).await.formed_at(12).await;
     let shell = Shell::new(&cluster);
