@@ -1,0 +1,99 @@
+import { queryString } from "../lib/encoding";
+import { Emitter, Store } from "../lib/store";
+import { apiUrl, invalidated } from "./http";
+import type { LiveData, LiveMessage } from "./types";
+
+/** The node sends a bookmark after 5 seconds of silence. */
+const DEAD_AFTER_MS = 15_000;
+const MAX_RETRY_DELAY_MS = 4000;
+/** A browser's WebSocket has no backpressure, so beyond this rate the page relies on polling for a while. */
+const MAX_MESSAGES_PER_SECOND = 5000;
+const POLLING_MS = 60_000;
+const MAX_CACHED_USAGES = 20_000;
+
+export interface LiveFilter {
+  scope: string;
+  resource?: string;
+}
+
+export const connection = new Store<"connecting" | "live" | "polling" | "disconnected">("connecting");
+export const messages = new Emitter<LiveMessage>();
+/** The newest counters by quota id. */
+export const usages = new Map<string, LiveData & { revision: number }>();
+
+let filter: LiveFilter | undefined;
+let socket: WebSocket | undefined;
+let timer: number | undefined;
+let failures = 0;
+let pollingUntil = 0;
+
+/** Points the one socket at a subtree. Without a filter it only shows whether the node is there. */
+export function follow(next: LiveFilter | undefined): void {
+  filter = next;
+  pollingUntil = 0;
+  // Leaving one page and entering the next makes one connection.
+  connectIn(0);
+}
+
+function connectIn(delayMs: number): void {
+  const old = socket;
+  socket = undefined;
+  // Closing during the handshake makes the browser log an error.
+  if (old?.readyState === WebSocket.CONNECTING) old.onopen = () => old.close();
+  else old?.close();
+  clearTimeout(timer);
+  timer = window.setTimeout(connect, delayMs);
+}
+
+function lost(): void {
+  connection.set("disconnected");
+  // The node may come back with a restored ledger, whose revisions are lower.
+  usages.clear();
+  connectIn(Math.min(250 * 2 ** failures++, MAX_RETRY_DELAY_MS) * (0.5 + Math.random() / 2));
+}
+
+function expectMessage(): void {
+  clearTimeout(timer);
+  timer = window.setTimeout(lost, DEAD_AFTER_MS);
+}
+
+function connect(): void {
+  const polling = performance.now() < pollingUntil;
+  const types = filter && !polling ? ["usage_updated", "quota_exceeded", "quota_changed", "bookmark"] : ["bookmark"];
+  const url = apiUrl("/quotas/live") + queryString({ ...filter, types, coalesce_ms: 500 });
+  const current = new WebSocket(location.origin.replace(/^http/, "ws") + url);
+  let second = -1;
+  let received = 0;
+
+  socket = current;
+  expectMessage();
+  current.onclose = () => {
+    if (socket === current) lost();
+  };
+  current.onmessage = ({ data }: MessageEvent<string>) => {
+    if (socket !== current) return;
+    const time = performance.now();
+    if (second < 0) {
+      // Reading the present state is cheaper than resuming at a cursor and replaying the gap.
+      if (failures > 0) invalidated.emit();
+      failures = 0;
+      connection.set(polling ? "polling" : "live");
+    }
+    if (Math.floor(time / 1000) !== second) {
+      second = Math.floor(time / 1000);
+      received = 0;
+      expectMessage();
+    }
+    deliver(JSON.parse(data) as LiveMessage);
+    if (++received > MAX_MESSAGES_PER_SECOND) pollingUntil = time + POLLING_MS;
+    if (polling !== time < pollingUntil) connectIn(0);
+  };
+}
+
+function deliver(message: LiveMessage): void {
+  if (message.type === "usage_updated" && message.data?.id) {
+    if (usages.size >= MAX_CACHED_USAGES) usages.clear();
+    usages.set(message.data.id, { ...message.data, revision: message.revision });
+  }
+  messages.emit(message);
+}

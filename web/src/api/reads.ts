@@ -1,0 +1,103 @@
+import { now } from "../lib/clock";
+import { type Params, queryString } from "../lib/encoding";
+import { lineage } from "../lib/paths";
+import { apiUrl, ask, get, read } from "./http";
+import type * as api from "./types";
+
+/** An item with the revision that it shows, so that live updates know which is newer. */
+export type At<T> = T & { revision: number };
+
+export interface Page<T> {
+  items: At<T>[];
+  next: string;
+}
+export type Pager<T> = (token: string, size: number, signal: AbortSignal) => Promise<Page<T>>;
+
+function pager<T>(path: string, field: string, params: Params): Pager<T> {
+  return async (page_token, page_size, signal) => {
+    const page = await read<{ next_page_token: string; revision: number } & Record<string, unknown>>(
+      path,
+      { ...params, page_token, page_size },
+      signal,
+    );
+    return {
+      items: (page[field] as T[]).map((item) => ({ revision: page.revision, ...item })),
+      next: page.next_page_token,
+    };
+  };
+}
+
+export const tree = (scope: string, search = "") => pager<api.TreeEntry>("/tree", "entries", { scope, search });
+
+export const quotas = (filter: { scope: string; resource?: string; status?: string }) =>
+  pager<api.Quota>("/quotas", "quotas", filter);
+
+export const fullest = (filter: { scope: string; resource: string }) =>
+  pager<api.QuotaSummary>("/quotas/utilization", "quotas", filter);
+
+export const holds = (filter: { scope?: string; job?: string }) => pager<api.Hold>("/holds", "holds", filter);
+
+export const history = (of: api.QuotaName | { job: string }) =>
+  pager<api.Event>("/history", "events", { ...of, newest_first: true });
+
+export const resources = pager<api.Resource>("/resources", "resources", {});
+export const templates = pager<api.Template>("/quotas/templates", "templates", {});
+export const drift = pager<api.Drift>("/drift", "drifts", {});
+
+export const overview = (scope: string, signal: AbortSignal) =>
+  read<api.GetOverviewResponse>("/quotas/overview", { scope }, signal);
+
+export const scope = async (path: string, signal: AbortSignal) =>
+  (await read<{ scope: api.Scope }>(`/scopes/${encodeURIComponent(path)}`, {}, signal)).scope;
+
+export const quota = (id: string, signal: AbortSignal) =>
+  read<api.Quota>(`/quotas/${encodeURIComponent(id)}`, {}, signal);
+
+/** The quotas on the same resource at the ancestors, from the root down. */
+export async function quotasAbove({ scope, resource }: api.QuotaName, signal: AbortSignal): Promise<api.Quota[]> {
+  const own = async (path: string) =>
+    (await quotas({ scope: path, resource })("", 1, signal)).items.filter((found) => found.scope === path);
+  return (await Promise.all(lineage(scope).slice(0, -1).map(own))).flat();
+}
+
+export const holders = async (of: api.QuotaName, signal: AbortSignal) =>
+  (await read<{ holders: api.HolderSum[] }>("/holders", { ...of, limit: 8 }, signal)).holders;
+
+/** Counts are kept by the hour, so this covers the present hour and the 23 before it. */
+export function denialsOfADay(scope: string, signal: AbortSignal) {
+  const hour = 3_600_000;
+  const from = new Date((Math.floor(now() / hour) - 23) * hour).toISOString();
+  return read<api.GetDenialsResponse>("/denials", { scope, from }, signal);
+}
+
+const usagePath = (scope: string) => `/quotas/usage/${encodeURIComponent(scope)}/history`;
+const since = (spanMs: number) => new Date(now() - spanMs).toISOString();
+
+export const usageHistory = ({ scope, resource }: api.QuotaName, spanMs: number, signal: AbortSignal) =>
+  read<api.UsageHistory>(usagePath(scope), { resource, start: since(spanMs) }, signal);
+
+export const usageCsvUrl = ({ scope, resource }: api.QuotaName, spanMs: number) =>
+  apiUrl(usagePath(scope)) + queryString({ resource, start: since(spanMs), format: "csv" });
+
+export const check = (lines: api.Line[], ttl_ms: number | undefined, signal: AbortSignal) =>
+  ask<api.CheckAllocationResponse>(
+    "/allocations/check",
+    { lines: lines.map(({ scope, resource, amount }) => ({ scope, resource, amount })), ttl_ms },
+    signal,
+  );
+
+export async function event(revision: string, signal: AbortSignal): Promise<api.Event | null> {
+  const page = await read<api.ListEventsResponse>("/events", { from_revision: revision, page_size: 1 }, signal);
+  return page.events.find((found) => String(found.revision) === revision) ?? null;
+}
+
+export const cluster = (signal: AbortSignal) => get<api.StatusResponse>("/cluster", {}, signal);
+
+export const projections = async (signal: AbortSignal) =>
+  (await get<{ projections: api.Projection[] }>("/projections", {}, signal)).projections;
+
+/** The roots that `quorate dev --demo` made, among the first hundred. */
+export async function simulatedRoots(signal: AbortSignal): Promise<string[]> {
+  const { items } = await tree("")("", 100, signal);
+  return items.flatMap(({ scope }) => (scope?.labels.simulated === "true" ? [scope.path] : []));
+}

@@ -1,0 +1,352 @@
+// The parts of the HTTP API that the dashboard reads. Each interface has the name of its schema in /openapi.json,
+// against which test/api-types.test.ts checks it.
+
+/** An exact decimal. It is shown as it came; numbers made from it are only for drawing. */
+export type Amount = string;
+/** RFC 3339. */
+export type Time = string;
+
+export type QuotaStatus = "active" | "locked" | "exceeded";
+export type Rule = "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit";
+export type Enforcement = "enforce" | "warn" | "shadow" | "off";
+export type OnReduce = "refuse" | "freeze" | "drain";
+export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark";
+
+export interface Scope {
+  path: string;
+  kind: string;
+  children: number;
+  labels: Record<string, string>;
+  template?: { name: string; version: number };
+}
+
+export interface TreeEntry {
+  scope?: Scope;
+  quotas: QuotaSummary[];
+  quotas_omitted: number;
+}
+
+export interface Resource {
+  name: string;
+  unit: string;
+}
+
+export interface QuotaName {
+  scope: string;
+  resource: string;
+}
+
+export interface QuotaSummary {
+  id: string;
+  scope: string;
+  resource: string;
+  unit: string;
+  limit?: Amount;
+  soft?: Amount;
+  used: Amount;
+  held: Amount;
+  available?: Amount;
+  utilization?: number;
+  status?: QuotaStatus;
+}
+
+export interface Quota {
+  id: string;
+  scope: string;
+  resource: string;
+  kind: string;
+  unit: string;
+  status?: QuotaStatus;
+  version: number;
+  limit?: string;
+  soft?: Amount;
+  grace_ms?: number;
+  burst?: Amount;
+  max_burst_ms?: number;
+  overcommit?: string;
+  enforcement?: Enforcement;
+  on_reduce?: OnReduce;
+  default_ttl_ms?: number;
+  max_ttl_ms?: number;
+  used: Amount;
+  held: Amount;
+  effective_limit?: Amount;
+  available?: Amount;
+  utilization?: number;
+  lock?: Lock;
+  grace_clock?: Clock;
+  burst_clock?: Clock;
+  schedule: Scheduled[];
+  loans: Loan[];
+  revision: number;
+}
+
+export interface Policy {
+  limit?: string;
+  soft: Amount;
+  grace_ms: number;
+  burst: Amount;
+  max_burst_ms: number;
+  overcommit: string;
+  enforcement?: Enforcement;
+  on_reduce?: OnReduce;
+  default_ttl_ms: number;
+  max_ttl_ms: number;
+  allow_transfer: boolean;
+}
+
+export interface Lock {
+  reason: string;
+  actor: string;
+}
+
+export interface Clock {
+  since?: Time;
+  ends_at?: Time;
+  ended: boolean;
+}
+
+export interface Scheduled {
+  schedule_id: number;
+  start?: Time;
+  change?: Policy;
+  limit_override?: { limit?: string; end?: Time; active: boolean };
+  reason: string;
+}
+
+export interface Loan {
+  transfer_id: number;
+  from: string;
+  to: string;
+  amount: Amount;
+  until?: Time;
+}
+
+export interface Template {
+  name: string;
+  version: number;
+  description: string;
+  quotas: { resource: string; policy?: Policy }[];
+}
+
+export interface Drift {
+  scope: string;
+  template: string;
+  applied_version: number;
+  current_version: number;
+  quotas: { resource: string; template?: Policy; actual?: Policy }[];
+}
+
+export interface GetOverviewResponse {
+  scopes: number;
+  quotas: number;
+  locked: number;
+  exceeded: number;
+  resources: ResourceTotal[];
+  fullest: QuotaSummary[];
+  revision: number;
+}
+
+export interface ResourceTotal {
+  resource: string;
+  unit: string;
+  used: Amount;
+  held: Amount;
+  limit?: Amount;
+  utilization?: number;
+}
+
+export interface UsageHistory {
+  period?: "minute" | "hour" | "day";
+  points: UsagePoint[];
+}
+
+export interface UsagePoint {
+  start?: Time;
+  peak: Amount;
+  average: Amount;
+}
+
+export interface Line {
+  scope: string;
+  resource: string;
+  amount: Amount;
+}
+
+export interface HoldLine {
+  scope: string;
+  resource: string;
+  held: Amount;
+  used: Amount;
+}
+
+export interface Hold {
+  hold_id: number;
+  state?: "held" | "committed" | "released" | "expired";
+  lines: HoldLine[];
+  created_at?: Time;
+  expires_at?: Time;
+  actor: string;
+  job: string;
+  consumer: string;
+}
+
+export interface HolderSum {
+  consumer: string;
+  actor: string;
+  used: Amount;
+  held: Amount;
+}
+
+export interface GetDenialsResponse {
+  denials: DenialCount[];
+  omitted: number;
+}
+
+export interface DenialCount {
+  reason: string;
+  scope: string;
+  resource: string;
+  count: number;
+  last_revision: number;
+  last?: Time;
+}
+
+export interface Blocking {
+  scope: string;
+  resource: string;
+  rule?: Rule;
+  limit: Amount;
+  used: Amount;
+  held: Amount;
+  requested: Amount;
+  shortfall: Amount;
+  waiting_can_help: boolean;
+  fits_at?: Time;
+}
+
+export interface Rejection {
+  denied?: { blocking: Blocking[] };
+  locked?: { locks: { quota?: QuotaName; lock?: Lock }[] };
+  unknown_scopes?: { scopes: string[] };
+  unknown_resources?: { resources: string[] };
+  unknown_quotas?: { quotas: QuotaName[] };
+  malformed?: { field: string; problem: string };
+  limit_conflict?: { problem: string };
+  ttl_too_long?: { quota?: QuotaName; maximum_ms: number; asked_ms: number };
+  precondition_failed?: { violations: string[] };
+  part_failed?: { rejection?: Rejection };
+}
+
+export interface CheckAllocationResponse {
+  allowed: boolean;
+  explanation: string;
+}
+
+export interface BatchCommand {
+  reserve?: { lines: Line[]; job: string; consumer: string; ttl_ms?: number };
+}
+
+export interface HoldOrigin {
+  job: string;
+}
+
+export interface Event {
+  revision: number;
+  log_time?: Time;
+  request_id: string;
+  actor: string;
+  reason: string;
+  touched: { scope: string; resource: string; used_change: string; held_change: string }[];
+  command?: BatchCommand;
+  batch?: { commands: BatchCommand[] };
+  scope_created?: { path: string };
+  scope_updated?: { path: string };
+  scope_moved?: { from: string; to: string };
+  scope_deleted?: { path: string };
+  resource_registered?: { resource?: Resource };
+  resource_updated?: { resource: string; decimals: number };
+  resource_deleted?: { resource: string };
+  quota_set?: { policy?: Policy; previous?: Policy };
+  quota_locked?: { lock?: Lock };
+  quota_scheduled?: { item?: Scheduled };
+  override_switched?: { active: boolean; limit?: string };
+  clock_ended?: { clock?: "grace" | "burst" };
+  quota_transferred?: { amount: Amount };
+  template_put?: { name: string; version: number };
+  template_applied?: { path: string; template: string; version: number };
+  reserved?: { hold_id: number; lines: HoldLine[]; committed: boolean; forced: boolean; job: string };
+  committed?: { hold_id: number; origin?: HoldOrigin };
+  released?: { hold_id: number; origin?: HoldOrigin };
+  expired?: { hold_id: number; origin?: HoldOrigin };
+  renewed?: { hold_id: number; origin?: HoldOrigin };
+  resized?: { hold_id: number; origin?: HoldOrigin };
+  rejected?: { command: string; rejection?: Rejection };
+  unchanged?: { command: string };
+  events_compacted?: { through_revision: number };
+  cluster_upgraded?: { version: number };
+}
+
+export interface ListEventsResponse {
+  events: Event[];
+  next_revision: number;
+  revision: number;
+  compacted_at: number;
+}
+
+export interface ApplyTemplateResponse {
+  changed: number;
+  would_write: Event[];
+}
+
+export interface StatusResponse {
+  cluster: string;
+  nodes: NodeStatus[];
+}
+
+export interface NodeStatus {
+  member?: { node_id: number; client_address: string };
+  role?: "leader" | "follower" | "candidate" | "learner" | "unreachable";
+  term: number;
+  applied_index: number;
+  revision: number;
+  voter: boolean;
+  version: string;
+  problem: string;
+  disk_free_bytes: number;
+  cluster_version: number;
+  link_problems: { node_id: number; problem: string }[];
+  last_backup?: Time;
+  idempotency?: { warnings: string[] };
+}
+
+export interface Projection {
+  name: string;
+  purpose: string;
+  revision: number;
+  lag: number;
+  rebuilding: boolean;
+}
+
+export interface LiveMessage {
+  type?: LiveType;
+  revision: number;
+  data?: LiveData;
+}
+
+export interface LiveData {
+  id?: string;
+  log_time?: Time;
+  used?: Amount;
+  held?: Amount;
+  limit?: Amount;
+  available?: Amount;
+  utilization?: number;
+}
+
+export interface Problem {
+  status: number;
+  detail: string;
+  reason: string;
+  rejection?: Rejection;
+}

@@ -1,0 +1,58 @@
+import { useState } from "preact/hooks";
+import { applyTemplate } from "../api/commands";
+import { templates } from "../api/reads";
+import type { ApplyTemplateResponse } from "../api/types";
+import { Field, Select } from "../components/Fields";
+import { Table } from "../components/Layout";
+import { useList } from "../hooks/useList";
+import { describePolicy } from "../lib/policy";
+import { ChangeDialog } from "./ChangeDialog";
+
+export function TemplateDialog(initial: { scope?: string; template?: string }) {
+  const [scope, setScope] = useState(initial.scope ?? "");
+  const [name, setName] = useState(initial.template ?? "");
+  const all = useList("templates", templates, 1000).data?.items ?? [];
+  const template = all.find((candidate) => candidate.name === name);
+  return (
+    <ChangeDialog
+      title="Apply template"
+      confirm="Apply"
+      done={`The template ${name} was applied.`}
+      change={template && scope.trim() ? applyTemplate(scope.trim(), template) : undefined}
+      hint="Choose a scope and a template to see what would change."
+      preview={(answer: ApplyTemplateResponse) => <Changes answer={answer} />}
+    >
+      <div class="fields">
+        <Field label="Scope" placeholder="acme/ml" value={scope} onChange={setScope} />
+        <Select
+          label="Template"
+          value={name}
+          onChange={setName}
+          options={[["", "Choose…"], ...all.map(({ name }): [string, string] => [name, name])]}
+        />
+      </div>
+    </ChangeDialog>
+  );
+}
+
+function Changes({ answer }: { answer: ApplyTemplateResponse }) {
+  if (answer.changed === 0) return <p>The quotas are already as the template says.</p>;
+  return (
+    <Table columns={["Resource", "Change"]}>
+      {answer.would_write.map(
+        ({ quota_set, touched }, index) =>
+          quota_set && (
+            <tr key={index}>
+              <td>
+                <code>{touched[0]?.resource}</code>
+              </td>
+              <td class="wide">
+                {!quota_set.previous && "new: "}
+                {describePolicy(quota_set.policy, quota_set.previous)}
+              </td>
+            </tr>
+          ),
+      )}
+    </Table>
+  );
+}

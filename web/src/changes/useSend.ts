@@ -1,0 +1,34 @@
+import { useRef, useState } from "preact/hooks";
+import { ApiError, type Change, send } from "../api/http";
+import { idempotencyKey } from "../lib/encoding";
+
+export type Sending =
+  { state: "idle" | "sending" } | { state: "unknown" } | { state: "refused"; error: ApiError; change: Change };
+
+/** Whether the command certainly had no effect. After an unknown outcome, only the ledger's own decision says so. */
+function isRefusal({ problem }: ApiError, retry: boolean): boolean {
+  if (!problem || problem.reason === "OUTCOME_UNKNOWN") return false;
+  return retry ? problem.rejection !== undefined : problem.status < 500 || problem.status === 503;
+}
+
+/** Sends a change. While its outcome is unknown, every further call repeats it under the same idempotency key. */
+export function useSend(onDone: () => void) {
+  const [sending, setSending] = useState<Sending>({ state: "idle" });
+  const unresolved = useRef<Parameters<typeof send> | null>(null);
+
+  const submit = async (change: Change, by: { actor: string; reason: string }) => {
+    const retry = unresolved.current !== null;
+    const attempt = (unresolved.current ??= [change, { ...by, key: idempotencyKey() }]);
+    setSending({ state: "sending" });
+    try {
+      await send(...attempt);
+      onDone();
+    } catch (thrown) {
+      const error = ApiError.from(thrown);
+      const refused = isRefusal(error, retry);
+      if (refused) unresolved.current = null;
+      setSending(refused ? { state: "refused", error, change: attempt[0] } : { state: "unknown" });
+    }
+  };
+  return { sending, submit };
+}

@@ -1,0 +1,33 @@
+import type { ComponentChildren, VNode } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { Store, useStore } from "../lib/store";
+
+// Dialogs live outside the pages, so that a row that disappears in a refresh does not take its dialog along.
+const current = new Store<VNode | null>(null);
+export const openDialog = (dialog: VNode) => current.set(dialog);
+export const closeDialog = () => current.set(null);
+export const OpenDialog = () => useStore(current);
+
+export function Dialog({
+  title,
+  onClose,
+  children,
+}: {
+  title: string;
+  onClose: () => void;
+  children: ComponentChildren;
+}) {
+  const element = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = element.current;
+    dialog?.showModal();
+    // Closing, unlike removing, gives the focus back.
+    return () => dialog?.close();
+  }, []);
+  return (
+    <dialog ref={element} aria-label={title} onCancel={onClose}>
+      <h2>{title}</h2>
+      {children}
+    </dialog>
+  );
+}

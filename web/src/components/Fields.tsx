@@ -1,0 +1,73 @@
+import { useLayoutEffect, useState } from "preact/hooks";
+import { resources } from "../api/reads";
+import { param, setParams } from "../app/router";
+import { useList } from "../hooks/useList";
+
+interface FieldProps {
+  label: string;
+  value: string;
+  onChange: (value: string) => void;
+  placeholder?: string;
+  type?: "text" | "search";
+}
+
+export function Field({ label, value, onChange, placeholder, type = "text" }: FieldProps) {
+  return (
+    <label class={`field ${type}`}>
+      <span>{label}</span>
+      <input
+        type={type}
+        value={value}
+        placeholder={placeholder}
+        autocomplete="off"
+        spellcheck={false}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+export function Select({ label, value, onChange, options }: FieldProps & { options: [value: string, text: string][] }) {
+  // A link may name a value that is not on offer.
+  const all = options.some(([option]) => option === value) ? options : [...options, [value, value]];
+  return (
+    <label class="field">
+      <span>{label}</span>
+      <select aria-label={label} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
+        {all.map(([option, text]) => (
+          <option key={option} value={option}>
+            {text}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+const TYPING_PAUSE_MS = 250;
+
+/** A text field that is kept in the URL. */
+export function Filter({ name, ...field }: { name: string } & Omit<FieldProps, "value" | "onChange">) {
+  const [typed, setTyped] = useState<string>();
+  useLayoutEffect(() => {
+    if (typed === undefined) return;
+    const timer = setTimeout(() => {
+      setParams({ [name]: typed });
+      setTyped(undefined);
+    }, TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [name, typed]);
+  return <Field {...field} value={typed ?? param(name)} onChange={setTyped} />;
+}
+
+export function ResourceFilter() {
+  const names = useList("resources", resources, 1000, { everyMs: 60_000 }).data?.items.map(({ name }) => name) ?? [];
+  return (
+    <Select
+      label="Resource"
+      value={param("resource")}
+      onChange={(resource) => setParams({ resource })}
+      options={[["", "All resources"], ...names.sort().map((name): [string, string] => [name, name])]}
+    />
+  );
+}

@@ -1,0 +1,20 @@
+import { Card } from "./Layout";
+
+export function FirstSteps() {
+  const command = [
+    `curl ${location.origin}/api/v1/quotas \\`,
+    "  -H 'Content-Type: application/json' \\",
+    `  -d '{"scope": "acme", "resource": "vcpus", "limit": "64"}'`,
+  ];
+  return (
+    <Card title="The ledger is empty">
+      <div class="padded">
+        <p>Create a first quota, and it appears here:</p>
+        <pre>{command.join("\n")}</pre>
+        <p class="muted">
+          To look around with simulated data, start a node with <code>quorate dev --demo</code>.
+        </p>
+      </div>
+    </Card>
+  );
+}

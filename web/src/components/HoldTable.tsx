@@ -1,0 +1,46 @@
+import type { Hold, HoldLine } from "../api/types";
+import { ReleaseDialog } from "../changes/ReleaseDialog";
+import { describeLine } from "../events/kinds";
+import { openDialog } from "./Dialog";
+import { Table } from "./Layout";
+import { HoldLink, JobLink } from "./Links";
+import { Ago, In } from "./Time";
+
+export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?: (line: HoldLine) => boolean }) {
+  return (
+    <Table columns={["Hold", "Job", "Takes", "Since", "Expires", ""]}>
+      {holds.map((hold) => (
+        <tr key={hold.hold_id}>
+          <td>
+            <HoldLink id={hold.hold_id} />
+          </td>
+          <td class="name">
+            {hold.job && <JobLink job={hold.job} />}
+            <div class="muted">{hold.consumer || hold.actor}</div>
+          </td>
+          <td class="name">
+            {hold.lines.filter(shown).map((line) => (
+              <div key={`${line.scope}:${line.resource}`}>
+                {describeLine(line)} <span class="muted">at {line.scope}</span>
+              </div>
+            ))}
+          </td>
+          <td class="muted">
+            <Ago time={hold.created_at} />
+          </td>
+          <td class="muted">{hold.expires_at ? <In time={hold.expires_at} /> : "never"}</td>
+          <td class="number">
+            <button
+              type="button"
+              class="small"
+              aria-label={`Release hold ${hold.hold_id}`}
+              onClick={() => openDialog(<ReleaseDialog hold={hold} />)}
+            >
+              Release
+            </button>
+          </td>
+        </tr>
+      ))}
+    </Table>
+  );
+}

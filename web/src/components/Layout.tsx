@@ -1,0 +1,124 @@
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+
+interface HeaderProps {
+  title: string;
+  /** For the browser's tab, if the title alone says too little. */
+  tabTitle?: string;
+  above?: ComponentChildren;
+  badges?: ComponentChildren;
+  subtitle?: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+export function PageHeader({ title, tabTitle = title, above, badges, subtitle, children }: HeaderProps) {
+  useEffect(() => {
+    document.title = `${tabTitle} · Quorate`;
+  }, [tabTitle]);
+  return (
+    <header class="page-header">
+      <div>
+        {above}
+        <div class="title">
+          <h1>{title}</h1>
+          {badges}
+        </div>
+        {subtitle && <p class="muted">{subtitle}</p>}
+      </div>
+      {children && <div class="actions">{children}</div>}
+    </header>
+  );
+}
+
+export function Card({
+  title,
+  aside,
+  children,
+}: {
+  title: string;
+  aside?: ComponentChildren;
+  children: ComponentChildren;
+}) {
+  return (
+    <section class="card" aria-label={title}>
+      <header>
+        <h2>{title}</h2>
+        {aside && <div class="actions">{aside}</div>}
+      </header>
+      {children}
+    </section>
+  );
+}
+
+export type Tone = "ok" | "info" | "warning" | "danger" | "neutral";
+
+export function Badge({ tone = "neutral", children }: { tone?: Tone; children: ComponentChildren }) {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+export function Stat({
+  label,
+  value,
+  unit,
+  href,
+  tone,
+}: {
+  label: string;
+  value: string;
+  unit?: string;
+  href?: string;
+  tone?: Tone;
+}) {
+  const content = (
+    <>
+      <span class="muted">{label}</span>
+      <span>
+        <strong class={tone}>{value}</strong> {unit && <span class="muted">{unit}</span>}
+      </span>
+    </>
+  );
+  return href ? (
+    <a class="stat" href={href}>
+      {content}
+    </a>
+  ) : (
+    <div class="stat" role="group" aria-label={label}>
+      {content}
+    </div>
+  );
+}
+
+/** A heading that begins with ">" belongs to a column of numbers. */
+export function Table({ columns, children }: { columns: string[]; children: ComponentChildren }) {
+  return (
+    <div class="scroll">
+      <table>
+        <thead>
+          <tr>
+            {columns.map((column) => (
+              <th key={column} scope="col" class={column.startsWith(">") ? "number" : undefined}>
+                {column.replace(/^>/, "")}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>{children}</tbody>
+      </table>
+    </div>
+  );
+}
+
+export function Facts({ facts }: { facts: [name: string, value: ComponentChildren][] }) {
+  return (
+    <dl class="facts">
+      {facts
+        .filter(([, value]) => value)
+        .map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}

@@ -1,0 +1,94 @@
+import type { ComponentChildren } from "preact";
+import type { Tail } from "../api/event-tail";
+import { check } from "../api/reads";
+import type { Event, Line } from "../api/types";
+import { href } from "../app/router";
+import { JobLink } from "../components/Links";
+import { Empty, type Growing, Loaded, More, Notice } from "../components/States";
+import { Ago } from "../components/Time";
+import { useQuery } from "../hooks/useQuery";
+import { amount, plural } from "../lib/format";
+import { Explanation } from "./Explanation";
+import { isDenial, rejectionOf, reservationsOf } from "./kinds";
+
+/** "8 vcpus, 16 memory_gb at acme/ml" */
+function describeRequest(lines: Line[]): string {
+  const at = (scope: string) =>
+    lines.filter((line) => line.scope === scope).map((line) => `${amount(line.amount)} ${line.resource}`);
+  return [...new Set(lines.map((line) => line.scope))].map((scope) => `${at(scope).join(", ")} at ${scope}`).join("; ");
+}
+
+export function Denial({ event }: { event: Event }) {
+  const rejection = rejectionOf(event);
+  const reservations = reservationsOf(event);
+  const only = reservations.length === 1 ? reservations[0] : undefined;
+  const who = only?.consumer || event.actor;
+  return (
+    <article class="denial">
+      <header>
+        <p>
+          <strong>{only?.job ? <JobLink job={only.job} /> : only ? "A request" : event.rejected?.command}</strong>
+          {who && <span class="muted"> ({who})</span>}
+          {only ? ` asked for ${describeRequest(only.lines)}` : " was rejected"}
+        </p>
+        <a class="muted" href={href(`event/${event.revision}`)} data-row>
+          <Ago time={event.log_time} />
+        </a>
+      </header>
+      {rejection && <Explanation rejection={rejection} />}
+    </article>
+  );
+}
+
+/** Whether a rejected reservation would be granted now. */
+export function Recheck({ event }: { event: Event }) {
+  const [request, ...others] = reservationsOf(event);
+  const { data } = useQuery(
+    event.revision,
+    async (signal) =>
+      request && others.length === 0 && isDenial(event) ? check(request.lines, request.ttl_ms, signal) : null,
+    { on: ["quota_changed", "usage_updated"] },
+  );
+  if (!data) return null;
+  return data.allowed ? (
+    <Notice tone="ok">
+      <strong>The same request would be granted now.</strong>
+    </Notice>
+  ) : (
+    <Notice tone="warning">
+      <strong>The same request would still be denied.</strong> <span class="lines">{data.explanation}</span>
+    </Notice>
+  );
+}
+
+interface Props {
+  query: Growing<Tail>;
+  empty: string;
+  children: (events: Event[]) => ComponentChildren;
+}
+
+/** The result of a search back through the events, which says how far it went. */
+export function Searched({ query, empty, children }: Props) {
+  return (
+    <Loaded query={query}>
+      {({ events, oldest, newest, more }) => (
+        <>
+          {events.length > 0 ? (
+            children(events)
+          ) : (
+            <Empty>{more ? `${empty} among the newest ${plural(newest - oldest + 1, "event")}.` : `${empty}.`}</Empty>
+          )}
+          <More query={query} label="Show older" />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function Denials({ query, empty = "No denials" }: { query: Growing<Tail>; empty?: string }) {
+  return (
+    <Searched query={query} empty={empty}>
+      {(events) => events.map((event) => <Denial key={event.revision} event={event} />)}
+    </Searched>
+  );
+}

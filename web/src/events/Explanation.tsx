@@ -1,0 +1,96 @@
+import type { Blocking, QuotaName, Rejection, Rule } from "../api/types";
+import { QuotaLink } from "../components/Links";
+import { In } from "../components/Time";
+import { amount, duration, words } from "../lib/format";
+import { reasonOf } from "./kinds";
+
+const RULES: Record<Rule, [name: string, why?: string]> = {
+  hard_limit: ["limit"],
+  burst_limit: ["burst limit"],
+  burst_ended: ["limit", "Its burst time was used up."],
+  soft_limit: ["soft limit", "Its grace period was over."],
+};
+
+/** Why a command was rejected, with everything that stood in its way. */
+export function Explanation({ rejection }: { rejection: Rejection }) {
+  if (rejection.denied) {
+    return (
+      <>
+        {rejection.denied.blocking.map((blocking, index) => (
+          <Blocked key={index} blocking={blocking} />
+        ))}
+      </>
+    );
+  }
+  if (rejection.locked) {
+    return (
+      <>
+        {rejection.locked.locks.map(({ quota, lock }, index) => (
+          <p key={index} class="obstacle">
+            {quota && <QuotaLink quota={quota} />} was <strong>locked</strong>
+            {lock?.actor && ` by ${lock.actor}`}: {lock?.reason}
+          </p>
+        ))}
+      </>
+    );
+  }
+  return <p class="obstacle">{briefly(rejection)}</p>;
+}
+
+function Blocked({ blocking }: { blocking: Blocking }) {
+  const [rule, why] = RULES[blocking.rule ?? "hard_limit"];
+  const [used, held, requested, limit] = [
+    Number(blocking.used),
+    Number(blocking.held),
+    Number(blocking.requested),
+    Number(blocking.limit),
+  ];
+  const share = (part: number) => `${(part / (used + held + requested)) * 100}%`;
+  return (
+    <div class="obstacle">
+      <p>
+        <QuotaLink quota={blocking} /> was <strong>short by {amount(blocking.shortfall)}</strong>
+      </p>
+      <span class="bar info" aria-hidden="true">
+        <span class="used" style={{ width: share(used) }} />
+        <span class="held" style={{ width: share(held) }} />
+        <span class="requested" style={{ width: share(requested) }} />
+        <span class="tick" style={{ left: share(limit) }} />
+      </span>
+      <p class="muted">
+        {amount(blocking.used)} used + {amount(blocking.held)} held + {amount(blocking.requested)} requested is over the{" "}
+        {rule} of {amount(blocking.limit)}. {why}{" "}
+        {blocking.fits_at ? (
+          <>
+            Expected to fit <In time={blocking.fits_at} />.
+          </>
+        ) : blocking.waiting_can_help ? (
+          "It fits once enough is released."
+        ) : (
+          "Waiting cannot help: raise the limit or ask for less."
+        )}
+      </p>
+    </div>
+  );
+}
+
+/** A rejection in one line. */
+export function briefly(rejection: Rejection): string {
+  const name = (quota: QuotaName | undefined) => `${quota?.scope ?? ""} ${quota?.resource ?? ""}`;
+  const { denied, locked, malformed, ttl_too_long: ttl } = rejection;
+  if (denied)
+    return denied.blocking.map((blocking) => `${name(blocking)} short by ${amount(blocking.shortfall)}`).join("; ");
+  if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
+  if (malformed) return `${malformed.field}: ${malformed.problem}`;
+  if (ttl)
+    return `A TTL of ${duration(ttl.asked_ms)} is over the ${duration(ttl.maximum_ms)} that ${name(ttl.quota)} allows`;
+  if (rejection.unknown_scopes) return `No such scope: ${rejection.unknown_scopes.scopes.join(", ")}`;
+  if (rejection.unknown_resources) return `No such resource: ${rejection.unknown_resources.resources.join(", ")}`;
+  if (rejection.unknown_quotas)
+    return `No quota on the path of ${rejection.unknown_quotas.quotas.map(name).join(", ")}`;
+  return (
+    rejection.limit_conflict?.problem ??
+    rejection.precondition_failed?.violations.join("; ") ??
+    words(reasonOf(rejection))
+  );
+}

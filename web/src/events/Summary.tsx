@@ -1,0 +1,107 @@
+import { Fragment } from "preact";
+import type { Event, Scheduled } from "../api/types";
+import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
+import { amount, count, dateTime } from "../lib/format";
+import { describePolicy } from "../lib/policy";
+import { briefly } from "./Explanation";
+import { describeLine, rejectionOf, reservationsOf } from "./kinds";
+
+/** What an event did, in one line. */
+export function Summary({ event }: { event: Event }) {
+  const rejection = rejectionOf(event);
+  if (rejection) {
+    const job = reservationsOf(event)[0]?.job;
+    return (
+      <>
+        {job ? <JobLink job={job} /> : event.rejected?.command}: {briefly(rejection)}
+      </>
+    );
+  }
+  if (event.reserved) {
+    const { hold_id, job, lines, forced } = event.reserved;
+    const scopes = [...new Set(lines.map(({ scope }) => scope))].join(", ");
+    return (
+      <>
+        <Owner id={hold_id} job={job} />: {lines.map(describeLine).join(", ")}{" "}
+        <span class="muted">
+          at {scopes}
+          {forced && ", forced"}
+        </span>
+      </>
+    );
+  }
+  const hold = event.committed ?? event.released ?? event.expired ?? event.renewed ?? event.resized;
+  if (hold) return <Owner id={hold.hold_id} job={hold.origin?.job} />;
+
+  const scope = event.scope_created ?? event.scope_updated;
+  if (scope) return <ScopeLink scope={scope.path} />;
+  if (event.scope_moved)
+    return (
+      <>
+        {event.scope_moved.from} → <ScopeLink scope={event.scope_moved.to} />
+      </>
+    );
+  if (event.template_applied)
+    return (
+      <>
+        {event.template_applied.template} to <ScopeLink scope={event.template_applied.path} />
+      </>
+    );
+
+  const subject = subjectOf(event);
+  if (subject !== undefined) return <>{subject}</>;
+  const detail = quotaDetail(event);
+  return (
+    <>
+      {event.touched.slice(0, 2).map((quota, index) => (
+        <Fragment key={index}>
+          {index > 0 && ", "}
+          <QuotaLink quota={quota} />
+        </Fragment>
+      ))}
+      {detail && `: ${detail}`}
+    </>
+  );
+}
+
+function Owner({ id, job }: { id: number; job?: string }) {
+  return job ? (
+    <>
+      <JobLink job={job} />{" "}
+      <span class="muted">
+        (<HoldLink id={id} />)
+      </span>
+    </>
+  ) : (
+    <HoldLink id={id} />
+  );
+}
+
+function subjectOf(event: Event): string | undefined {
+  if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
+  if (event.resource_updated) return `${event.resource_updated.resource}: ${event.resource_updated.decimals} decimals`;
+  if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;
+  if (event.cluster_upgraded) return `to version ${event.cluster_upgraded.version}`;
+  return (
+    event.scope_deleted?.path ??
+    event.resource_registered?.resource?.name ??
+    event.resource_deleted?.resource ??
+    event.unchanged?.command
+  );
+}
+
+function quotaDetail(event: Event): string | undefined {
+  if (event.quota_set) return describePolicy(event.quota_set.policy, event.quota_set.previous);
+  if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item);
+  if (event.quota_transferred) return amount(event.quota_transferred.amount);
+  if (event.clock_ended) return `the ${event.clock_ended.clock ?? ""} time is up`;
+  if (event.override_switched) {
+    return `override ${event.override_switched.active ? "began" : "ended"}, limit ${amount(event.override_switched.limit)}`;
+  }
+  return event.quota_locked?.lock?.reason;
+}
+
+function describeScheduled({ change, limit_override, start }: Scheduled): string {
+  const what = limit_override ? `override to ${amount(limit_override.limit)}` : describePolicy(change);
+  return start ? `${what} from ${dateTime(start)}` : what;
+}

@@ -1,0 +1,67 @@
+import type { DenialCount, Event, HoldLine, Rejection } from "../api/types";
+import type { Tone } from "../components/Layout";
+import { quotaId } from "../lib/encoding";
+import { amount, words } from "../lib/format";
+
+/** The fields of an event beside its body. Whatever else is there names its kind, also one that is newer than this list. */
+const ENVELOPE = new Set(["touched", "part", "command", "batch"]);
+
+export function kindOf(event: Event): string {
+  return (
+    Object.entries(event).find(([name, value]) => typeof value === "object" && !ENVELOPE.has(name))?.[0] ?? "event"
+  );
+}
+
+export const reasonOf = (rejection: Rejection) =>
+  Object.keys(rejection).find((name) => name !== "omitted") ?? "rejected";
+
+/** The rejection of an event; of an atomic batch, that of the command that failed. */
+export function rejectionOf(event: Event): Rejection | undefined {
+  const rejection = event.rejected?.rejection;
+  return rejection?.part_failed?.rejection ?? rejection;
+}
+
+export function isDenial(event: Event): boolean {
+  const rejection = rejectionOf(event);
+  return Boolean(rejection?.denied ?? rejection?.locked);
+}
+
+/** The node's filter for denials. "locked" also matches quota_locked, hence isDenial. */
+export const DENIAL_KINDS = ["denied", "locked"];
+
+/** The reservations that an event was asked for. */
+export const reservationsOf = (event: Event) =>
+  (event.batch?.commands ?? [event.command]).flatMap((command) => command?.reserve ?? []);
+
+export function labelOf(event: Event): [text: string, tone: Tone] {
+  if (event.rejected) return isDenial(event) ? ["Denied", "danger"] : ["Rejected", "warning"];
+  if (event.reserved) return [event.reserved.committed ? "Allocated" : "Reserved", "ok"];
+  const kind = kindOf(event);
+  if (["quota_locked", "clock_ended", "expired", "schedule_failed", "time_refused"].includes(kind))
+    return [words(kind), "warning"];
+  return [words(kind), /^(quota|template|override)_/.test(kind) ? "info" : "neutral"];
+}
+
+export function describeLine({ used, held, resource }: HoldLine): string {
+  const parts = [used, held].filter((part) => Number(part) !== 0);
+  return `${parts.map(amount).join(" + ")} ${resource}`;
+}
+
+/** What an event gave back of a counter: the committed and the held amount, where there was any. */
+export function returned(touched: Event["touched"][number] | undefined): string[] {
+  return [touched?.used_change, touched?.held_change].flatMap((change) =>
+    change?.startsWith("-") ? [change.slice(1)] : [],
+  );
+}
+
+/** The node counts by quota, reason and rule. This gives one count per quota, the largest first. */
+export function byQuota(counts: DenialCount[]): DenialCount[] {
+  const sums = new Map<string, DenialCount>();
+  for (const next of counts.filter(({ reason }) => DENIAL_KINDS.includes(reason))) {
+    const id = quotaId(next.scope, next.resource);
+    const sum = sums.get(id);
+    const latest = sum && sum.last_revision > next.last_revision ? sum : next;
+    sums.set(id, { ...latest, count: next.count + (sum?.count ?? 0) });
+  }
+  return [...sums.values()].sort((a, b) => b.count - a.count);
+}

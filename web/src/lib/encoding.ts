@@ -1,0 +1,26 @@
+export type Params = Record<string, string | number | boolean | readonly string[] | undefined>;
+
+/** "?a=1&b=2", or "". Empty and false values are left out, and a list repeats its name. */
+export function queryString(params: Params): string {
+  const pairs = Object.entries(params).flatMap(([name, value]) =>
+    [value]
+      .flat()
+      .filter((item) => item !== undefined && item !== "" && item !== false)
+      .map((item) => `${name}=${encodeURIComponent(String(item)).replaceAll("%2F", "/")}`),
+  );
+  return pairs.length > 0 ? `?${pairs.join("&")}` : "";
+}
+
+export function base64(text: string): string {
+  return btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+}
+
+export function quotaId(scope: string, resource: string): string {
+  return base64(`${scope}:${resource}`).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+
+/** crypto.randomUUID needs a secure context, which plain HTTP is not. */
+export function idempotencyKey(): string {
+  const bytes = crypto.getRandomValues(new Uint8Array(16));
+  return `dashboard-${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+}

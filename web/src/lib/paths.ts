@@ -1,0 +1,9 @@
+/** "a/b/c" gives "a", "a/b" and "a/b/c". */
+export function lineage(path: string): string[] {
+  const segments = path.split("/");
+  return segments.map((_, index) => segments.slice(0, index + 1).join("/"));
+}
+
+export const lastSegment = (path: string) => path.slice(path.lastIndexOf("/") + 1);
+
+export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);

@@ -1,0 +1,30 @@
+import type { Policy } from "../api/types";
+import { amount, duration } from "./format";
+
+/** The settings of a policy by name; "" is not set. A quota has the same fields. */
+export function settings(policy: Partial<Policy>): [name: string, value: string][] {
+  const optional = (value: string | undefined) => (value ? amount(value) : "");
+  return [
+    ["limit", optional(policy.limit)],
+    ["overcommit", policy.overcommit && policy.overcommit !== "1" ? `×${policy.overcommit}` : ""],
+    ["soft limit", optional(policy.soft)],
+    ["grace", duration(policy.grace_ms)],
+    ["burst", optional(policy.burst)],
+    ["longest burst", duration(policy.max_burst_ms)],
+    ["enforcement", policy.enforcement === "enforce" ? "" : (policy.enforcement ?? "")],
+    ["on reduce", policy.on_reduce === "freeze" ? "" : (policy.on_reduce ?? "")],
+    ["default TTL", duration(policy.default_ttl_ms)],
+    ["longest TTL", duration(policy.max_ttl_ms)],
+    ["transfers", policy.allow_transfer ? "allowed" : ""],
+  ];
+}
+
+/** "limit 20 → 32, soft limit none → 24"; without `before`, what is set. */
+export function describePolicy(after: Partial<Policy> | undefined, before?: Partial<Policy>): string {
+  if (!after) return "no quota";
+  const old = new Map(before ? settings(before) : []);
+  const differences = settings(after)
+    .filter(([name, value]) => value !== (old.get(name) ?? ""))
+    .map(([name, value]) => (before ? `${name} ${old.get(name) || "none"} → ${value || "none"}` : `${name} ${value}`));
+  return differences.join(", ") || "no difference";
+}

@@ -1,0 +1,93 @@
+import { useState } from "preact/hooks";
+import { href, param, route, setParams } from "../app/router";
+import { Filter, ResourceFilter, Select } from "../components/Fields";
+import { Card, PageHeader } from "../components/Layout";
+import { Searched } from "../events/Denials";
+import { EventTable } from "../events/EventTable";
+import { DENIAL_KINDS, isDenial } from "../events/kinds";
+import { useEvents } from "../hooks/useList";
+
+/** Any other `kind` in a link goes to the node as it is. */
+const GROUPS = new Map<string, { title: string; kinds: string[] }>([
+  ["", { title: "All events", kinds: [] }],
+  ["denied", { title: "Denials", kinds: DENIAL_KINDS }],
+  ["rejected", { title: "All rejections", kinds: ["rejected"] }],
+  ["holds", { title: "Holds", kinds: ["reserved", "committed", "released", "expired", "renewed", "resized"] }],
+  [
+    "policy",
+    {
+      title: "Policy changes",
+      kinds: [
+        "quota_set",
+        "quota_deleted",
+        "quota_locked",
+        "quota_unlocked",
+        "quota_scheduled",
+        "schedule_cancelled",
+        "schedule_failed",
+        "override_switched",
+        "quota_transferred",
+        "transfer_returned",
+        "template_put",
+        "template_applied",
+      ],
+    },
+  ],
+  ["clocks", { title: "Clocks that ended", kinds: ["clock_ended"] }],
+  ["scopes", { title: "Scopes", kinds: ["scope_created", "scope_updated", "scope_moved", "scope_deleted"] }],
+  [
+    "cluster",
+    {
+      title: "Cluster",
+      kinds: ["cluster_upgraded", "cluster_settings_updated", "epoch_started", "events_compacted", "time_refused"],
+    },
+  ],
+]);
+
+export function EventsPage() {
+  const kind = param("kind");
+  const [paused, setPaused] = useState(false);
+  const filter = {
+    scope: param("scope").trim(),
+    resource: param("resource"),
+    actor: param("actor"),
+    hold_id: param("hold_id").trim(),
+    kinds: GROUPS.get(kind)?.kinds ?? [kind],
+  };
+  const events = useEvents(filter, filter, 50, {
+    keep: kind === "denied" ? isDenial : undefined,
+    everyMs: 1000,
+    paused,
+  });
+  return (
+    <>
+      <PageHeader title="Events" subtitle="Every decision of the ledger, newest first.">
+        {route.value.params.size > 0 && (
+          <a class="button" href={href("events")}>
+            Clear filters
+          </a>
+        )}
+        <button type="button" onClick={() => setPaused(!paused)}>
+          {paused ? "Resume" : "Pause"}
+        </button>
+      </PageHeader>
+      <div class="fields filters">
+        <Filter name="scope" label="At and below scope" placeholder="Everywhere" type="search" />
+        <Select
+          label="Kind"
+          value={kind}
+          onChange={(value) => setParams({ kind: value })}
+          options={[...GROUPS].map(([value, { title }]) => [value, title])}
+        />
+        <ResourceFilter />
+        <Filter name="actor" label="Actor" placeholder="Anybody" />
+        <Filter name="hold_id" label="Hold" placeholder="Any" />
+      </div>
+      <Card title="Feed" aside={paused && <span class="muted">Paused</span>}>
+        <Searched query={events} empty="No event matches">
+          {(found) => <EventTable events={found} />}
+        </Searched>
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,74 @@
+import { history, holds } from "../api/reads";
+import type { Event } from "../api/types";
+import { param } from "../app/router";
+import { HoldTable } from "../components/HoldTable";
+import { JobSearch } from "../components/JobSearch";
+import { Card, PageHeader } from "../components/Layout";
+import { List, Notice } from "../components/States";
+import { Ago } from "../components/Time";
+import { Denials, Recheck } from "../events/Denials";
+import { EventTable } from "../events/EventTable";
+import { DENIAL_KINDS, isDenial, reservationsOf } from "../events/kinds";
+import { useEvents, useList } from "../hooks/useList";
+
+export function JobsPage() {
+  const job = param("name");
+  return (
+    <>
+      <PageHeader
+        title={job || "Jobs"}
+        subtitle={
+          job
+            ? "What this job asked for, and what it got."
+            : "Look up a job by its exact name to see why it was denied."
+        }
+      >
+        <JobSearch name={job} />
+      </PageHeader>
+      {job ? <Job job={job} /> : <LatestDenials />}
+    </>
+  );
+}
+
+function LatestDenials() {
+  const denials = useEvents("denials", { kinds: DENIAL_KINDS }, 10, { keep: isDenial });
+  return (
+    <Card title="Latest denials">
+      <Denials query={denials} />
+    </Card>
+  );
+}
+
+function Job({ job }: { job: string }) {
+  // The node indexes a job's holds but not its rejections, so those are searched for among all rejections.
+  const keep = (event: Event) => reservationsOf(event).some((request) => request.job === job.normalize());
+  const denials = useEvents(job, { kinds: ["rejected"] }, 5, { keep, everyMs: 3000 });
+  const live = useList(job, holds({ job }), 10);
+  const events = useList(job, history({ job }), 20);
+  const denied = denials.data?.events[0];
+  const granted = events.data?.items.find((event) => event.reserved);
+  return (
+    <>
+      {granted && granted.revision > (denied?.revision ?? 0) ? (
+        <Notice tone="ok">
+          <strong>Its latest request was granted</strong> <Ago time={granted.log_time} />.
+        </Notice>
+      ) : (
+        denied && <Recheck event={denied} />
+      )}
+      <Card title="Denials">
+        <Denials query={denials} empty="No denial of this job" />
+      </Card>
+      <Card title="Holds">
+        <List query={live} empty="This job holds nothing.">
+          {(items) => <HoldTable holds={items} />}
+        </List>
+      </Card>
+      <Card title="History">
+        <List query={events} empty="Nothing was granted to a job of this name.">
+          {(items) => <EventTable events={items} />}
+        </List>
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,103 @@
+import { drift, templates } from "../api/reads";
+import type { Drift, Template } from "../api/types";
+import { TemplateDialog } from "../changes/TemplateDialog";
+import { openDialog } from "../components/Dialog";
+import { Card, PageHeader, Table } from "../components/Layout";
+import { ScopeLink } from "../components/Links";
+import { List } from "../components/States";
+import { useList } from "../hooks/useList";
+import { amount } from "../lib/format";
+import { describePolicy } from "../lib/policy";
+
+export function TemplatesPage() {
+  const all = useList("templates", templates, 30, { everyMs: 15_000 });
+  const drifts = useList("drift", drift, 20, { everyMs: 15_000 });
+  return (
+    <>
+      <PageHeader title="Templates" subtitle="Named sets of quotas. Applying one sets them all at a scope, or none." />
+      <List query={all} empty="There are no templates.">
+        {(items) => (
+          <div class="tiles">
+            {items.map((template) => (
+              <Tile key={template.name} template={template} />
+            ))}
+          </div>
+        )}
+      </List>
+      <Card title="Drift">
+        <List query={drifts} empty="Every scope with a template is as that says.">
+          {(items) => <Drifts drifts={items} />}
+        </List>
+      </Card>
+    </>
+  );
+}
+
+function Tile({ template }: { template: Template }) {
+  const apply = (
+    <button type="button" class="small" onClick={() => openDialog(<TemplateDialog template={template.name} />)}>
+      Apply…
+    </button>
+  );
+  return (
+    <Card
+      title={template.name}
+      aside={
+        <>
+          <span class="muted">Version {template.version}</span>
+          {apply}
+        </>
+      }
+    >
+      {template.description && <p class="description muted">{template.description}</p>}
+      <Table columns={["Resource", ">Soft", ">Limit", ">Burst"]}>
+        {template.quotas.map(({ resource, policy }) => (
+          <tr key={resource} title={describePolicy(policy)}>
+            <td class="name">
+              <code>{resource}</code>
+            </td>
+            <td class="number muted">{amount(policy?.soft)}</td>
+            <td class="number">{amount(policy?.limit)}</td>
+            <td class="number muted">{amount(policy?.burst)}</td>
+          </tr>
+        ))}
+      </Table>
+    </Card>
+  );
+}
+
+function Drifts({ drifts }: { drifts: Drift[] }) {
+  return (
+    <Table columns={["Scope", "Template", "How it differs from the template", ""]}>
+      {drifts.map(({ scope, template, applied_version, current_version, quotas }) => (
+        <tr key={scope}>
+          <td class="name">
+            <ScopeLink scope={scope} />
+          </td>
+          <td class="name">{template}</td>
+          <td class="wide">
+            {applied_version !== current_version && (
+              <div>
+                Has version {applied_version} of {current_version}
+              </div>
+            )}
+            {quotas.map((quota) => (
+              <div key={quota.resource}>
+                <code>{quota.resource}</code> {describePolicy(quota.actual, quota.template)}
+              </div>
+            ))}
+          </td>
+          <td class="number">
+            <button
+              type="button"
+              class="small"
+              onClick={() => openDialog(<TemplateDialog scope={scope} template={template} />)}
+            >
+              Apply again…
+            </button>
+          </td>
+        </tr>
+      ))}
+    </Table>
+  );
+}

@@ -1,0 +1,109 @@
+import { denialsOfADay, overview } from "../../api/reads";
+import type { ResourceTotal } from "../../api/types";
+import { href, param } from "../../app/router";
+import { FirstSteps } from "../../components/FirstSteps";
+import { JobSearch } from "../../components/JobSearch";
+import { Card, PageHeader, Stat, Table } from "../../components/Layout";
+import { Breadcrumbs } from "../../components/Links";
+import { Meter } from "../../components/Meter";
+import { QuotaTable } from "../../components/QuotaTable";
+import { Empty, Loaded } from "../../components/States";
+import { Denials } from "../../events/Denials";
+import { byQuota, DENIAL_KINDS, isDenial } from "../../events/kinds";
+import { useEvents } from "../../hooks/useList";
+import { useFollow } from "../../hooks/useLive";
+import { useQuery } from "../../hooks/useQuery";
+import { amount, count } from "../../lib/format";
+import { MostDenied } from "./MostDenied";
+
+const ROWS = 8;
+
+export function OverviewPage() {
+  const scope = param("scope");
+  const totals = useQuery(scope, (signal) => overview(scope, signal), { everyMs: 3000, on: ["quota_changed"] });
+  const denied = useQuery(scope, async (signal) => byQuota((await denialsOfADay(scope, signal)).denials), {
+    on: ["quota_exceeded"],
+  });
+  const latest = useEvents(scope, { scope, kinds: DENIAL_KINDS }, 3, { keep: isDenial });
+  useFollow(totals.data && scope);
+  const denialsHref = href("events", { scope, kind: "denied" });
+  return (
+    <>
+      <PageHeader title="Overview" above={scope && <Breadcrumbs scope={scope} />}>
+        <JobSearch />
+      </PageHeader>
+      <Loaded query={totals}>
+        {({ scopes, quotas, locked, exceeded, fullest, resources, revision }) =>
+          scopes === 0 ? (
+            <FirstSteps />
+          ) : (
+            <>
+              <div class="stats">
+                <Stat label="Scopes" value={count(scopes)} href={href("tree", { scope })} />
+                <Stat label="Quotas" value={count(quotas)} href={href("quotas", { scope })} />
+                <Stat
+                  label="Over limit"
+                  value={count(exceeded)}
+                  tone={exceeded > 0 ? "danger" : undefined}
+                  href={href("quotas", { scope, status: "exceeded" })}
+                />
+                <Stat
+                  label="Locked"
+                  value={count(locked)}
+                  tone={locked > 0 ? "warning" : undefined}
+                  href={href("quotas", { scope, status: "locked" })}
+                />
+                <Stat
+                  label="Denying, last 24 h"
+                  value={denied.data ? count(denied.data.length) : "–"}
+                  unit={denied.data?.length === 1 ? "quota" : "quotas"}
+                  href={denialsHref}
+                />
+              </div>
+              <div class="columns">
+                <Card title="Fullest quotas" aside={<a href={href("quotas", { scope })}>All quotas</a>}>
+                  {fullest.length > 0 ? (
+                    <QuotaTable brief quotas={fullest.slice(0, ROWS).map((quota) => ({ ...quota, revision }))} />
+                  ) : (
+                    <Empty>No quota has an amount as its limit.</Empty>
+                  )}
+                </Card>
+                <Card title="Most denied" aside={<span class="muted">Last 24 hours</span>}>
+                  <Loaded query={denied}>{(counts) => <MostDenied counts={counts.slice(0, ROWS)} />}</Loaded>
+                </Card>
+                <Card title="Latest denials" aside={<a href={denialsHref}>All denials</a>}>
+                  <Denials query={latest} />
+                </Card>
+                <Card title="Resources">
+                  <Totals scope={scope} totals={resources} />
+                </Card>
+              </div>
+            </>
+          )
+        }
+      </Loaded>
+    </>
+  );
+}
+
+function Totals({ scope, totals }: { scope: string; totals: ResourceTotal[] }) {
+  if (totals.length === 0) return <Empty>No resource is counted here.</Empty>;
+  return (
+    <Table columns={["Resource", "Utilisation", ">Used", ">Limit"]}>
+      {totals.map((total) => (
+        <tr key={total.resource}>
+          <td class="name">
+            <a href={href("quotas", { scope, resource: total.resource })}>
+              <code>{total.resource}</code>
+            </a>
+          </td>
+          <td>
+            <Meter usage={total} label={total.resource} />
+          </td>
+          <td class="number">{amount(total.used)}</td>
+          <td class="number">{amount(total.limit)}</td>
+        </tr>
+      ))}
+    </Table>
+  );
+}

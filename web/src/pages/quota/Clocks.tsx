@@ -1,0 +1,79 @@
+import type { Clock, Quota } from "../../api/types";
+import { Card } from "../../components/Layout";
+import { Ago, In } from "../../components/Time";
+import { now, seconds } from "../../lib/clock";
+import { amount } from "../../lib/format";
+import { describePolicy } from "../../lib/policy";
+import { useStore } from "../../lib/store";
+
+/** Everything that will happen to a quota by itself. */
+export function Clocks({ quota }: { quota: Quota }) {
+  const { grace_clock, burst_clock, schedule, loans } = quota;
+  if (!grace_clock && !burst_clock && schedule.length + loans.length === 0) return null;
+  return (
+    <Card title="Clocks">
+      <ul class="clocks">
+        {burst_clock && <Timer name="Burst" clock={burst_clock} line={`limit of ${amount(quota.effective_limit)}`} />}
+        {grace_clock && <Timer name="Grace" clock={grace_clock} line={`soft limit of ${amount(quota.soft)}`} />}
+        {schedule.map(({ schedule_id, start, change, limit_override: override, reason }) => (
+          <li key={schedule_id}>
+            <p>
+              <strong>{override ? "Override" : "Scheduled change"}</strong>
+              <span>
+                {override?.active ? (
+                  <>
+                    ends <In time={override.end} />
+                  </>
+                ) : (
+                  <>
+                    begins <In time={start} />
+                  </>
+                )}
+              </span>
+            </p>
+            <p class="muted">
+              {override ? `limit ${amount(override.limit)}` : describePolicy(change)}
+              {reason && `: ${reason}`}
+            </p>
+          </li>
+        ))}
+        {loans.map((loan) => (
+          <li key={loan.transfer_id}>
+            <p>
+              <strong>Loan</strong>
+              <span>
+                returns <In time={loan.until} />
+              </span>
+            </p>
+            <p class="muted">
+              {amount(loan.amount)} {loan.from === quota.scope ? `lent to ${loan.to}` : `borrowed from ${loan.from}`}
+            </p>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
+function Timer({ name, clock, line }: { name: string; clock: Clock; line: string }) {
+  useStore(seconds);
+  const [since, end] = [Date.parse(clock.since ?? ""), Date.parse(clock.ends_at ?? "")];
+  const ended = clock.ended || now() >= end;
+  return (
+    <li>
+      <p>
+        <strong>{name}</strong>
+        <span>
+          {ended ? "ended" : "ends"} <In time={clock.ends_at} />
+        </span>
+      </p>
+      <span class={`bar ${ended ? "danger" : "warning"}`} aria-hidden="true">
+        <span class="used" style={{ width: `${ended ? 100 : ((now() - since) / (end - since)) * 100}%` }} />
+      </span>
+      <p class="muted">
+        Went over the {line} <Ago time={clock.since} />.{" "}
+        {ended ? "That is the ceiling until usage falls back." : "That becomes the ceiling when the time is up."}
+      </p>
+    </li>
+  );
+}

@@ -1,0 +1,98 @@
+import { quota as readQuota } from "../../api/reads";
+import type { Quota } from "../../api/types";
+import type { Route } from "../../app/router";
+import { LimitDialog } from "../../changes/LimitDialog";
+import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
+import { openDialog } from "../../components/Dialog";
+import { Badge, PageHeader, Stat } from "../../components/Layout";
+import { Breadcrumbs } from "../../components/Links";
+import { Bar, StatusBadge } from "../../components/Meter";
+import { Loaded, Notice } from "../../components/States";
+import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
+import { useQuery } from "../../hooks/useQuery";
+import { amount, percent } from "../../lib/format";
+import { Clocks } from "./Clocks";
+import { History, Holders, Holds, LimitsAbove, PolicyCard, RecentDenials } from "./panels";
+import { UsageCard } from "./UsageCard";
+
+export function QuotaPage({ route }: { route: Route }) {
+  const query = useQuery(route.argument, (signal) => readQuota(route.argument, signal), {
+    on: ["quota_changed", "usage_updated"],
+  });
+  useFollow(query.data?.scope, query.data?.resource);
+  return (
+    <>
+      {!query.data && <PageHeader title="Quota" above={<Breadcrumbs scope="" />} />}
+      <Loaded query={query}>{(quota) => <Details quota={quota} />}</Loaded>
+    </>
+  );
+}
+
+function Details({ quota }: { quota: Quota }) {
+  const usage = useLiveUsage(summarize(quota));
+  const name = { scope: quota.scope, resource: quota.resource };
+  const badges = (
+    <>
+      <StatusBadge status={usage.status} />
+      {quota.enforcement && quota.enforcement !== "enforce" && (
+        <Badge tone="info">Not enforced: {quota.enforcement}</Badge>
+      )}
+    </>
+  );
+  return (
+    <>
+      <PageHeader
+        title={quota.resource}
+        tabTitle={`${quota.scope} ${quota.resource}`}
+        above={<Breadcrumbs scope={quota.scope} />}
+        badges={badges}
+      >
+        <button
+          type="button"
+          onClick={() => openDialog(quota.lock ? <UnlockDialog quota={quota} /> : <LockDialog quota={quota} />)}
+        >
+          {quota.lock ? "Unlock" : "Lock"}
+        </button>
+        <button type="button" class="primary" onClick={() => openDialog(<LimitDialog quota={quota} />)}>
+          Change limit
+        </button>
+      </PageHeader>
+      {quota.lock && (
+        <Notice tone="warning">
+          <strong>Locked{quota.lock.actor && ` by ${quota.lock.actor}`}:</strong> {quota.lock.reason}
+        </Notice>
+      )}
+      <div class="stats">
+        <div class="stat">
+          <span class="muted">Utilisation</span>
+          <span class="meter">
+            <strong>{percent(usage.utilization)}</strong>
+            {usage.limit !== undefined && <Bar usage={usage} label="Utilisation" />}
+          </span>
+        </div>
+        <Stat label="Used" value={amount(usage.used)} unit={quota.unit} />
+        <Stat label="Held" value={amount(usage.held)} unit={quota.unit} />
+        <Stat label="Available" value={amount(usage.available)} unit={usage.available && quota.unit} />
+        <Stat
+          label="Effective limit"
+          value={amount(usage.limit ?? (quota.limit === "inherit" ? "inherit" : "unlimited"))}
+          unit={usage.limit && quota.unit}
+        />
+      </div>
+      <div class="columns uneven">
+        <div class="stack">
+          <UsageCard quota={quota} usage={usage} />
+          <RecentDenials name={name} />
+        </div>
+        <div class="stack">
+          <Clocks quota={quota} />
+          <Holders name={name} />
+          <LimitsAbove name={name} />
+          <PolicyCard quota={quota} />
+        </div>
+      </div>
+      <Holds name={name} />
+      <History name={name} />
+    </>
+  );
+}

@@ -1,0 +1,85 @@
+import { useEffect, useState } from "preact/hooks";
+import { usageCsvUrl, usageHistory } from "../../api/reads";
+import type { Quota, QuotaSummary, UsagePoint } from "../../api/types";
+import { param, setParams } from "../../app/router";
+import { Card } from "../../components/Layout";
+import { Loaded } from "../../components/States";
+import { useQuery } from "../../hooks/useQuery";
+import { now, seconds } from "../../lib/clock";
+import { amount } from "../../lib/format";
+import { useStore } from "../../lib/store";
+import { type Sample, UsageChart } from "./UsageChart";
+
+const HOUR = 3_600_000;
+const RANGES = new Map([
+  ["15m", HOUR / 4],
+  ["1h", HOUR],
+  ["24h", 24 * HOUR],
+  ["7d", 168 * HOUR],
+  ["30d", 720 * HOUR],
+]);
+const MAX_LIVE_SAMPLES = 2000;
+
+export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary }) {
+  const range = RANGES.has(param("range")) ? param("range") : "1h";
+  const span = RANGES.get(range) ?? HOUR;
+  const stored = useQuery([quota.id, span], (signal) => usageHistory(quota, span, signal), { everyMs: 30_000 });
+  const live = useLiveSamples(usage);
+  useStore(seconds);
+  const aside = (
+    <>
+      <div class="segments" role="group" aria-label="Time range">
+        {[...RANGES.keys()].map((name) => (
+          <button key={name} type="button" aria-pressed={name === range} onClick={() => setParams({ range: name })}>
+            {name}
+          </button>
+        ))}
+      </div>
+      <a class="button small" href={usageCsvUrl(quota, span)} download="usage.csv">
+        CSV
+      </a>
+    </>
+  );
+  return (
+    <Card title="Usage" aside={aside}>
+      <Loaded query={stored}>
+        {({ points, period }) => (
+          <UsageChart
+            samples={combine(points, period === "minute" ? live : live.slice(-1), now() - span)}
+            limits={{ limit: usage.limit, soft: quota.soft, burst: quota.burst }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+/** The stored history has one point a minute at best. These are the changes seen since the page was opened. */
+function useLiveSamples({ used, held }: QuotaSummary): Sample[] {
+  const [samples, setSamples] = useState<Sample[]>([]);
+  useEffect(() => {
+    const text = Number(held) === 0 ? amount(used) : `${amount(used)} + ${amount(held)} held`;
+    const value = Number(used) + Number(held);
+    setSamples((old) => [
+      ...old.slice(-MAX_LIVE_SAMPLES),
+      { time: Math.max(now(), (old.at(-1)?.time ?? 0) + 1), usage: { value, text }, peak: { value, text } },
+    ]);
+  }, [used, held]);
+  return samples;
+}
+
+function combine(points: UsagePoint[], live: Sample[], from: number): Sample[] {
+  const exact = (text: string) => ({ value: Number(text), text: amount(text) });
+  const stored = points
+    .map(({ start, average, peak }) => ({ time: Date.parse(start ?? ""), usage: exact(average), peak: exact(peak) }))
+    .filter(({ time }) => time < (live[0]?.time ?? Infinity));
+  const all = [...stored, ...live];
+  // The time before the first use would squeeze a young quota against the right edge.
+  const firstUse = all.findIndex(({ peak }) => peak.value > 0);
+  const firstInRange = all.findLastIndex(({ time }) => time <= from);
+  const shown = all
+    .slice(Math.max(firstUse, firstInRange, 0))
+    .map((sample) => ({ ...sample, time: Math.max(sample.time, from) }));
+  const last = shown.at(-1);
+  return last ? [...shown, { ...last, time: Math.max(now(), last.time + 1) }] : [];
+}

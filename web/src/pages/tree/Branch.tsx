@@ -1,0 +1,133 @@
+import { Fragment } from "preact";
+import { type At, tree } from "../../api/reads";
+import type { QuotaSummary, Scope, TreeEntry } from "../../api/types";
+import { href, scopeHref } from "../../app/router";
+import { Icon } from "../../components/Icon";
+import { Bar } from "../../components/Meter";
+import { type Growing, Loaded, More } from "../../components/States";
+import { useList } from "../../hooks/useList";
+import { useLiveUsage } from "../../hooks/useLive";
+import { amount, count, percent } from "../../lib/format";
+import { lastSegment } from "../../lib/paths";
+
+/** What all rows of a tree share. */
+export interface View {
+  /** The resources that have a column. */
+  columns: string[];
+  /** Search results show whole paths and do not open. */
+  flat: boolean;
+  isOpen: (path: string) => boolean;
+  setOpen: (path: string, open: boolean) => void;
+}
+
+export type Level = Growing<{ items: At<TreeEntry>[]; more: boolean }>;
+
+/** Only the open levels are read, a page at a time, so the size of the tree does not matter. */
+export const useLevel = (scope: string, search = ""): Level =>
+  useList([scope, search], tree(scope, search), 50, { everyMs: 10_000, on: ["quota_changed"] });
+
+const indent = (depth: number) => ({ paddingLeft: `${10 + depth * 20}px` });
+
+export function Rows({ level, depth, total, view }: { level: Level; depth: number; total?: number; view: View }) {
+  const items = level.data?.items ?? [];
+  return (
+    <>
+      {items.map(
+        ({ scope, ...entry }) =>
+          scope && (
+            <Fragment key={scope.path}>
+              <Row scope={scope} entry={entry} depth={depth} view={view} />
+              {!view.flat && scope.children > 0 && view.isOpen(scope.path) && (
+                <Children of={scope} depth={depth + 1} view={view} />
+              )}
+            </Fragment>
+          ),
+      )}
+      {(level.data?.more ?? true) && (
+        <tr>
+          <td colSpan={view.columns.length + 2} style={indent(depth)}>
+            <Loaded query={level}>
+              {() => <More query={level}>{total !== undefined && `${count(items.length)} of ${count(total)}`}</More>}
+            </Loaded>
+          </td>
+        </tr>
+      )}
+    </>
+  );
+}
+
+function Children({ of, depth, view }: { of: Scope; depth: number; view: View }) {
+  return <Rows level={useLevel(of.path)} depth={depth} total={of.children} view={view} />;
+}
+
+function Row({ scope, entry, depth, view }: { scope: Scope; entry: At<TreeEntry>; depth: number; view: View }) {
+  const opens = !view.flat && scope.children > 0;
+  const open = view.isOpen(scope.path);
+  const others = entry.quotas.filter(({ resource }) => !view.columns.includes(resource)).length + entry.quotas_omitted;
+  const onKeyDown = ({ key }: KeyboardEvent) => {
+    if (opens && (key === "ArrowRight" || key === "ArrowLeft")) view.setOpen(scope.path, key === "ArrowRight");
+  };
+  return (
+    <tr>
+      <th scope="row" style={indent(depth)}>
+        <div class="node">
+          {opens ? (
+            <button
+              type="button"
+              class="plain"
+              aria-expanded={open}
+              aria-label={`Children of ${scope.path}`}
+              onClick={() => view.setOpen(scope.path, !open)}
+            >
+              <Icon name="chevron" />
+            </button>
+          ) : (
+            <span class="leaf" />
+          )}
+          <a href={scopeHref(scope.path)} data-row onKeyDown={onKeyDown}>
+            {view.flat ? scope.path : lastSegment(scope.path)}
+          </a>
+          <small class="muted">
+            {scope.kind}
+            {scope.children > 0 && ` · ${count(scope.children)}`}
+          </small>
+        </div>
+      </th>
+      {view.columns.map((resource) => {
+        const quota = entry.quotas.find((candidate) => candidate.resource === resource);
+        return (
+          <td key={resource}>
+            {quota ? <Cell read={{ ...quota, revision: entry.revision }} /> : <span class="faint">–</span>}
+          </td>
+        );
+      })}
+      <td class="number">
+        {others > 0 && (
+          <a class="muted" href={scopeHref(scope.path)}>
+            {others} more
+          </a>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function Cell({ read }: { read: At<QuotaSummary> }) {
+  const quota = useLiveUsage(read);
+  const locked = quota.status === "locked";
+  return (
+    <a class="cell" href={href(`quota/${quota.id}`)} title={`${amount(quota.used)} used, ${amount(quota.held)} held`}>
+      <span>
+        <span>{quota.limit === undefined ? `${amount(quota.used)} used` : percent(quota.utilization)}</span>
+        {locked && (
+          <span class="locked">
+            <Icon name="lock" />
+            locked
+          </span>
+        )}
+        <span class="muted">{quota.limit === undefined ? "no limit here" : `of ${amount(quota.limit)}`}</span>
+      </span>
+      {quota.limit !== undefined && <Bar usage={quota} label={`${quota.scope} ${quota.resource}`} />}
+    </a>
+  );
+}
