@@ -60,8 +60,13 @@ use_program() { # PROGRAM
 bundle() { esbuild --bundle --platform=node --format=esm --packages=external --sourcemap=inline --log-level=warning "$@"; }
 
 run_tests() {
-    # As one program, so that they share one browser.
-    printf 'import "./%s";\n' test/*.test.ts | bundle --outfile=build/tests.js
+    # As one suite, so that they share one browser. Most of a test is waiting, so several run at a time.
+    {
+        echo 'import { describe } from "node:test";'
+        echo 'describe("dashboard", { concurrency: 4 }, async () => {'
+        printf 'await import("./%s");\n' test/*.test.ts
+        echo '});'
+    } | bundle --outfile=build/tests.js
     node --enable-source-maps --test --test-reporter=spec --test-name-pattern="${QUORATE_WEB_ONLY:-.}" build/tests.js
 }
 

@@ -5,6 +5,7 @@ import type { LiveData, LiveMessage } from "./types";
 
 /** The node sends a bookmark after 5 seconds of silence. */
 const DEAD_AFTER_MS = 15_000;
+const PROBE_TIMEOUT_MS = 3000;
 const MAX_RETRY_DELAY_MS = 4000;
 /** A browser's WebSocket has no backpressure, so beyond this rate the page relies on polling for a while. */
 const MAX_MESSAGES_PER_SECOND = 5000;
@@ -46,10 +47,19 @@ function connectIn(delayMs: number): void {
 }
 
 function lost(): void {
-  connection.set("disconnected");
+  void diagnose();
   // The node may come back with a restored ledger, whose revisions are lower.
   usages.clear();
   connectIn(Math.min(250 * 2 ** failures++, MAX_RETRY_DELAY_MS) * (0.5 + Math.random() / 2));
+}
+
+/** A proxy may pass requests and refuse sockets. Then the page is not disconnected: it polls. */
+async function diagnose(): Promise<void> {
+  const answers = await fetch("/health", { cache: "no-store", signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(
+    ({ ok }) => ok,
+    () => false,
+  );
+  if (failures > 0) connection.set(answers ? "polling" : "disconnected");
 }
 
 function expectMessage(): void {

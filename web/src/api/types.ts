@@ -240,7 +240,7 @@ export interface Rejection {
 
 export interface CheckAllocationResponse {
   allowed: boolean;
-  explanation: string;
+  rejection?: Rejection;
 }
 
 export interface BatchCommand {

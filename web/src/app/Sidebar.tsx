@@ -9,7 +9,7 @@ import { dark, toggleTheme } from "./theme";
 const CONNECTION = {
   connecting: ["Connecting", "Waiting for the node"],
   live: ["Live", "Updates arrive as they happen"],
-  polling: ["Polling", "Too many updates to follow: the page refreshes every few seconds"],
+  polling: ["Polling", "No live updates at present: the page refreshes every few seconds"],
   disconnected: ["Offline", "The node does not answer"],
 };
 

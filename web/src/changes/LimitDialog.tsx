@@ -66,9 +66,12 @@ function Comparison({ before, after }: { before: Quota; after: Quota }) {
   const rowsOf = (quota: Quota): [string, string][] => [
     ...settings(quota),
     ["effective limit", quota.effective_limit === quota.limit ? "" : amount(quota.effective_limit)],
-    ["available", amount(quota.available)],
   ];
   const old = new Map(rowsOf(before));
+  // Usage has moved on since `before` was read, so both bars take it from the dry run.
+  const limit = Number(before.effective_limit);
+  const utilization = limit > 0 ? ((Number(after.used) + Number(after.held)) * 100) / limit : before.utilization;
+  const present = { ...summarize(before), used: after.used, held: after.held, utilization };
   const enforced = (after.enforcement ?? "enforce") === "enforce";
   return (
     <>
@@ -87,13 +90,18 @@ function Comparison({ before, after }: { before: Quota; after: Quota }) {
         <tr>
           <th scope="row">Utilisation</th>
           <td>
-            <Meter usage={summarize(before)} label="Before" />
+            <Meter usage={present} label="Before" />
           </td>
           <td>
             <Meter usage={summarize(after)} label="After" />
           </td>
         </tr>
       </Table>
+      {after.available !== undefined && (
+        <p>
+          {amount(after.available)} {after.unit} would be available under this quota.
+        </p>
+      )}
       {(after.utilization ?? 0) > 100 && (
         <Notice tone="warning">
           Usage would be over the limit. Existing holds stay.{" "}

@@ -13,7 +13,7 @@ export function JobSearch({ name = "" }: { name?: string }) {
       <input
         type="search"
         aria-label="Job name"
-        placeholder="Why was my job denied? Enter its name"
+        placeholder="Job name: why was it denied?"
         autocomplete="off"
         spellcheck={false}
         value={typed}

@@ -8,7 +8,7 @@ import { Empty, type Growing, Loaded, More, Notice } from "../components/States"
 import { Ago } from "../components/Time";
 import { useQuery } from "../hooks/useQuery";
 import { amount, plural } from "../lib/format";
-import { Explanation } from "./Explanation";
+import { briefly, Explanation } from "./Explanation";
 import { isDenial, rejectionOf, reservationsOf } from "./kinds";
 
 /** "8 vcpus, 16 memory_gb at acme/ml" */
@@ -35,7 +35,7 @@ export function Denial({ event }: { event: Event }) {
           <Ago time={event.log_time} />
         </a>
       </header>
-      {rejection && <Explanation rejection={rejection} />}
+      {rejection && <Explanation rejection={rejection} at={event.log_time} />}
     </article>
   );
 }
@@ -47,7 +47,7 @@ export function Recheck({ event }: { event: Event }) {
     event.revision,
     async (signal) =>
       request && others.length === 0 && isDenial(event) ? check(request.lines, request.ttl_ms, signal) : null,
-    { on: ["quota_changed", "usage_updated"] },
+    { everyMs: 3000 },
   );
   if (!data) return null;
   return data.allowed ? (
@@ -56,7 +56,7 @@ export function Recheck({ event }: { event: Event }) {
     </Notice>
   ) : (
     <Notice tone="warning">
-      <strong>The same request would still be denied.</strong> <span class="lines">{data.explanation}</span>
+      <strong>The same request would still be denied:</strong> {data.rejection && `${briefly(data.rejection)}.`}
     </Notice>
   );
 }

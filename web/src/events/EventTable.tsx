@@ -29,7 +29,9 @@ export function EventTable({ events }: { events: Event[] }) {
                 <div class="muted">“{event.reason}”</div>
               )}
             </td>
-            <td class="name muted">{event.actor}</td>
+            <td class="clipped muted" title={event.actor}>
+              {event.actor}
+            </td>
           </tr>
         );
       })}

@@ -1,7 +1,9 @@
-import type { Blocking, QuotaName, Rejection, Rule } from "../api/types";
+import type { Blocking, QuotaName, Rejection, Rule, Time } from "../api/types";
 import { QuotaLink } from "../components/Links";
 import { In } from "../components/Time";
-import { amount, duration, words } from "../lib/format";
+import { now, seconds } from "../lib/clock";
+import { amount, duration, roughDuration, words } from "../lib/format";
+import { useStore } from "../lib/store";
 import { reasonOf } from "./kinds";
 
 const RULES: Record<Rule, [name: string, why?: string]> = {
@@ -12,12 +14,12 @@ const RULES: Record<Rule, [name: string, why?: string]> = {
 };
 
 /** Why a command was rejected, with everything that stood in its way. */
-export function Explanation({ rejection }: { rejection: Rejection }) {
+export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time }) {
   if (rejection.denied) {
     return (
       <>
         {rejection.denied.blocking.map((blocking, index) => (
-          <Blocked key={index} blocking={blocking} />
+          <Blocked key={index} blocking={blocking} at={at} />
         ))}
       </>
     );
@@ -37,7 +39,7 @@ export function Explanation({ rejection }: { rejection: Rejection }) {
   return <p class="obstacle">{briefly(rejection)}</p>;
 }
 
-function Blocked({ blocking }: { blocking: Blocking }) {
+function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
   const [rule, why] = RULES[blocking.rule ?? "hard_limit"];
   const [used, held, requested, limit] = [
     Number(blocking.used),
@@ -49,7 +51,7 @@ function Blocked({ blocking }: { blocking: Blocking }) {
   return (
     <div class="obstacle">
       <p>
-        <QuotaLink quota={blocking} /> was <strong>short by {amount(blocking.shortfall)}</strong>
+        <QuotaLink quota={blocking} /> was <strong class="nowrap">short by {amount(blocking.shortfall)}</strong>
       </p>
       <span class="bar info" aria-hidden="true">
         <span class="used" style={{ width: share(used) }} />
@@ -59,19 +61,29 @@ function Blocked({ blocking }: { blocking: Blocking }) {
       </span>
       <p class="muted">
         {amount(blocking.used)} used + {amount(blocking.held)} held + {amount(blocking.requested)} requested is over the{" "}
-        {rule} of {amount(blocking.limit)}. {why}{" "}
-        {blocking.fits_at ? (
-          <>
-            Expected to fit <In time={blocking.fits_at} />.
-          </>
-        ) : blocking.waiting_can_help ? (
-          "It fits once enough is released."
-        ) : (
-          "Waiting cannot help: raise the limit or ask for less."
-        )}
+        {rule} of {amount(blocking.limit)}. {why} <Outlook blocking={blocking} at={at} />
       </p>
     </div>
   );
+}
+
+function Outlook({ blocking: { fits_at, waiting_can_help }, at }: { blocking: Blocking; at?: Time }) {
+  useStore(seconds);
+  if (!fits_at)
+    return (
+      <>
+        {waiting_can_help
+          ? "It fits once enough is released."
+          : "Waiting cannot help: raise the limit or ask for less."}
+      </>
+    );
+  if (!at || Date.parse(fits_at) > now())
+    return (
+      <>
+        Expected to fit <In time={fits_at} />.
+      </>
+    );
+  return <>Room was expected {roughDuration(Math.max(Date.parse(fits_at) - Date.parse(at), 1000), 2)} later.</>;
 }
 
 /** A rejection in one line. */

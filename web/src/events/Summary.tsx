@@ -4,7 +4,7 @@ import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
 import { amount, count, dateTime } from "../lib/format";
 import { describePolicy } from "../lib/policy";
 import { briefly } from "./Explanation";
-import { describeLine, rejectionOf, reservationsOf } from "./kinds";
+import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
 
 /** What an event did, in one line. */
 export function Summary({ event }: { event: Event }) {
@@ -31,7 +31,15 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   const hold = event.committed ?? event.released ?? event.expired ?? event.renewed ?? event.resized;
-  if (hold) return <Owner id={hold.hold_id} job={hold.origin?.job} />;
+  if (hold) {
+    const back = (event.released ?? event.expired) ? describeReturn(event) : "";
+    return (
+      <>
+        <Owner id={hold.hold_id} job={hold.origin?.job} />
+        {back && `: ${back} given back`}
+      </>
+    );
+  }
 
   const scope = event.scope_created ?? event.scope_updated;
   if (scope) return <ScopeLink scope={scope.path} />;
@@ -75,6 +83,14 @@ function Owner({ id, job }: { id: number; job?: string }) {
   ) : (
     <HoldLink id={id} />
   );
+}
+
+/** A hold lies in one tree, whose root counts all of it. */
+function describeReturn({ touched }: Event): string {
+  return touched
+    .filter((counter) => !counter.scope.includes("/") && returned(counter).length > 0)
+    .map((counter) => `${returned(counter).map(amount).join(" + ")} ${counter.resource}`)
+    .join(", ");
 }
 
 function subjectOf(event: Event): string | undefined {

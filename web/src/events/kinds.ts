@@ -37,7 +37,7 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.rejected) return isDenial(event) ? ["Denied", "danger"] : ["Rejected", "warning"];
   if (event.reserved) return [event.reserved.committed ? "Allocated" : "Reserved", "ok"];
   const kind = kindOf(event);
-  if (["quota_locked", "clock_ended", "expired", "schedule_failed", "time_refused"].includes(kind))
+  if (["quota_locked", "clock_ended", "schedule_failed", "time_refused"].includes(kind))
     return [words(kind), "warning"];
   return [words(kind), /^(quota|template|override)_/.test(kind) ? "info" : "neutral"];
 }

@@ -25,7 +25,7 @@ export function TemplatesPage() {
         )}
       </List>
       <Card title="Drift">
-        <List query={drifts} empty="Every scope with a template is as that says.">
+        <List query={drifts} empty="No scope has drifted from its template.">
           {(items) => <Drifts drifts={items} />}
         </List>
       </Card>

@@ -20,7 +20,7 @@ const ROWS = 8;
 
 export function OverviewPage() {
   const scope = param("scope");
-  const totals = useQuery(scope, (signal) => overview(scope, signal), { everyMs: 3000, on: ["quota_changed"] });
+  const totals = useQuery(scope, (signal) => overview(scope, signal), { on: ["quota_changed", "usage_updated"] });
   const denied = useQuery(scope, async (signal) => byQuota((await denialsOfADay(scope, signal)).denials), {
     on: ["quota_exceeded"],
   });
@@ -54,9 +54,9 @@ export function OverviewPage() {
                   href={href("quotas", { scope, status: "locked" })}
                 />
                 <Stat
-                  label="Denying, last 24 h"
+                  label="Quotas with denials"
                   value={denied.data ? count(denied.data.length) : "–"}
-                  unit={denied.data?.length === 1 ? "quota" : "quotas"}
+                  unit="in 24 h"
                   href={denialsHref}
                 />
               </div>
@@ -89,10 +89,10 @@ export function OverviewPage() {
 function Totals({ scope, totals }: { scope: string; totals: ResourceTotal[] }) {
   if (totals.length === 0) return <Empty>No resource is counted here.</Empty>;
   return (
-    <Table columns={["Resource", "Utilisation", ">Used", ">Limit"]}>
+    <Table columns={["Resource", "Utilisation", ">Used", ">Held", ">Limit"]}>
       {totals.map((total) => (
         <tr key={total.resource}>
-          <td class="name">
+          <td>
             <a href={href("quotas", { scope, resource: total.resource })}>
               <code>{total.resource}</code>
             </a>
@@ -101,6 +101,7 @@ function Totals({ scope, totals }: { scope: string; totals: ResourceTotal[] }) {
             <Meter usage={total} label={total.resource} />
           </td>
           <td class="number">{amount(total.used)}</td>
+          <td class="number">{amount(total.held)}</td>
           <td class="number">{amount(total.limit)}</td>
         </tr>
       ))}

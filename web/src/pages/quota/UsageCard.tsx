@@ -58,7 +58,8 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
 function useLiveSamples({ used, held }: QuotaSummary): Sample[] {
   const [samples, setSamples] = useState<Sample[]>([]);
   useEffect(() => {
-    const text = Number(held) === 0 ? amount(used) : `${amount(used)} + ${amount(held)} held`;
+    const parts = [Number(used) > 0 && `${amount(used)} used`, Number(held) > 0 && `${amount(held)} held`];
+    const text = parts.filter(Boolean).join(" + ") || "0";
     const value = Number(used) + Number(held);
     setSamples((old) => [
       ...old.slice(-MAX_LIVE_SAMPLES),
@@ -75,7 +76,9 @@ function combine(points: UsagePoint[], live: Sample[], from: number): Sample[] {
     .filter(({ time }) => time < (live[0]?.time ?? Infinity));
   const all = [...stored, ...live];
   // The time before the first use would squeeze a young quota against the right edge.
-  const firstUse = all.findIndex(({ peak }) => peak.value > 0);
+  let firstUse = all.findIndex(({ peak }) => peak.value > 0);
+  // The average of the period of the first use includes that time too. Live samples of it say more.
+  if (firstUse === stored.length - 1 && live.length > 1) firstUse++;
   const firstInRange = all.findLastIndex(({ time }) => time <= from);
   const shown = all
     .slice(Math.max(firstUse, firstInRange, 0))

@@ -88,10 +88,18 @@ export function LimitsAbove({ name }: Props) {
   );
 }
 
+/** Settings that are worth a line even when they are not set. */
+const DEFAULTS = new Map([
+  ["soft limit", "none"],
+  ["burst", "none"],
+  ["enforcement", "enforce"],
+  ["on reduce", "freeze"],
+]);
+
 export function PolicyCard({ quota }: { quota: Quota }) {
   return (
     <Card title="Policy" aside={<span class="muted">Version {quota.version}</span>}>
-      <Facts facts={settings(quota).map(([name, value]) => [words(name), value])} />
+      <Facts facts={settings(quota).map(([name, value]) => [words(name), value || DEFAULTS.get(name)])} />
     </Card>
   );
 }
