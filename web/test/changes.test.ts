@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import type { ListEventsResponse } from "../src/api/types";
+import { button, card, field, gone, meter, sees } from "./support/browser";
+import { acme, allocate, deny, quotaPage, quotaPath, readQuota } from "./support/ledger";
+import { scenario } from "./support/scenario";
+
+scenario("a limit is previewed before it is changed", { expected: /status of 4(00|09|22)/ }, async (page, node) => {
+  await acme(node);
+  await allocate(node, "acme/ml", "16", "train-1");
+  await page.goto(quotaPage("acme/ml"));
+  await button(page, "Change limit").click();
+
+  for (const [refused, why] of [
+    ["plenty", "limit"],
+    ["500", "acme"],
+  ] as const) {
+    await field(page, "Limit").fill(refused);
+    await sees(card(page, "Preview").getByRole("alert"), why);
+    assert(await button(page, "Apply").isDisabled());
+  }
+  await field(page, "Limit").fill("12");
+  await sees(card(page, "Preview"), "133%", "Usage would be over the limit");
+  await field(page, "Limit").fill("32000m");
+  await field(page, "Soft limit").fill("24");
+  await sees(card(page, "Preview"), /Soft limit\s*none\s*24/, /80%\s*50%/, "16 vCPU would be available");
+  assert.equal((await readQuota(node, "acme/ml")).limit, "20");
+
+  await field(page, "Reason").fill("Größere Läufe — Q3");
+  await button(page, "Apply").click();
+  await meter(page, "Utilisation", "50%").waitFor();
+  await sees(card(page, "History").getByRole("row").nth(1), "limit 20 → 32", "Größere Läufe — Q3", "dashboard");
+
+  await button(page, "Change limit").click();
+  await field(page, "Soft limit").fill("");
+  await button(page, "Apply").click();
+  await sees(card(page, "History"), "soft limit 24 → none");
+});
+
+scenario("a change against a stale version is not made", { expected: /status of 412/ }, async (page, node) => {
+  await acme(node);
+  await page.goto(quotaPage("acme/ml"));
+  await button(page, "Change limit").click();
+  await field(page, "Limit").fill("30");
+  await sees(card(page, "Preview"), /Limit\s*20\s*30/);
+  await node.call("PATCH", quotaPath("acme/ml"), { limit: "25", soft: "22" });
+
+  await button(page, "Apply").click();
+  await sees(page.getByRole("dialog"), "changed meanwhile", "limit 20 → 25", /Limit\s*25\s*30/);
+  assert.equal((await readQuota(node, "acme/ml")).limit, "25");
+  await button(page, "Apply").click();
+  await gone(page.getByRole("dialog"));
+  const { limit, soft } = await readQuota(node, "acme/ml");
+  assert.deepEqual({ limit, soft }, { limit: "30", soft: "22" });
+});
+
+scenario(
+  "a change with an unknown outcome is retried under the same key",
+  { expected: /ERR_FAILED|status of 503/ },
+  async (page, node) => {
+    await acme(node);
+    await page.goto(quotaPage("acme/ml"));
+    const keys: string[] = [];
+    await page.route(`**/api/v1${quotaPath("acme/ml")}`, async (route) => {
+      const key = route.request().headers()["idempotency-key"];
+      if (!key || keys.push(key) > 2) return route.fallback();
+      await route.fetch();
+      if (keys.length === 1) return route.abort();
+      return route.fulfill({
+        status: 503,
+        contentType: "application/problem+json",
+        json: { status: 503, reason: "OUTCOME_UNKNOWN", detail: "" },
+      });
+    });
+    await button(page, "Change limit").click();
+    await field(page, "Limit").fill("30");
+    await button(page, "Apply").click();
+    await sees(page.getByRole("dialog"), "The outcome is unknown");
+    assert(await field(page, "Limit").isDisabled());
+    await Promise.all([page.waitForResponse((response) => response.status() === 503), button(page, "Retry").click()]);
+    await button(page, "Retry").click();
+    await gone(page.getByRole("dialog"));
+
+    assert.deepEqual(keys, [keys[0], keys[0], keys[0]]);
+    assert.equal((await node.call<ListEventsResponse>("GET", "/events?actor=dashboard")).events.length, 1);
+  },
+);
+
+scenario("a quota is locked and unlocked", {}, async (page, node) => {
+  await acme(node);
+  await page.goto(quotaPage("acme/ml"));
+  const dialog = page.getByRole("dialog");
+  await button(page, "Lock").click();
+  assert(await button(dialog, "Lock").isDisabled());
+  await field(dialog, "Reason").fill("maintenance");
+  await field(dialog, "Your name").fill("opérations");
+  await button(dialog, "Lock").click();
+  await sees(page.getByRole("status"), "Locked by opérations: maintenance");
+  await deny(node, "acme/ml/vision", "1", "train-1", 423);
+  await sees(card(page, "Recent denials"), "train-1", "was locked by opérations: maintenance");
+
+  await button(page, "Unlock").click();
+  await button(dialog, "Unlock").click();
+  await button(page, "Lock").waitFor();
+  await allocate(node, "acme/ml/vision", "1", "train-1");
+  await page.goto("/#/quotas?status=locked");
+  await sees(card(page, "Locked"), "No quota matches");
+});
+
+scenario("a template is previewed and applied, and drift from it shows", {}, async (page, node) => {
+  await acme(node);
+  await page.goto("/#/templates");
+  await button(card(page, "developer"), "Apply…").click();
+  await field(page, "Scope").fill("acme/web");
+  await sees(card(page, "Preview"), /vcpus\s*limit 40 → 8/, /memory_gb\s*new: limit 16/);
+  assert.equal((await readQuota(node, "acme/web")).limit, "40");
+  await button(page, "Apply").click();
+  await gone(page.getByRole("dialog"));
+  assert.equal((await readQuota(node, "acme/web")).limit, "8");
+
+  await node.call("PATCH", quotaPath("acme/web"), { limit: "9" });
+  await page.reload();
+  await sees(card(page, "Drift"), "acme/web", "limit 8 → 9");
+  await button(page, "Apply again…").click();
+  await button(page, "Apply").click();
+  await sees(card(page, "Drift"), "No scope has drifted");
+});

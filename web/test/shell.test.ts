@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { button, card, field, gone, link, meter, sees } from "./support/browser";
+import { acme, allocate, quotaPage, readQuota } from "./support/ledger";
+import { scenario } from "./support/scenario";
+
+scenario(
+  "an empty ledger says how to begin, and dead links say so",
+  { expected: /status of 40[04]/ },
+  async (page, node) => {
+    await page.goto("/");
+    await sees(card(page, "The ledger is empty"), "curl");
+    assert.equal(await page.getByText("Demo data").count(), 0);
+    const body = /-d '(.*)'/.exec(await page.locator("pre").innerText())?.[1] ?? "";
+    await node.call("POST", "/quotas", JSON.parse(body) as object);
+    await sees(card(page, "Fullest quotas"), "acme");
+
+    await page.goto(quotaPage("nowhere"));
+    await sees(page.getByRole("alert"), "nowhere");
+    await page.goto("/#/nonsense");
+    await sees(page.getByRole("heading"), "No such page");
+  },
+);
+
+scenario("a slow answer shows as loading", {}, async (page) => {
+  await page.route(/quotas\/overview/, () => undefined);
+  await page.goto("/");
+  await page.getByRole("status", { name: "Loading" }).waitFor();
+});
+
+scenario(
+  "it recovers when its node is killed and restarted",
+  { expected: /ERR_CONNECTION|ERR_EMPTY_RESPONSE|ERR_SOCKET|WebSocket connection|status of 503/ },
+  async (page, node) => {
+    await acme(node);
+    await allocate(node, "acme/ml", "5", "before");
+    await page.goto(quotaPage("acme/ml"));
+    await sees(card(page, "Holds"), "before");
+    await node.kill();
+    await sees(page.getByRole("alert"), "Disconnected");
+    await meter(page, "Utilisation", "25%").waitFor();
+
+    await node.start();
+    await allocate(node, "acme/ml", "5", "after");
+    await sees(page.locator(".connection"), "Live");
+    await meter(page, "Utilisation", "50%").waitFor();
+    await sees(card(page, "Holds"), "after");
+    await gone(page.getByRole("alert"));
+  },
+);
+
+scenario("a limit can be found and changed with the keyboard alone", {}, async (page, node) => {
+  await acme(node);
+  await page.goto("/#/cluster");
+  await card(page, "Nodes").waitFor();
+  const press = async (...keys: string[]) => {
+    for (const key of keys) await page.keyboard.press(key);
+  };
+  const focused = page.locator(":focus");
+  await press("?");
+  await sees(page.getByRole("dialog"), "Go to Tree");
+  await press("Escape");
+  await gone(page.getByRole("dialog"));
+  await press("g", "t");
+  await link(page, "ml").waitFor();
+  await press("j", "ArrowDown", "ArrowRight");
+  await link(page, "vision").waitFor();
+  await press("ArrowLeft");
+  await gone(link(page, "vision"));
+
+  await press("/");
+  await field(page, "Search scopes").and(focused).waitFor();
+  await page.keyboard.type("web");
+  await link(page, "acme/web").waitFor();
+  await press("ArrowDown", "Tab", "Enter");
+  await button(page, "Change limit").waitFor();
+  await press("Tab", "Tab", "Tab", "Tab", "Tab", "Enter");
+  await field(page, "Limit").and(focused).waitFor();
+  await press("Control+a", "5", "0");
+  await sees(card(page, "Preview"), /Limit\s*40\s*50/);
+  await press("Enter");
+  await button(page, "Change limit").and(focused).waitFor();
+  assert.equal((await readQuota(node, "acme/web")).limit, "50");
+});
+
+scenario("the theme follows the system until one is chosen", { browser: { colorScheme: "dark" } }, async (page) => {
+  const isDark = () =>
+    page.evaluate(() => Number(/\d+/.exec(getComputedStyle(document.body).backgroundColor)?.[0]) < 128);
+  await page.goto("/");
+  await button(page, "Switch to light").waitFor();
+  assert(await isDark());
+  await button(page, "Switch to light").click();
+  await page.reload();
+  await button(page, "Switch to dark").waitFor();
+  assert(!(await isDark()));
+});
+
+scenario(
+  "the demo is labelled, and every page fits a phone",
+  { flags: ["--demo"], browser: { viewport: { width: 390, height: 800 } } },
+  async (page) => {
+    await page.goto("/");
+    const fits = async (name: string) => {
+      await page.locator(".card").first().waitFor();
+      await gone(page.getByRole("status", { name: "Loading" }));
+      await sees(page.locator(".banner"), "Demo data, simulated traffic");
+      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390, name);
+    };
+    await card(page, "Fullest quotas").getByRole("link", { name: /^demo/ }).first().click();
+    await card(page, "Usage").waitFor();
+    await fits("a quota");
+    for (const name of ["Overview", "Tree", "Quotas", "Jobs", "Events", "Templates", "Cluster"]) {
+      await link(page.getByRole("navigation", { name: "Pages" }), name).click();
+      await page.getByRole("heading", { name, level: 1 }).waitFor();
+      await fits(name);
+    }
+  },
+);
+
+scenario("Swagger UI lists the operations without another host", {}, async (page) => {
+  await page.goto("/");
+  await link(page, "API reference").click();
+  await sees(page.locator(".opblock"), "/api/v1/quotas/{id}");
+});
+
+scenario("without a socket it polls, and does not claim to be disconnected", {}, async (page, node) => {
+  await acme(node);
+  await page.routeWebSocket(/live/, (socket) => socket.close());
+  await page.goto("/");
+  await sees(page.locator(".connection"), "Polling");
+  await meter(page, "acme/ml vcpus", "0%").waitFor();
+  await allocate(node, "acme/ml", "5", "train-1");
+  await meter(page, "acme/ml vcpus", "25%").waitFor();
+  assert.equal(await page.getByRole("alert").count(), 0);
+});

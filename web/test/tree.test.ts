@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { button, card, field, gone, link, meter, sees } from "./support/browser";
+import { acme, allocate, noise } from "./support/ledger";
+import { scenario } from "./support/scenario";
+
+scenario("the bars of the tree follow the socket", {}, async (page, node) => {
+  await acme(node);
+  const following = page
+    .waitForEvent("websocket", (socket) => socket.url().includes("usage_updated"))
+    .then((socket) => socket.waitForEvent("framereceived"));
+  await page.goto("/#/tree");
+  await meter(page, "acme/ml vcpus", "0%").waitFor();
+  await following;
+  // Polling gets no more answers.
+  await page.route(/api\/v1\/tree\?/, () => undefined);
+
+  const { id } = await allocate(node, "acme/ml", "15", "train-1");
+  await meter(page, "acme/ml vcpus", "75%").waitFor();
+  await meter(page, "acme vcpus", "15%").waitFor();
+  await node.call("DELETE", `/allocations/${id}`);
+  await meter(page, "acme/ml vcpus", "0%").waitFor();
+});
+
+scenario("the tree opens, pages and searches, and its links can be shared", {}, async (page, node) => {
+  await acme(node);
+  await noise(node, 121);
+  await page.goto("/#/tree");
+  await button(page, "Children of acme").click();
+  await button(page, "Children of acme/ml").click();
+  await button(page, "Children of noise").click();
+  await sees(card(page, "Scopes"), "50 of 120");
+  await button(page, "Show more").click();
+  await sees(card(page, "Scopes"), "100 of 120", "n0099");
+  await page.reload();
+  await link(page, "vision").waitFor();
+
+  await field(page, "Search scopes").fill("VIS");
+  await link(card(page, "Matching scopes"), "acme/ml/vision").waitFor();
+  await gone(link(page, "noise"));
+  await page.reload();
+  assert.equal(await field(page, "Search scopes").inputValue(), "VIS");
+  await link(page, "acme/ml/vision").click();
+  await sees(card(page, "Quotas"), "vcpus", "10");
+
+  await page.goto("/#/tree?q=nothing");
+  await sees(card(page, "Matching scopes"), "No scope matches");
+});
+
+scenario("100,000 scopes stay usable", { skip: !process.env.QUORATE_WEB_FULL }, async (page, node) => {
+  const quotas = (limit: string) => [{ resource: "vcpus", policy: { limit } }];
+  await node.call("POST", "/plans/apply", { plan: { scopes: [{ path: "big", quotas: quotas("1000000") }] } });
+  for (let from = 0; from < 100_000; from += 2000) {
+    const scopes = Array.from({ length: 2000 }, (_, index) => ({
+      path: `big/t${String(from + index).padStart(5, "0")}`,
+      quotas: quotas("10"),
+    }));
+    await node.call("POST", "/plans/apply", { plan: { scopes } });
+  }
+  await allocate(node, "big/t99999", "9", "last");
+
+  await page.goto("/");
+  await sees(page.locator(".stats"), "100,001");
+  await sees(card(page, "Fullest quotas").getByRole("row").nth(1), "big/t99999");
+  await link(page, "Tree").click();
+  await sees(card(page, "Scopes"), "50 of 100,000");
+  assert((await page.locator("*").count()) < 2000, "only a page of the tree is in the document");
+  await field(page, "Search scopes").fill("t99999");
+  await meter(page, "big/t99999 vcpus", "90%").waitFor();
+  await allocate(node, "big/t99999", "1", "more");
+  await meter(page, "big/t99999 vcpus", "100%").waitFor();
+});
