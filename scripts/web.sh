@@ -20,6 +20,8 @@ Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium i
   CHROMIUM=PATH           the browser to use
   QUORATE_WEB_DIST=1      use the files in web/dist instead of those that PROGRAM embeds
   QUORATE_WEB_ONLY=REGEX  run only the tests whose names match
+  QUORATE_WEB_TRAFFIC_SECONDS=N
+                          how long the demo runs before the first screenshot; 90 by default
 HELP
 }
 
@@ -74,7 +76,7 @@ take_screenshots() {
     bundle test/screenshots.ts --outfile=build/screenshots.js
     node --enable-source-maps build/screenshots.js build/screenshots
     mkdir -p "$QUORATE_ROOT/docs/images"
-    cp build/screenshots/readme-light.png "$QUORATE_ROOT/docs/images/dashboard.png"
+    cp build/screenshots/readme.png "$QUORATE_ROOT/docs/images/dashboard.png"
     echo "The screenshots are in web/build/screenshots"
 }
 

@@ -1,6 +1,7 @@
 // Writes a picture of every page of the demo, in light, dark and narrow, to the directory given.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Quota } from "../src/api/types";
 import { button, card, field, gone, launch, watchedPage } from "./support/browser";
 import { Node } from "./support/node";
 
@@ -34,10 +35,12 @@ try {
     await shoot(name);
   };
 
-  await page.goto("/");
-  await card(page, "Most denied").locator("[data-row]").first().click({ timeout: 120_000 });
+  // A quota with a grace has the most to show.
+  const { quotas } = await node.call<{ quotas: Quota[] }>("GET", "/quotas");
+  await page.goto(`/#/quota/${(quotas.find(({ grace_ms }) => grace_ms) ?? quotas[0])?.id ?? ""}`);
   await sleep(trafficSeconds * 1000);
-  await shoot("readme", false);
+  await card(page, "Clocks").waitFor({ timeout: 300_000 });
+  await page.screenshot({ path: `${directory}/readme.png` });
   await shoot("quota");
   await button(page, "Change limit").click();
   await field(page, "Limit").fill(String(Math.ceil(Number(await field(page, "Limit").inputValue()) * 1.1)));

@@ -29,7 +29,7 @@ scenario("a slow answer shows as loading", {}, async (page) => {
 
 scenario(
   "it recovers when its node is killed and restarted",
-  { expected: /ERR_CONNECTION|ERR_EMPTY_RESPONSE|ERR_SOCKET|WebSocket connection|status of 503/ },
+  { expected: /net::ERR_|WebSocket connection|status of 503/ },
   async (page, node) => {
     await acme(node);
     await allocate(node, "acme/ml", "5", "before");

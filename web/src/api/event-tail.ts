@@ -23,6 +23,7 @@ export interface Tail {
 export class EventTail {
   private tail?: Tail;
   private searchedFor = 0;
+  private searches = 0;
   private requests = 0;
 
   constructor(
@@ -39,9 +40,12 @@ export class EventTail {
     let oldest = known?.oldest ?? newest + 1;
     let events = known ? [...(await this.between(known.newest + 1, newest, signal)), ...known.events] : [];
 
-    this.requests = !known || wanted > this.searchedFor ? 0 : REQUESTS_PER_SEARCH;
+    // Starting again repeats all searches so far, or a busy ledger could never be searched further back.
+    const searches = this.searches + Number(wanted > this.searchedFor);
+    const budget = (known ? searches - this.searches : searches) * REQUESTS_PER_SEARCH;
+    this.requests = 0;
     let span = FIRST_WINDOW;
-    while (events.length < wanted && oldest > first && this.requests < REQUESTS_PER_SEARCH) {
+    while (events.length < wanted && oldest > first && this.requests < budget) {
       const from = Math.max(first, oldest - span);
       const before = this.requests;
       events = events.concat(await this.between(from, oldest - 1, signal));
@@ -53,6 +57,7 @@ export class EventTail {
 
     signal.throwIfAborted();
     this.searchedFor = wanted;
+    this.searches = searches;
     this.tail = { events: events.slice(0, wanted), oldest, newest, more: oldest > first };
     return this.tail;
   }

@@ -63,7 +63,7 @@ export function ChangeDialog<T>(props: Props<T>) {
           {props.children}
           <div class="fields">
             {props.reason === undefined && (
-              <Field label="Reason" placeholder="For the history (optional)" value={reason} onChange={setReason} />
+              <Field label="Reason" placeholder="Optional" value={reason} onChange={setReason} />
             )}
             <Field label="Your name" placeholder="dashboard" value={name} onChange={(value) => actor.set(value)} />
           </div>

@@ -11,7 +11,7 @@ export function EventTable({ events }: { events: Event[] }) {
       {events.map((event) => {
         const [label, tone] = labelOf(event);
         return (
-          <tr key={event.revision}>
+          <tr key={event.revision} class="event">
             <td>
               <a href={href(`event/${event.revision}`)} data-row>
                 {event.revision}
