@@ -17,6 +17,7 @@ export function Field({ label, value, onChange, placeholder, type = "text" }: Fi
       <span>{label}</span>
       <input
         type={type}
+        list={undefined}
         value={value}
         placeholder={placeholder}
         autocomplete="off"

@@ -23,6 +23,7 @@ export interface QueryOptions {
 const MIN_GAP_MS = 1000;
 /** A query rests so many times as long as it took, so that open dashboards back off from a busy node. */
 const REST_FACTOR = 4;
+const MAX_REST_MS = 10_000;
 
 /** Loads data and keeps it fresh while the tab is visible. `key` stands for everything that `load` depends on. */
 export function useQuery<T>(
@@ -63,8 +64,8 @@ export function useQuery<T>(
         const keep = old?.id === id && outcome.error?.problem?.status !== 404;
         return { id, extent, error: outcome.error, data: outcome.error && keep ? old.data : outcome.data };
       });
-      restedAt =
-        performance.now() + Math.max(MIN_GAP_MS, outcome.error ? 0 : (performance.now() - started) * REST_FACTOR);
+      const rest = Math.min((performance.now() - started) * REST_FACTOR, MAX_REST_MS);
+      restedAt = performance.now() + Math.max(MIN_GAP_MS, rest);
       schedule(nextDelay());
     };
     const nextDelay = () => (hurried ? 0 : (latest.current.options.everyMs ?? 5000));

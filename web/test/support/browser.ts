@@ -37,6 +37,8 @@ export async function watchedPage(
     timezoneId: "UTC",
     ...options,
   });
+  // Only against hangs: no test depends on how fast the machine is.
+  context.setDefaultTimeout(120_000);
   const problems: string[] = [];
   const foreign = (url: URL) => url.host !== new URL(origin).host && url.protocol !== "data:";
 

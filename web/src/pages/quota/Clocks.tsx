@@ -71,7 +71,7 @@ function Timer({ name, clock, line }: { name: string; clock: Clock; line: string
         <span class="used" style={{ width: `${ended ? 100 : ((now() - since) / (end - since)) * 100}%` }} />
       </span>
       <p class="muted">
-        Went over the {line} <Ago time={clock.since} />.{" "}
+        Began <Ago time={clock.since} />, over the {line}.{" "}
         {ended ? "That is the ceiling until usage falls back." : "That becomes the ceiling when the time is up."}
       </p>
     </li>
