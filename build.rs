@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
 
-const PROTOS: [&str; 15] = [
+const PROTOS: [&str; 16] = [
     "quorate/v1/types.proto",
     "quorate/v1/policy.proto",
     "quorate/v1/rejection.proto",
@@ -23,6 +23,7 @@ const PROTOS: [&str; 15] = [
     "quorate/v1/query.proto",
     "quorate/v1/events.proto",
     "quorate/v1/cluster.proto",
+    "quorate/rest/v1/rest.proto",
     "quorate/storage/v1/log.proto",
     "quorate/storage/v1/raft.proto",
     "quorate/storage/v1/view.proto",
@@ -30,19 +31,30 @@ const PROTOS: [&str; 15] = [
     "quorate/peer/v1/peer.proto",
 ];
 
+const REST: &str = "quorate.rest.v1";
+
 const FIELD_MASK: &str = ".google.protobuf.FieldMask";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     check_rocksdb()?;
-    let descriptors = protox::compile(PROTOS, ["proto"])?;
+    let mut compiler = protox::Compiler::new(["proto"])?;
+    compiler.include_source_info(true).include_imports(true).open_files(PROTOS)?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
 
     // Reflection shows what clients can call, not how nodes talk to each other.
-    let mut public = descriptors.clone();
-    public.file.retain(|file| matches!(file.package(), "quorate.v1" | "google.protobuf"));
-    std::fs::write(out.join("public_descriptors.bin"), prost::Message::encode_to_vec(&public))?;
-    codegen::generate(public, &out)?;
+    let pool = compiler.descriptor_pool();
+    let public = codegen::descriptors::encode(&pool, &["google.protobuf", "google.api", "quorate.v1"]);
+    std::fs::write(out.join("public_descriptors.bin"), &public)?;
+    std::fs::write(out.join("rest_descriptors.bin"), codegen::descriptors::encode(&pool, &[REST]))?;
+    codegen::generate(&public, &out)?;
+
+    // Routes are read from the descriptors: they need no Rust types, and the REST service no gRPC code.
+    let mut descriptors = compiler.file_descriptor_set();
+    descriptors
+        .file
+        .retain(|file| file.package() != "google.api" && !file.name().ends_with("descriptor.proto"));
+    descriptors.file.iter_mut().filter(|file| file.package() == REST).for_each(|file| file.service.clear());
 
     // JSON as protobuf defines it, with the names of the proto files: for what is exported.
     pbjson_build::Builder::new()

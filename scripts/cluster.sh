@@ -103,6 +103,7 @@ require_ports() { # NODE
     [[ -z $(pid_of "$1") ]] || return 0
     require_free "$1" "$(listen_of "$1" client)"
     require_free "$1" "$(listen_of "$1" peer)"
+    require_free "$1" "$(listen_of "$1" http)"
 }
 
 start_node() {

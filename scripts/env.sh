@@ -14,7 +14,7 @@
 #   set_up                   what the build needs is there afterwards
 #   die MESSAGE…             says what is wrong and exits with 1
 #   config_of NODE           the configuration of a node of the local cluster, from QUORATE_ROOT
-#   listen_of NODE SECTION   the address that it listens on: for `client`, for `peer`
+#   listen_of NODE SECTION   the address that it listens on: for `client`, `peer` or `http`
 
 die() {
     printf '%s: %s\n' "${0##*/}" "$*" >&2

@@ -2,9 +2,11 @@
 //!
 //! The node is the one of `quorate start`, and is formed through the public API like any other.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::io::Write as _;
+use std::net::Ipv4Addr;
 use std::net::SocketAddr;
 use std::net::TcpListener;
 use std::path::Path;
@@ -18,12 +20,18 @@ use quorate::client::ClientError;
 use quorate::client::ClientOptions;
 use quorate::config::Config;
 use quorate::config::DevArgs;
+use quorate::config::HttpSettings;
+use quorate::config::Settings;
 use quorate::net::Connection;
 use quorate::net::Listener;
 use quorate::net::Net;
 use quorate::net::TcpNet;
 use quorate::raft::identity::IdentityError;
 use quorate::server::ServerError;
+
+use crate::demo::Demo;
+
+const HTTP_PORT: u16 = 7301;
 
 /// The README's first session.
 const FIRST_SESSION: &str = "  quorate scope create acme
@@ -38,21 +46,33 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(600);
 /// Runs until SIGINT or SIGTERM. `endpoints` are those that client verbs use in this environment.
 pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
     // Bound first: the configuration needs the real port, and only this process may be told to form a cluster.
-    let (listener, address) = bind(arguments.client_listen)?;
+    let (clients, address) = bind(arguments.client_listen, "--client-listen")?;
+    let (web, web_address) = bind_http(arguments)?;
     let config =
         arguments.config(address).ok_or("there is no home directory for the data; give --data-dir")?;
     refuse_other_files(&config.data_dir)?;
-    let net = PreboundNet { address: config.client.listen.clone(), listener: Mutex::new(Some(listener)) };
-    crate::node_runtime(&config)?.block_on(serve(config, net, endpoints))
+    let net =
+        PreboundNet(Mutex::new([(address.to_string(), clients), (web_address.to_string(), web)].into()));
+    let greeting = greeting(&config, web_address, endpoints, arguments.demo);
+    let mut settings = Settings::from(config);
+    settings.http = Some(HttpSettings::new(web_address.to_string()));
+    crate::node_runtime(&settings.node)?.block_on(serve(settings, net, greeting, arguments.demo))
 }
 
-async fn serve(config: Config, net: PreboundNet, endpoints: &[String]) -> Result<(), String> {
-    let (address, data_dir) = (config.client.listen.clone(), config.data_dir.clone());
+async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: bool) -> Result<(), String> {
+    let (address, data_dir) = (settings.node.client.listen.clone(), settings.node.data_dir.clone());
     let signal = crate::stop_signal()?;
     let startup = async {
         form(&address).await.map_err(|error| format!("form the cluster: {error}"))?;
+        let demo = match demo {
+            true => Some(Demo::begin(&address).await.map_err(|error| format!("set up the demo: {error}"))?),
+            false => None,
+        };
         // The node is of use even if nobody reads this.
-        drop(io::stdout().write_all(greeting(&address, &data_dir, endpoints).as_bytes()));
+        drop(io::stdout().write_all(greeting.as_bytes()));
+        if let Some(demo) = demo {
+            demo.run().await;
+        }
         Ok(())
     };
     let mut started = Ok(());
@@ -62,23 +82,32 @@ async fn serve(config: Config, net: PreboundNet, endpoints: &[String]) -> Result
             failure @ Err(_) = startup => started = failure,
         }
     };
-    Box::pin(crate::serve(config.into(), Arc::new(net), stop))
+    Box::pin(crate::serve(settings, Arc::new(net), stop))
         .await
         .map_err(|error| explain(&error, &data_dir))?;
     started
 }
 
-fn bind(address: SocketAddr) -> Result<(TcpListener, SocketAddr), String> {
+/// Only an address that was asked for must be free: several nodes may run side by side.
+fn bind_http(arguments: &DevArgs) -> Result<(TcpListener, SocketAddr), String> {
+    let at_port = |port| bind((Ipv4Addr::LOCALHOST, port).into(), "--http-listen");
+    match arguments.http_listen {
+        Some(address) => bind(address, "--http-listen"),
+        None if arguments.client_listen.port() == 0 => at_port(0),
+        None => at_port(HTTP_PORT).or_else(|_| at_port(0)),
+    }
+}
+
+fn bind(address: SocketAddr, flag: &str) -> Result<(TcpListener, SocketAddr), String> {
     let bound = TcpListener::bind(address).and_then(|listener| {
         listener.set_nonblocking(true)?;
         listener.local_addr().map(|address| (listener, address))
     });
     bound.map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => format!(
-            "{address} is in use, perhaps by another `quorate dev`; stop that, or choose another port with \
-             --client-listen"
+            "{address} is in use, perhaps by another `quorate dev`; stop that, or choose another port with {flag}"
         ),
-        _ => format!("listen on {address}: {error}; choose another address with --client-listen"),
+        _ => format!("listen on {address}: {error}; choose another address with {flag}"),
     })
 }
 
@@ -119,16 +148,20 @@ async fn form(address: &str) -> Result<(), ClientError> {
     client.upgrade_cluster(0).await.map(drop)
 }
 
-fn greeting(address: &str, data_dir: &Path, endpoints: &[String]) -> String {
+fn greeting(config: &Config, web: SocketAddr, endpoints: &[String], demo: bool) -> String {
+    let address = &config.client.listen;
+    let demo = if demo { "The tree `demo` is invented, and its traffic is simulated.\n" } else { "" };
     let is_found = endpoints.first().is_some_and(|first| first == address);
     let export = if is_found { String::new() } else { format!("  export QUORATE_ENDPOINTS='{address}'\n") };
     format!(
         "Quorate is ready at {address}\n\
-         One node, for development. Its data stays in {}\n\n\
+         Dashboard: http://{web}/\n\
+         One node, for development. Its data stays in {}\n{demo}\n\
          Try this in another terminal:\n\n\
          {export}{FIRST_SESSION}\n\n\
+         Or over HTTP: curl http://{web}/api/v1/quotas\n\
          Ctrl-C stops it.\n",
-        data_dir.display()
+        config.data_dir.display()
     )
 }
 
@@ -146,18 +179,14 @@ fn explain(error: &ServerError, data_dir: &Path) -> String {
     }
 }
 
-/// TCP, with one listener that is bound already.
-struct PreboundNet {
-    address: String,
-    listener: Mutex<Option<TcpListener>>,
-}
+/// TCP, with listeners that are bound already, by their addresses.
+struct PreboundNet(Mutex<BTreeMap<String, TcpListener>>);
 
 type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 impl Net for PreboundNet {
     fn bind<'a>(&'a self, address: &'a str) -> NetFuture<'a, Box<dyn Listener>> {
-        let mut listener = self.listener.lock().expect("a panic ends the process");
-        match listener.take_if(|_| address == self.address) {
+        match self.0.lock().expect("a panic ends the process").remove(address) {
             Some(listener) => Box::pin(async move {
                 Ok(Box::new(tokio::net::TcpListener::from_std(listener)?) as Box<dyn Listener>)
             }),

@@ -1,6 +1,7 @@
 //! The program: hands what the command line says to the one that does it.
 
 mod allocator;
+mod demo;
 mod dev;
 
 use std::process::ExitCode;
@@ -39,7 +40,8 @@ fn main() -> ExitCode {
     }
     let (global, command) = cli::parse();
     let ended = match command {
-        Command::Start(arguments) => start(&arguments),
+        Command::Start(arguments) => start(&arguments, None),
+        Command::StartWithHttp(arguments, listen) => start(&arguments, Some(&listen)),
         Command::Dev(arguments) => dev::run(&arguments, &global.endpoints),
         command => return run(global, command),
     };
@@ -54,8 +56,8 @@ fn run(global: cli::Global, command: Command) -> ExitCode {
     }
 }
 
-fn start(arguments: &StartArgs) -> Result<(), String> {
-    let settings = config::load_settings(arguments).map_err(|error| error.to_string())?;
+fn start(arguments: &StartArgs, http_listen: Option<&str>) -> Result<(), String> {
+    let settings = config::load_with_http(arguments, http_listen).map_err(|error| error.to_string())?;
     node_runtime(&settings.node)?.block_on(async {
         serve(settings, Arc::new(TcpNet), stop_signal()?).await.map_err(|error| error.to_string())
     })

@@ -43,6 +43,19 @@ pub mod v1 {
     pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/public_descriptors.bin"));
 }
 
+/// The messages of the routes that only HTTP has.
+#[cfg(feature = "server")]
+pub(crate) mod rest {
+    #[allow(unreachable_pub, dead_code)]
+    pub(crate) mod v1 {
+        tonic::include_proto!("quorate.rest.v1");
+
+        /// They depend on the public ones.
+        pub(crate) const DESCRIPTORS: &[u8] =
+            include_bytes!(concat!(env!("OUT_DIR"), "/rest_descriptors.bin"));
+    }
+}
+
 /// `google.protobuf.FieldMask`, with its JSON form: the paths joined by commas, in lowerCamelCase.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct FieldMask {

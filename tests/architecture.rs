@@ -50,9 +50,20 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ),
     (
         "service",
-        &["values", "node", "projection", "codec", "describe", "ledger", "store", "proto", "long_work"],
+        &[
+            "values",
+            "config",
+            "node",
+            "projection",
+            "codec",
+            "describe",
+            "ledger",
+            "store",
+            "proto",
+            "long_work",
+        ],
     ),
-    ("api", &["service", "node", "codec", "describe", "ledger", "proto", "long_work"]),
+    ("api", &["service", "values", "config", "node", "codec", "describe", "ledger", "proto", "long_work"]),
     ("client", &["proto", "describe"]),
     ("audit", &["text_file", "ledger", "codec", "proof", "proto"]),
     (
@@ -60,7 +71,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
         &["raft", "replica", "audit", "ledger", "codec", "proof", "describe", "store", "proto", "config"],
     ),
     // A client that asks for much; it also measures the rules by themselves.
-    ("bench", &["client", "describe", "ledger"]),
+    ("bench", &["values", "client", "describe", "ledger"]),
     (
         "cli",
         &[
@@ -98,6 +109,7 @@ const ALL: &[&str] = &[
     "projection",
     "rng",
     "node",
+    "service",
     "api",
     "client",
     "audit",
@@ -112,7 +124,7 @@ const EVERYWHERE: [&str; 1] = ["planted"];
 
 /// Files at the root that tie the modules together and may name all of them: the library's, and the binary with its
 /// own modules.
-const ROOTS: [&str; 4] = ["lib.rs", "main.rs", "allocator.rs", "dev.rs"];
+const ROOTS: [&str; 5] = ["lib.rs", "main.rs", "allocator.rs", "dev.rs", "demo.rs"];
 
 /// Words that must not stand under `ledger`: the same command must have the same outcome on every
 /// node, today and at every replay.

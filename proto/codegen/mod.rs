@@ -8,9 +8,11 @@
 //! | `operations.rs` | `service::operation` | one operation per RPC, and its handler |
 //! | `shapes.rs` | `service::response` | the response of each command within a batch |
 //! | `grpc_routes.rs` | `api::grpc::dispatch` | the operation of each gRPC path |
+//! | `http_handlers.rs` | `api::http::rpc` | the HTTP handler of each RPC |
 //! | `client_methods.rs` | `client::methods` | the plain methods of the client |
 
 mod client;
+pub mod descriptors;
 mod names;
 mod rpc;
 mod server;
@@ -21,15 +23,14 @@ mod texts;
 use std::error::Error;
 use std::path::Path;
 
-use prost_types::FileDescriptorSet;
 use protox::prost_reflect::DescriptorPool;
 use protox::prost_reflect::FieldDescriptor;
 use protox::prost_reflect::MessageDescriptor;
 
 pub use self::stubs::restore_stream_types;
 
-pub fn generate(public: FileDescriptorSet, out: &Path) -> Result<(), Box<dyn Error>> {
-    let pool = DescriptorPool::from_file_descriptor_set(public)?;
+pub fn generate(public: &[u8], out: &Path) -> Result<(), Box<dyn Error>> {
+    let pool = DescriptorPool::decode(public)?;
     let rpcs = rpc::all(&pool);
     let files = [
         ("tables.rs", tables::generate(&pool) + &tables::services(&pool)),
@@ -38,6 +39,7 @@ pub fn generate(public: FileDescriptorSet, out: &Path) -> Result<(), Box<dyn Err
         ("operations.rs", server::operations(&rpcs)),
         ("shapes.rs", server::shapes(&pool, &rpcs)),
         ("grpc_routes.rs", server::grpc_routes(&rpcs)),
+        ("http_handlers.rs", server::http_handlers(&rpcs)),
         ("client_methods.rs", client::generate(&rpcs)),
     ];
     Ok(files.into_iter().try_for_each(|(name, code)| std::fs::write(out.join(name), code))?)

@@ -1,4 +1,4 @@
-//! Dispatch on the server: from a gRPC path to an operation, and from a request to its handler.
+//! Dispatch on the server: from a gRPC path or an HTTP route to an operation, and from a request to its handler.
 
 use protox::prost_reflect::DescriptorPool;
 use protox::prost_reflect::FieldDescriptor;
@@ -28,20 +28,27 @@ pub fn operations(rpcs: &[Rpc]) -> String {
         format!(
             "#[allow(clippy::useless_conversion)]
             impl {name} for {request} {{
+                const OPERATION: Operation = Operation::{operation};
                 type Response = {response};
                 fn {function}(self, service: &Service, caller: &Caller)
                     -> impl Future<Output = Result<Self::Response, Failure>> + Send {{ {body} }}
                 {is_empty_page}
             }}",
+            operation = rpc.name(),
             request = rpc.request(),
             response = rpc.response(),
             is_empty_page = is_empty_page(rpc),
         )
     });
+    let (count, names) = (rpcs.len(), rpcs.iter().map(Rpc::name).collect::<Vec<_>>());
     format!(
         "/// One per public RPC.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub(crate) enum Operation {{\n{variants}}}\n{handlers}"
+        pub(crate) enum Operation {{\n{variants}}}
+        impl Operation {{
+            pub(crate) const COUNT: usize = {count};
+            pub(crate) fn name(self) -> &'static str {{ {names:?}[self as usize] }}
+        }}\n{handlers}"
     )
 }
 
@@ -109,6 +116,23 @@ pub fn grpc_routes(rpcs: &[Rpc]) -> String {
             pub(super) fn dispatch(self, operation: Operation, call: Call) -> Answer {{
                 match operation {{\n{arms}}}
             }}
+        }}\n"
+    )
+}
+
+/// A stream or a batch needs a function with its name in `api::http::rpc`.
+pub fn http_handlers(rpcs: &[Rpc]) -> String {
+    let arms = lines(rpcs.iter().filter(|rpc| rpc.name() != "Submit"), |rpc| {
+        let function = match rpc.kind {
+            Kind::Ledger(_) | Kind::Admin => format!("execute::<{}>", rpc.request()),
+            Kind::Query => format!("query::<{}>", rpc.request()),
+            Kind::Bulk => rpc.function(),
+        };
+        format!("{0:?} => (Operation::{0}, |call| Box::pin({function}(call))),", rpc.name())
+    });
+    format!(
+        "pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {{
+            Some(match rpc {{\n{arms}_ => return None }})
         }}\n"
     )
 }

@@ -35,6 +35,7 @@ mod rollout;
 mod scope;
 mod settings;
 mod spelling;
+mod start;
 mod template;
 mod times;
 mod usage;
@@ -208,6 +209,9 @@ pub enum Command {
     /// A verb with the idempotency key that `--key` gave it.
     #[command(skip)]
     Keyed(String, Box<Command>),
+    /// `start` with the value of `--http-listen`.
+    #[command(skip)]
+    StartWithHttp(StartArgs, String),
 }
 
 /// Which shell to complete for.
@@ -226,7 +230,7 @@ fn in_any_case(command: clap::Command) -> clap::Command {
 }
 
 fn definition() -> clap::Command {
-    key::with_flag(CommandLine::command())
+    start::with_flag(key::with_flag(CommandLine::command()))
 }
 
 /// The definition that a command line is read with.
@@ -239,6 +243,7 @@ fn read(words: Vec<std::ffi::OsString>) -> Result<CommandLine, clap::Error> {
     let mut definition = definition_for(&texts);
     let matches = definition.try_get_matches_from_mut(words)?;
     let mut line = CommandLine::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))?;
+    line.command = start::with_given(line.command, &matches);
     match &key::given(&matches)[..] {
         [] => {}
         [key] => line.command = Command::Keyed(key.clone(), Box::new(line.command)),
@@ -405,6 +410,7 @@ async fn carry_out(
         Command::Cluster(command) => command.run(&mut context).await,
         Command::Backup(BackupCommand::Create(arguments)) => arguments.run(&mut context).await,
         Command::Start(_)
+        | Command::StartWithHttp(..)
         | Command::Dev(_)
         | Command::Backup(_)
         | Command::Recover(_)
@@ -459,6 +465,7 @@ impl Command {
             Self::Cluster(command) => command.has_request_id(),
             Self::Keyed(_, command) => command.has_request_id(),
             Self::Start(_)
+            | Self::StartWithHttp(..)
             | Self::Dev(_)
             | Self::Man(_)
             | Self::Hold(_)

@@ -107,9 +107,7 @@ fn check_listeners(config: &Config, problems: &mut Problems) {
     let peer = listener("peer", &config.peer.listen, problems);
 
     if let (Some(client), Some(peer)) = (client, peer)
-        && client.1 == peer.1
-        && client.1 != 0
-        && (client.0 == peer.0 || is_wildcard(client.0) || is_wildcard(peer.0))
+        && is_same_port(client, peer)
     {
         problems.add(
             "peer.listen",
@@ -119,6 +117,10 @@ fn check_listeners(config: &Config, problems: &mut Problems) {
             ),
         );
     }
+}
+
+pub(super) fn is_same_port(one: (&str, u16), other: (&str, u16)) -> bool {
+    one.1 == other.1 && one.1 != 0 && (one.0 == other.0 || is_wildcard(one.0) || is_wildcard(other.0))
 }
 
 /// Port 0 is allowed: the operating system then chooses one.
@@ -299,11 +301,11 @@ pub(super) fn level_problem(level: &str) -> Option<String> {
     Some(format!("is {level:?}: {error}; use directives such as info,quorate::raft=debug"))
 }
 
-fn not_an_address(address: &str) -> String {
+pub(super) fn not_an_address(address: &str) -> String {
     format!("is {address:?}; use host:port, such as 127.0.0.1:7101 or [::1]:7101")
 }
 
-fn host_and_port(address: &str) -> Option<(&str, u16)> {
+pub(super) fn host_and_port(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
     let port_number = port.bytes().all(|byte| byte.is_ascii_digit()).then(|| port.parse().ok())??;
     let host_is_valid = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {

@@ -27,6 +27,9 @@ const MAX_CLOCK_STEP_MS: u64 = 365 * 24 * 3_600_000;
 /// Small enough for a container or a tmpfs.
 const RESERVE_BYTES: u64 = 64 << 20;
 
+/// Simulated traffic never ends; this is about two days of it.
+const DEMO_EVENTS: u64 = 1_000_000;
+
 /// openraft warns of things that are routine while a cluster forms.
 const LOG_LEVEL: &str = "warn,openraft=error";
 
@@ -40,6 +43,15 @@ pub struct DevArgs {
     /// Where clients connect: a loopback address; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", value_parser = loopback, default_value = "127.0.0.1:7101")]
     pub client_listen: SocketAddr,
+
+    /// Where REST, the dashboard and metrics are served: a loopback address [default: 127.0.0.1:7301, or a free port
+    /// if that is taken or --client-listen has port 0]
+    #[arg(long, value_name = "ADDRESS", value_parser = loopback)]
+    pub http_listen: Option<SocketAddr>,
+
+    /// Fill it with an invented organization and simulated traffic; by default its data is then in quorate/demo
+    #[arg(long)]
+    pub demo: bool,
 
     /// How much to log: a level, or directives such as `info,quorate::raft=debug`
     #[arg(long, env = "QUORATE_LOG_LEVEL", value_name = "LEVEL", value_parser = level, default_value = LOG_LEVEL)]
@@ -56,14 +68,17 @@ impl DevArgs {
         Some(Config {
             cluster: CLUSTER.to_owned(),
             node_id: member.node_id,
-            data_dir: self.data_dir.clone().or_else(default_data_dir)?,
+            data_dir: self
+                .data_dir
+                .clone()
+                .or_else(|| default_data_dir(if self.demo { "demo" } else { "dev" }))?,
             client: ClientSettings { listen, max_message_bytes: ClientSection::default().max_message_bytes },
             peer: PeerSettings { listen: PEER_LISTEN.to_owned() },
             members: vec![member],
             max_clock_step_ms: MAX_CLOCK_STEP_MS,
             workers: None,
             disk: DiskSettings { reserve_bytes: RESERVE_BYTES },
-            events: EventSettings::default(),
+            events: EventSettings { max_age_ms: 0, max_count: if self.demo { DEMO_EVENTS } else { 0 } },
             raft: RaftSettings::default(),
             log: LogSettings { level: self.log_level.clone(), ..LogSettings::default() },
         })
@@ -71,10 +86,10 @@ impl DevArgs {
 }
 
 /// By the XDG Base Directory Specification, which has relative paths ignored.
-fn default_data_dir() -> Option<PathBuf> {
+fn default_data_dir(name: &str) -> Option<PathBuf> {
     let data_home = std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
     let data_home = data_home.or_else(|| Some(std::env::home_dir()?.join(".local/share")))?;
-    Some(data_home.join("quorate/dev"))
+    Some(data_home.join("quorate").join(name))
 }
 
 fn loopback(text: &str) -> Result<SocketAddr, &'static str> {

@@ -7,6 +7,7 @@
 pub(crate) mod backup;
 mod check;
 mod dev;
+mod http;
 mod source;
 
 use std::fmt;
@@ -17,6 +18,8 @@ use serde::Deserialize;
 
 pub use self::backup::BackupSettings;
 pub use self::dev::DevArgs;
+pub use self::http::HttpSettings;
+pub use self::http::MetricsSettings;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -90,11 +93,15 @@ pub struct Settings {
     pub node: Config,
     /// Scheduled backups.
     pub backup: Option<BackupSettings>,
+    /// The HTTP port; `None` when it is off.
+    pub http: Option<HttpSettings>,
+    /// What `/metrics` exports.
+    pub metrics: MetricsSettings,
 }
 
 impl From<Config> for Settings {
     fn from(node: Config) -> Self {
-        Self { node, backup: None }
+        Self { node, backup: None, http: None, metrics: MetricsSettings::default() }
     }
 }
 
@@ -274,20 +281,31 @@ pub fn load(args: &StartArgs) -> Result<Config, ConfigError> {
 
 /// As [`load`], with the optional sections.
 pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
+    load_with_http(args, None)
+}
+
+/// As [`load_settings`], with the value of `--http-listen`.
+pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Settings, ConfigError> {
     let path = &args.config;
     let text = source::read(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
     let mut file: File = toml::from_str(&text)
         .map_err(|error| ConfigError::Parse { path: path.clone(), problem: source::explain(&error) })?;
-    let backup = file.backup.take();
+    let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
+    if let Some(listen) = http_listen {
+        listen.clone_into(&mut http.listen);
+    }
+    let http = Some(http).filter(|http| !http.listen.is_empty());
     let config = file.overridden(args);
 
     let mut problems = check::check(&config);
     problems.extend(backup.iter().flat_map(|backup| backup.problems(&config.data_dir)));
+    problems.extend(http.iter().flat_map(|http| http.problems(&config)));
+    problems.extend(metrics.problems());
     if problems.is_empty() {
-        return Ok(Settings { node: config, backup });
+        return Ok(Settings { node: config, backup, http, metrics });
     }
     let located = |(key, mut problem): (String, String)| {
-        let origin = origin(args, path, &key);
+        let origin = origin(args, http_listen, path, &key);
         if let Some(line) = source::line(&text, &key).filter(|_| !origin.starts_with("--")) {
             problem = format!("{problem} (line {line})");
         }
@@ -297,11 +315,12 @@ pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
 }
 
 /// Where the value of `key` came from.
-fn origin(args: &StartArgs, path: &Path, key: &str) -> String {
+fn origin(args: &StartArgs, http_listen: Option<&str>, path: &Path, key: &str) -> String {
     let overridden = match key {
         "data_dir" => args.data_dir.is_some(),
         "client.listen" => args.client_listen.is_some(),
         "peer.listen" => args.peer_listen.is_some(),
+        "http.listen" => http_listen.is_some(),
         "max_clock_step_ms" => args.max_clock_step_ms.is_some(),
         "log.level" => args.log_level.is_some(),
         _ => false,
@@ -341,6 +360,10 @@ struct File {
     #[serde(default)]
     log: LogSettings,
     backup: Option<BackupSettings>,
+    #[serde(default)]
+    http: HttpSettings,
+    #[serde(default)]
+    metrics: MetricsSettings,
 }
 
 fn default_max_clock_step_ms() -> u64 {

@@ -344,3 +344,16 @@ fn a_file_from_windows_is_read_and_problems_name_their_line() {
     assert_tells(&message("heartbeat_ms", "hartbeat_ms"), &["line 23", "did you mean `heartbeat_ms`?"]);
     assert_tells(&message("127.0.0.1:7202", "nowhere"), &["members[1].peer_address", "(line 20)"]);
 }
+
+#[test]
+fn the_sections_of_http_and_metrics_are_checked() {
+    let client = load_text(VALID, StartArgs::default()).expect("valid").client.listen;
+    let sections = format!(
+        "[http]\nlisten = {client:?}\nallowed_hosts = [\"a:1\"]\ncors_origins = [\"*\", \"https://a/\"]\n\
+         max_connections = 0\n[metrics]\nmax_depth = 17\n"
+    );
+    let told = message_of(&format!("{VALID}\n{sections}"), StartArgs::default());
+    let parts =
+        ["client.listen", "\"a:1\"", "\"*\"", "\"https://a/\"", "http.max_connections", "metrics.max_depth"];
+    assert!(told.lines().count() == parts.len() && parts.iter().all(|part| told.contains(part)), "{told}");
+}

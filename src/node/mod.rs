@@ -16,6 +16,7 @@
 //! | `backup` | backups as streams |
 //! | `membership/` | status, membership changes, leadership transfer |
 //! | `snapshot` | a Raft snapshot on request |
+//! | `backlog` | queue lengths and replication lag |
 //! | `background/` | tasks that no caller waits for |
 //! | `relay` | what nodes ask of each other on behalf of clients |
 //!
@@ -24,6 +25,7 @@
 //! reported as *unknown*, never as done or not done.
 
 mod background;
+mod backlog;
 pub(crate) mod backup;
 mod compat;
 mod context;
@@ -369,6 +371,27 @@ impl Node {
         look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
     ) -> Result<T, Error> {
         self.reads.preview_with(request, deadline, look).await
+    }
+
+    /// As [`Node::preview_with`], on the replica as it is, and not before a time.
+    pub(crate) async fn preview_at<T>(
+        &self,
+        time: LogTime,
+        request: &Request,
+        deadline: Instant,
+        look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
+    ) -> Result<T, Error> {
+        self.reads.preview_at(time, request, deadline, look).await
+    }
+
+    /// Whether a read that begins now is answered without a round to the leader.
+    pub(crate) fn needs_no_leader(&self, read: Read) -> bool {
+        self.reads.needs_no_leader(read)
+    }
+
+    /// The own clock, right or wrong.
+    pub(crate) fn clock_ms(&self) -> LogTime {
+        self.context.clock_ms()
     }
 
     /// How far the projections of this node are.

@@ -1,4 +1,4 @@
-//! The gRPC health service: a node is SERVING while it can complete a linearizable read.
+//! The gRPC health service, and `/ready`: a node is SERVING while it can complete a linearizable read.
 //!
 //! Knowing a leader is not enough: a node that is cut off remembers the last one, and a leader without a quorum
 //! keeps its role. The read shows that a quorum confirms the leader and that this node keeps up with the log.
@@ -89,6 +89,10 @@ impl Health {
             before.is_some()
         });
         before
+    }
+
+    pub(super) async fn is_serving(&self) -> bool {
+        *self.subscribe().await.borrow() == State::Serving
     }
 
     async fn subscribe(&self) -> watch::Receiver<State> {

@@ -8,6 +8,7 @@
 mod backup_schedule;
 mod checkpoint;
 mod health;
+mod http;
 mod listen;
 mod reflection;
 
@@ -15,8 +16,11 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::try_join;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::sync::Semaphore;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
@@ -26,6 +30,7 @@ use self::health::Health;
 use crate::api;
 use crate::clock::Clock;
 use crate::config::Config;
+use crate::config::HttpSettings;
 use crate::config::Settings;
 use crate::net::Listener;
 use crate::net::Net;
@@ -53,6 +58,8 @@ use crate::raft::peers::Recognize;
 use crate::raft::service::RaftService;
 use crate::replica::Replica;
 use crate::rng::Rng;
+use crate::service::Metrics;
+use crate::service::Service;
 use crate::store::Opened;
 use crate::store::Store;
 use crate::store::StoreError;
@@ -122,11 +129,16 @@ pub async fn run_with(
     parts: Parts,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
-    let Settings { node: config, backup } = settings;
+    let Settings { node: config, backup, http, metrics } = settings;
     planted::choose();
     // Before anything is touched: a second process on the same ports ends here.
     let clients = bind(&*parts.net, "client.listen", &config.client.listen).await?;
     let peers = bind(&*parts.net, "peer.listen", &config.peer.listen).await?;
+    let web = match http {
+        Some(http) => Some((bind(&*parts.net, "http.listen", &http.listen).await?, http)),
+        None => None,
+    };
+    let metrics = Arc::new(Metrics::new(metrics, backup.as_ref().map(|backup| backup.interval_ms)));
 
     let Opened { log, state, medium } = parts.store.open()?;
     if let Some(verb) = raft::bootstrap::unfinished(&*log)? {
@@ -152,7 +164,7 @@ pub async fn run_with(
     let applied = Replica::open(state)?;
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
-    let log = Log::open(log)?;
+    let log = Log::open(if web.is_some() { metrics.time_syncs(log) } else { log })?;
     let connections = Peers::at_version(parts.net, &config.cluster, config.node_id, applied.shared_version());
 
     let (faults, mut reports) = raft::fault::faults();
@@ -190,7 +202,7 @@ pub async fn run_with(
         },
         &mut tasks,
     )?;
-    announce(&config, &*clients, &*peers);
+    announce(&config, &*clients, &*peers, web.as_ref().map(|(listener, _)| &**listener));
     if let Some(backup) = backup {
         tasks.spawn(backup_schedule::run(Arc::clone(&node), parts.clock, backup));
     }
@@ -203,9 +215,13 @@ pub async fn run_with(
             .at_version(applied.shared_version()),
         wrong_port(&config),
     ));
-    let (finish, finished) = tokio::sync::oneshot::channel();
+    let (finish, finished) = watch::channel(());
     let health = Health::default();
-    let mut serving = tokio::spawn(serve_clients(&config, clients, &node, health.clone(), finished));
+    let service = Service::new(Arc::clone(&node), metrics);
+    if web.is_some() {
+        tasks.spawn(service.clone().refresh_ahead());
+    }
+    let mut serving = tokio::spawn(serve_clients(&config, clients, web, service, health.clone(), finished));
     tasks.spawn(health.clone().probe(Arc::clone(&node)));
 
     let result = tokio::select! {
@@ -290,7 +306,7 @@ fn members(config: &Config) -> Vec<(NodeId, Member)> {
         .collect()
 }
 
-fn announce(config: &Config, clients: &dyn Listener, peers: &dyn Listener) {
+fn announce(config: &Config, clients: &dyn Listener, peers: &dyn Listener, http: Option<&dyn Listener>) {
     let address = |listener: &dyn Listener| listener.address().unwrap_or_else(|error| error.to_string());
     tracing::info!(
         cluster = config.cluster,
@@ -298,6 +314,7 @@ fn announce(config: &Config, clients: &dyn Listener, peers: &dyn Listener) {
         version = env!("CARGO_PKG_VERSION"),
         clients = address(clients),
         peers = address(peers),
+        http = http.map(address),
         "started"
     );
 }
@@ -354,29 +371,43 @@ const QUESTION_BYTES: usize = 16 << 10;
 
 type Serving = std::pin::Pin<Box<dyn Future<Output = Result<(), tonic::transport::Error>> + Send>>;
 
-/// The answering side of the client port, until `finished`.
+/// The answering side of the client port and of the HTTP port, until `finished` changes.
 fn serve_clients(
     config: &Config,
     listener: Box<dyn Listener>,
-    node: &Arc<Node>,
+    web: Option<(Box<dyn Listener>, HttpSettings)>,
+    service: Service,
     health: Health,
-    finished: tokio::sync::oneshot::Receiver<()>,
+    mut finished: watch::Receiver<()>,
 ) -> Serving {
+    let mut places = listen::most_connections();
+    let web = web.map(|(listener, settings)| {
+        // Both ports draw on the same file descriptors.
+        let most = settings.max_connections.min(places / 2);
+        places -= most;
+        let health = health.clone();
+        let is_ready = Box::new(move || {
+            let health = health.clone();
+            async move { health.is_serving().await }.boxed()
+        });
+        let parts = api::http::Parts { service: service.clone(), config: config.clone(), settings, is_ready };
+        http::serve(listener, most, parts, finished.clone())
+    });
     let health = HealthServer::new(health)
         .accept_compressed(CompressionEncoding::Gzip)
         .max_decoding_message_size(QUESTION_BYTES);
     let others = reflection::add_to(Routes::new(health));
-    let services = api::Services::new(node, config.client.max_message_bytes, others);
-    let connections = listen::incoming(listener, listen::most_connections());
-    let serving = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
+    let services = api::Services::of(service, config.client.max_message_bytes, others);
+    let grpc = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
         services,
-        connections,
-        async move {
-            // An error means that nobody can say so any more, which comes to the same.
-            drop(finished.await);
-        },
+        listen::incoming(listener, places),
+        // An error means that nobody can say so any more, which comes to the same.
+        async move { drop(finished.changed().await) },
     );
-    Box::pin(serving)
+    match web {
+        Some(web) => Box::pin(try_join(grpc, web.map(Ok)).map(|ended| ended.map(drop))),
+        None => Box::pin(grpc),
+    }
 }
 
 /// Completes when the consensus engine has met a fault.

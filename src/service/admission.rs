@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::Caller;
 use super::Failure;
 use super::Operation;
 use super::Service;
 use super::identity::lacks_id;
+use super::trace::info_if;
 use crate::codec::batch::Prepared;
 use crate::ledger::Outcome;
 use crate::ledger::Revision;
@@ -32,14 +34,12 @@ impl Service {
     /// Refuses a sheddable call whose expected queueing delay does not fit its timeout, of which `waited` has passed.
     /// Asked before the body is decoded, so that the call takes no CPU from those that can still succeed.
     pub(crate) fn admit(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Failure> {
-        Ok(self.node.has_time(actor, timeout, waited)?)
+        Ok(self.node.has_time(actor, timeout, waited).inspect_err(|_| self.metrics.note_shed(1))?)
     }
 
     /// The way of one command of a client into the log.
     pub(super) async fn propose(&self, mut request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
-        if lacks_id(&request) {
-            Box::pin(self.identify(std::slice::from_mut(&mut request), deadline)).await?;
-        }
+        self.give_id(&mut request, deadline).await?;
         let since = request.request.since();
         if since > OLDEST {
             let (version, revision) = Box::pin(self.version_for(since, deadline)).await?;
@@ -50,7 +50,30 @@ impl Service {
         self.node.decide(request, deadline).await
     }
 
-    /// The same for many, each on its own and in order.
+    /// As [`Service::propose`], counted, and logged if the caller has a trace.
+    pub(super) async fn propose_for(&self, caller: &Caller, mut request: Prepared) -> Result<Outcome, Error> {
+        let given = self.give_id(&mut request, caller.deadline).await;
+        let id = request.request.id;
+        let result = match given {
+            Ok(()) => self.propose(request, caller.deadline).await,
+            Err(error) => Err(error),
+        };
+        self.metrics.note_commands(std::slice::from_ref(&result));
+        if let Some(trace) = &caller.trace {
+            let revision = result.as_ref().ok().map(|outcome| outcome.revision);
+            info_if!(trace.is_sampled(), traceparent = %trace, request_id = %id, revision, "command");
+        }
+        result
+    }
+
+    async fn give_id(&self, request: &mut Prepared, deadline: Instant) -> Result<(), Error> {
+        if lacks_id(request) {
+            Box::pin(self.identify(std::slice::from_mut(request), deadline)).await?;
+        }
+        Ok(())
+    }
+
+    /// As [`Service::propose`] for many, each on its own and in order.
     pub(super) async fn propose_all(
         &self,
         mut requests: Vec<Prepared>,

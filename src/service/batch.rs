@@ -24,6 +24,7 @@ use super::normalize::amounts::Units;
 use super::response;
 use super::results::Results;
 use super::size;
+use super::trace::info_if;
 use crate::codec::batch::Prepared;
 use crate::codec::command;
 use crate::codec::command::sent::Reader;
@@ -66,6 +67,7 @@ fn share(results: usize) -> usize {
 pub(crate) struct EncodedBatch(pub Bytes);
 
 impl super::Command for EncodedBatch {
+    const OPERATION: super::Operation = super::Operation::Batch;
     type Response = Bytes;
 
     fn execute(
@@ -86,7 +88,8 @@ impl Service {
     async fn run_batch(&self, caller: &Caller, message: Bytes) -> Result<Bytes, Failure> {
         let commands = independent_commands(&message);
         if let Some(commands) = &commands {
-            self.node.has_room(&caller.actor, commands.len())?;
+            let room = self.node.has_room(&caller.actor, commands.len());
+            room.inspect_err(|_| self.metrics.note_shed(commands.len()))?;
         }
         let answer = async move {
             let Some(commands) = commands else {
@@ -131,7 +134,7 @@ impl Service {
     /// is said once and of the call, which is then sent again like any other.
     async fn run_independent(&self, caller: &Caller, mut each: Each) -> Result<Bytes, Failure> {
         self.convert_waiting(caller, &mut each, in_batch).await;
-        let (decided, warnings) = self.decide_each(each.requests, caller.deadline).await;
+        let (decided, warnings) = self.decide_each(caller, each.requests).await;
         let is_refused =
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
         match decided.first() {
@@ -143,12 +146,16 @@ impl Service {
     }
 
     /// The positions of the warnings are those of the requests.
-    async fn decide_each(&self, requests: Vec<Prepared>, deadline: Instant) -> (Vec<Decided>, NameWarnings) {
+    async fn decide_each(&self, caller: &Caller, requests: Vec<Prepared>) -> (Vec<Decided>, NameWarnings) {
         let mut names = self.new_names(requests.iter().map(|prepared| &prepared.request.command));
-        let decided = self.propose_all(requests, deadline).await;
+        let decided = self.propose_all(requests, caller.deadline).await;
+        self.metrics.note_commands(&decided);
         names.retain(|position| decided[position].as_ref().is_ok_and(|outcome| outcome.verdict.is_ok()));
         let revision = decided.iter().flatten().map(|outcome| outcome.revision).max().unwrap_or(0);
-        let warnings = self.name_warnings(names, revision, deadline).await;
+        if let Some(trace) = &caller.trace {
+            info_if!(trace.is_sampled(), traceparent = %trace, commands = decided.len(), revision, "batch");
+        }
+        let warnings = self.name_warnings(names, revision, caller.deadline).await;
         (decided, warnings)
     }
 
@@ -296,7 +303,7 @@ impl Service {
                 .for_each(|(command, _)| each.add(&service, &caller, command, |_| String::new()));
             async move {
                 service.convert_waiting(&caller, &mut each, |_| String::new()).await;
-                let (decided, warnings) = service.decide_each(each.requests, caller.deadline).await;
+                let (decided, warnings) = service.decide_each(&caller, each.requests).await;
                 service.results(each.asked, decided, warnings)
             }
         };

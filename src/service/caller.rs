@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::Trace;
 use super::normalize::text::nfc;
 use crate::ledger::Malformed;
 use crate::ledger::command::MAX_REASON;
@@ -17,12 +18,28 @@ pub(crate) struct Caller {
     pub(super) actor: Arc<str>,
     pub(super) reason: Arc<str>,
     pub(super) deadline: Instant,
+    pub(super) trace: Option<Trace>,
+    /// Whether its reads count for the hit ratio.
+    pub(super) counts_reads: bool,
 }
 
 impl Caller {
     /// A caller that names no actor, which is enough for calls that record nothing.
     pub(crate) fn until(deadline: Instant) -> Self {
-        Self { actor: Arc::default(), reason: Arc::default(), deadline }
+        Self { actor: Arc::default(), reason: Arc::default(), deadline, trace: None, counts_reads: true }
+    }
+
+    pub(crate) fn traced(self, trace: Option<Trace>) -> Self {
+        Self { trace, ..self }
+    }
+
+    /// For the reads that an adapter makes on behalf of a command.
+    pub(crate) fn uncounted(self) -> Self {
+        Self { counts_reads: false, ..self }
+    }
+
+    pub(crate) fn actor(&self) -> &str {
+        &self.actor
     }
 
     /// Validates the actor and the reason as the transport received them: UTF-8.
@@ -31,7 +48,7 @@ impl Caller {
         check_length(&actor).map_err(|problem| Malformed::new(v1::ACTOR_KEY, problem))?;
         let reason = printable(v1::REASON_KEY, reason)?;
         match reason.chars().count() {
-            0..=MAX_REASON => Ok(Self { actor, reason, deadline }),
+            0..=MAX_REASON => Ok(Self { actor, reason, deadline, trace: None, counts_reads: true }),
             count => {
                 let problem = format!("has {count} characters; at most {MAX_REASON} are allowed");
                 Err(Malformed::new(v1::REASON_KEY, problem))

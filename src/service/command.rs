@@ -122,7 +122,7 @@ impl Service {
         request: Prepared,
     ) -> Result<CommandResult, Failure> {
         let names = self.new_names([&request.request.command]);
-        let mut done = result(self.propose(request, caller.deadline).await?)?;
+        let mut done = result(self.propose_for(caller, request).await?)?;
         done.name_warnings = self.name_warnings(names, done.revision, caller.deadline).await;
         Ok(done)
     }
@@ -182,6 +182,9 @@ impl Service {
                 Err(rejection) => Err(Failure::rejected(rejection, before, replayed)),
             }
         };
+        if caller.counts_reads {
+            self.metrics.note_read(false);
+        }
         self.node.preview_with(&request, caller.deadline, look).await?
     }
 }

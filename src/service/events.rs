@@ -83,7 +83,7 @@ impl Service {
     }
 
     /// Refuses to go on after events that a restore or a recovery has lost.
-    fn check_position(&self, from: Revision, epoch_id: Option<u64>) -> Result<(), Failure> {
+    pub(crate) fn check_position(&self, from: Revision, epoch_id: Option<u64>) -> Result<(), Failure> {
         let now = self.node.log_time();
         let state = self.node.state();
         state.check_position(from.saturating_sub(1), epoch_id, now).map_err(|resume_from| {
@@ -98,6 +98,11 @@ impl Service {
             };
             Failure::PositionLost { resume_from, problem }
         })
+    }
+
+    /// The id of the epoch that an applied revision belongs to.
+    pub(crate) fn epoch_at(&self, revision: Revision) -> u64 {
+        self.node.epochs().get().id_at(revision)
     }
 
     pub(super) async fn export_events(

@@ -80,6 +80,34 @@ impl Failure {
         Self::rejected(Box::new(rejection), revision, false)
     }
 
+    /// Of bad input: names the field as the request of an adapter has it.
+    pub(crate) fn renamed(mut self, rename: impl Fn(&str) -> Option<&str>) -> Self {
+        let malformed = match &mut self {
+            Self::Malformed(malformed) => Some(malformed),
+            Self::Rejected { rejection, .. } => match &mut **rejection {
+                Rejection::Malformed(malformed) => Some(malformed),
+                _ => None,
+            },
+            _ => None,
+        };
+        if let Some(malformed) = malformed
+            && let Some(field) = rename(&malformed.field)
+        {
+            malformed.field = field.to_owned();
+        }
+        self
+    }
+
+    /// Of a read that a command waits for: the command's outcome is not in doubt.
+    pub(crate) fn before_command(self) -> Self {
+        match self {
+            Self::Failed(error) if error.kind == ErrorKind::Unavailable => {
+                node::Error::new(ErrorKind::Untried, format!("it was not tried: {error}")).into()
+            }
+            other => other,
+        }
+    }
+
     /// The whole message of a rejection; `None` when there is none.
     pub(crate) fn rejection(&self) -> Option<v1::Rejection> {
         let (rejection, holders) = match self {

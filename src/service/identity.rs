@@ -33,6 +33,11 @@ pub(super) fn lacks_id(prepared: &Prepared) -> bool {
 }
 
 impl Service {
+    /// 128 random bits.
+    pub(crate) fn random(&self) -> u128 {
+        self.node.random()
+    }
+
     /// Gives an id to each request that lacks one.
     pub(super) async fn identify(&self, requests: &mut [Prepared], deadline: Instant) -> Result<(), Error> {
         let time_ms = self.recent_times(deadline).await?.for_request_id(&self.node.state());

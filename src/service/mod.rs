@@ -15,17 +15,20 @@
 //! | `identity` | request ids for commands that come without one |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
+//! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
+//! | `metrics`, `trace` | Prometheus metrics; `traceparent` in the log |
 //! | `rollout`, `export` | checking a large plan; exporting one in pages |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
 //! | `cluster`, `upgrade` | status and membership; forming and upgrading |
 //! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
 //! | `time`, `unused_ids` | the time of the cluster; the request ids that an upgrade reopens |
-//! | `read`, `page`, `walk` | read consistency; pagination; scopes in path order |
+//! | `read`, `refresh`, `page`, `walk` | read consistency; refresh-ahead for stale reads; pagination; scopes in path order |
 //!
 //! Bad input is refused here with the field named, before anything is proposed.
 
 pub(crate) mod abbreviate;
 mod admission;
+mod allocation;
 mod batch;
 mod caller;
 mod cluster;
@@ -35,20 +38,25 @@ mod export;
 mod failure;
 mod identity;
 mod lookalike;
+mod metrics;
 mod normalize;
 mod offload;
 mod operation;
+mod overview;
 mod page;
 mod projections;
 mod proofs;
 mod query;
 mod quotas;
 mod read;
+mod refresh;
 mod response;
 mod results;
 mod rollout;
 mod size;
+mod summary;
 mod time;
+mod trace;
 mod unused_ids;
 mod upgrade;
 mod usage;
@@ -57,14 +65,23 @@ mod walk;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
+pub(crate) use self::allocation::Lines;
 pub(crate) use self::batch::EncodedBatch;
 pub(crate) use self::caller::Caller;
+pub(crate) use self::events::Watched;
 pub(crate) use self::failure::ErrorDetail;
 pub(crate) use self::failure::Failure;
 pub(crate) use self::failure::truncate;
+pub(crate) use self::metrics::Metrics;
+pub(crate) use self::normalize::text::names as normalize_names;
 pub(crate) use self::operation::Command;
 pub(crate) use self::operation::Operation;
 pub(crate) use self::operation::Query;
+pub(crate) use self::summary::percent;
+pub(crate) use self::trace::Trace;
+pub(crate) use self::trace::info_if;
 use crate::codec::command::sent::SentBefore;
 use crate::ledger::text::EXTENDED_SINCE;
 use crate::node::Node;
@@ -79,28 +96,43 @@ pub(crate) struct Service {
     decode_cache: SentBefore,
     plans: Arc<rollout::Limits>,
     last_times: Arc<identity::LastTimes>,
+    metrics: Arc<Metrics>,
+    refresh: Arc<refresh::Refresh>,
 }
 
 impl Service {
-    pub(crate) fn new(node: Arc<Node>) -> Self {
-        Self { node, decode_cache: Arc::default(), plans: Arc::default(), last_times: Arc::default() }
+    pub(crate) fn new(node: Arc<Node>, metrics: Arc<Metrics>) -> Self {
+        Self {
+            node,
+            decode_cache: Arc::default(),
+            plans: Arc::default(),
+            last_times: Arc::default(),
+            metrics,
+            refresh: Arc::default(),
+        }
     }
 
     /// Carries out a request that may change something.
-    pub(crate) fn execute<C: Command>(
+    pub(crate) async fn execute<C: Command>(
         &self,
         caller: &Caller,
         command: C,
-    ) -> impl Future<Output = Result<C::Response, Failure>> + Send {
-        command.execute(self, caller)
+    ) -> Result<C::Response, Failure> {
+        let begun = Instant::now();
+        let result = command.execute(self, caller).await;
+        self.metrics.note_call(C::OPERATION, begun.elapsed());
+        result
     }
 
     /// Answers a request that has no side effects.
-    pub(crate) async fn query<Q: Query>(
-        &self,
-        caller: &Caller,
-        mut query: Q,
-    ) -> Result<Q::Response, Failure> {
+    pub(crate) async fn query<Q: Query>(&self, caller: &Caller, query: Q) -> Result<Q::Response, Failure> {
+        let begun = Instant::now();
+        let result = self.answer(caller, query).await;
+        self.metrics.note_call(Q::OPERATION, begun.elapsed());
+        result
+    }
+
+    async fn answer<Q: Query>(&self, caller: &Caller, mut query: Q) -> Result<Q::Response, Failure> {
         let mut as_sent = normalize::text::query(&mut query);
         if let Some(exact) = as_sent.take_if(|_| self.node.state().version() < EXTENDED_SINCE) {
             query = exact;

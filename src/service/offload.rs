@@ -12,8 +12,8 @@ impl Operation {
     /// Wraps the whole call, since decoding and encoding can take long too. A batch offloads itself once it is
     /// admitted.
     pub(crate) fn schedule<F: Future + Unpin>(self, call: F) -> Either<F, Aside<F>> {
-        let is_short =
-            self.is_sheddable() || matches!(self, Self::GetQuota | Self::GetHold | Self::ListMembers);
+        let is_short = self.is_sheddable()
+            || matches!(self, Self::CheckAllocation | Self::GetQuota | Self::GetHold | Self::ListMembers);
         if is_short { Either::Left(call) } else { Either::Right(Aside(call)) }
     }
 }

@@ -7,7 +7,8 @@ use super::normalize::text::Texts;
 use crate::codec::command::Message;
 
 /// A request for [`Service::execute`].
-pub(crate) trait Command {
+pub(crate) trait Command: Send {
+    const OPERATION: Operation;
     type Response;
 
     fn execute(
@@ -19,6 +20,7 @@ pub(crate) trait Command {
 
 /// A request for [`Service::query`].
 pub(crate) trait Query: Texts + Clone + Send {
+    const OPERATION: Operation;
     type Response: Send;
 
     /// Whether the response is a page of a list, and has no items.

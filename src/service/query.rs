@@ -5,6 +5,7 @@ use super::Failure;
 use super::Service;
 use super::page;
 use super::projections::Wanted;
+use super::summary::has_status;
 use super::usage;
 use crate::codec::command;
 use crate::codec::view;
@@ -117,16 +118,26 @@ impl Service {
         request: v1::ListQuotasRequest,
     ) -> Result<v1::ListQuotasResponse, Failure> {
         let size = page::size(request.page_size)?;
+        let status = v1::QuotaStatus::try_from(request.status)
+            .map_err(|_| Malformed::new("status", format!("is {}, which is no status", request.status)))?;
         let state = self.view(caller, request.read).await?;
         let (path, resource) = quota_token(&request.page_token)?.unzip();
         // What is left of the scope in which the page before ended, and then those after it.
         let rest = path.as_ref().and_then(|path| state.scope_at(path));
         let rest = rest.into_iter().flat_map(|scope| looked_at(scope, resource.flatten()).skip(1));
         let scopes = page::scopes_after(&state, &request.scope, path.clone())?;
+        let wanted = usage::wanted(&state, &request.resource)?;
+        let passes = |scope: &Scope, account: &Account| {
+            wanted.is_none_or(|id| id == account.resource)
+                && (request.kind.is_empty() || scope.kind.as_str() == request.kind)
+                && has_status(account, status)
+        };
         let (quotas, next_page_token) = page::take(
             rest.chain(scopes.flat_map(|scope| looked_at(scope, None))),
             size,
-            |(scope, account)| view::quota(&state, scope, account.as_ref()?.resource),
+            |(scope, account)| {
+                view::quota(&state, scope, account.filter(|account| passes(scope, account))?.resource)
+            },
             |(scope, account)| {
                 let resource = account.map(|account| account.resource.0.to_string()).unwrap_or_default();
                 format!("{}:{resource}", scope.path)

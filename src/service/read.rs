@@ -5,7 +5,12 @@ use std::time::Duration;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use crate::ledger::LogTime;
+use crate::ledger::Malformed;
+use crate::ledger::Name;
 use crate::ledger::Revision;
+use crate::node::Error;
+use crate::node::ErrorKind;
 use crate::node::Read;
 use crate::node::View;
 use crate::proto::v1;
@@ -22,16 +27,76 @@ fn decode(read: Option<v1::Read>) -> Read {
 }
 
 impl Service {
+    /// Decodes the consistency of a read that is about to begin, and counts it.
+    fn noted(&self, caller: &Caller, message: Option<v1::Read>) -> Read {
+        if let Some(Kind::MaxLagMs(ms)) = message.and_then(|read| read.kind) {
+            self.refresh.note(ms);
+        }
+        let read = decode(message);
+        if caller.counts_reads {
+            self.metrics.note_read(self.node.needs_no_leader(read));
+        }
+        read
+    }
+
     /// The state that a call is answered from. Nothing may be awaited while it lives.
     pub(super) async fn view(&self, caller: &Caller, read: Option<v1::Read>) -> Result<View<'_>, Failure> {
-        let view = self.node.view(decode(read), caller.deadline).await;
+        let view = self.node.view(self.noted(caller, read), caller.deadline).await;
         view.map_err(Failure::from)
     }
 
     /// Waits until this node can answer a call; returns the last revision that is to be in the answer.
     pub(super) async fn reach(&self, caller: &Caller, read: Option<v1::Read>) -> Result<Revision, Failure> {
-        let revision = self.node.reach(decode(read), caller.deadline).await?;
+        let revision = self.node.reach(self.noted(caller, read), caller.deadline).await?;
         Ok(revision.unwrap_or_else(|| self.node.state().revision()))
+    }
+
+    /// Waits until the replica is new enough for a dry run. Returns the leader's time, if the leader was asked.
+    pub(super) async fn reach_present(
+        &self,
+        caller: &Caller,
+        read: Option<v1::Read>,
+    ) -> Result<LogTime, Failure> {
+        match self.noted(caller, read) {
+            Read::Linearizable => Ok(self.node.linearize(caller.deadline).await?),
+            Read::AtRevision(_) | Read::AtTime(_) => {
+                Err(Malformed::new("read", "asks for the past; a check is of the present only").into())
+            }
+            read => Ok(self.node.reach(read, caller.deadline).await.map(|_| self.node.log_time())?),
+        }
+    }
+
+    /// Waits for a revision, and fails as soon as the leader shows that there is no such revision yet.
+    pub(crate) async fn reach_existing(&self, caller: &Caller, revision: Revision) -> Result<(), Failure> {
+        let is_future = async {
+            self.node.linearize(caller.deadline).await.ok()?;
+            Some(self.node.state().revision()).filter(|last| *last < revision)
+        };
+        tokio::select! {
+            biased;
+            reached = self.node.reach(Read::AtLeast(revision), caller.deadline) => Ok(reached.map(drop)?),
+            Some(last) = is_future => {
+                let problem = format!("there is no revision {revision} yet, the last one is {last}");
+                Err(Error::new(ErrorKind::NotYet, problem).into())
+            }
+        }
+    }
+
+    /// Those of some names that are no resources, by a state that is as new as `read` asks.
+    pub(crate) async fn unregistered<'a>(
+        &self,
+        caller: &Caller,
+        read: Option<v1::Read>,
+        mut names: Vec<&'a str>,
+    ) -> Result<Vec<&'a str>, Failure> {
+        let state = self.node.view(decode(read), caller.deadline).await?;
+        names.retain(|name| Name::parse(name).is_ok_and(|name| state.resource_id(&name).is_none()));
+        Ok(names)
+    }
+
+    /// About what log time is now, without asking the leader.
+    pub(crate) fn now_ms(&self) -> LogTime {
+        self.node.log_time().max(self.node.clock_ms())
     }
 }
 

@@ -107,7 +107,7 @@ fn depth(path: &Path) -> usize {
 }
 
 /// The resource that is asked for; `None` for every one.
-fn wanted(state: &State, name: &str) -> Result<Option<ResourceId>, Failure> {
+pub(super) fn wanted(state: &State, name: &str) -> Result<Option<ResourceId>, Failure> {
     if name.is_empty() { Ok(None) } else { page::resource(state, name).map(Some) }
 }
 
@@ -207,7 +207,7 @@ fn counted(
 }
 
 /// How much more is admitted at an account; `None` when nothing stands against it there.
-fn room(account: &Account, now: LogTime) -> Option<Amount> {
+pub(super) fn room(account: &Account, now: LogTime) -> Option<Amount> {
     let quota = account.quota.as_ref()?;
     if quota.lock.is_some() {
         return Some(account.taken().saturating_sub(account.taken()));

@@ -2,6 +2,7 @@
 //!
 //! | file | subject |
 //! |---|---|
+//! | `quota_id` | the id of a quota in URLs |
 //! | `quantity` | amounts: `750m`, `3Gi`, `16GB`, `1e3`, and their exact conversion |
 //! | `unit` | what a suffix means for a resource's unit |
 //! | `time` | points in time: RFC 3339, or a date |
@@ -11,5 +12,6 @@
 
 pub(crate) mod duration;
 pub(crate) mod quantity;
+pub(crate) mod quota_id;
 pub(crate) mod time;
 mod unit;

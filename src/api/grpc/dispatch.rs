@@ -19,8 +19,8 @@ use tonic::server::Grpc;
 use tower::service_fn;
 
 use super::body_limit::Bounded;
-use super::metadata;
 use super::size_limit;
+use crate::api::metadata;
 use crate::node::deadline::deadline;
 use crate::proto::Codec;
 use crate::proto::Undecoded;
@@ -165,7 +165,8 @@ fn actor_of<T>(request: &Request<T>) -> Result<Caller, Failure> {
         &metadata::actor(headers)?,
         &metadata::reason(headers)?,
         deadline(request, DEFAULT_TIMEOUT),
-    )?)
+    )?
+    .traced(metadata::trace(headers)))
 }
 
 /// The caller of a read, whose actor is neither recorded nor validated.

@@ -8,7 +8,7 @@ use tonic::Status;
 use tonic::codegen::http::HeaderMap;
 use tonic::codegen::http::HeaderValue;
 
-use super::metadata;
+use crate::api::metadata;
 use crate::node::deadline::timeout;
 use crate::proto::v1;
 use crate::service::DEFAULT_TIMEOUT;

@@ -5,7 +5,6 @@
 //! | file | subject |
 //! |---|---|
 //! | `dispatch` | from a path to an operation, and from there to the service |
-//! | `metadata` | the actor and the reason of a call |
 //! | `status` | failures as statuses |
 //! | `load_shed` | asks the service for admission once a request has arrived, before it is decoded |
 //! | `body_limit`, `size_limit` | the budget for partly received messages; the size of one message |
@@ -13,7 +12,6 @@
 mod body_limit;
 mod dispatch;
 mod load_shed;
-mod metadata;
 mod size_limit;
 mod status;
 
@@ -55,7 +53,13 @@ struct All {
 impl Services {
     /// Those of a node, of which requests over `max_message_bytes` are refused, and others.
     pub fn new(node: &Arc<Node>, max_message_bytes: usize, others: Routes) -> Self {
-        let adapter = Adapter { service: service::Service::new(Arc::clone(node)), max_message_bytes };
+        let metrics = Arc::new(service::Metrics::new(Default::default(), None));
+        Self::of(service::Service::new(Arc::clone(node), metrics), max_message_bytes, others)
+    }
+
+    /// The same over a service that other transports share.
+    pub(crate) fn of(service: service::Service, max_message_bytes: usize, others: Routes) -> Self {
+        let adapter = Adapter { service, max_message_bytes };
         Self(Arc::new(All { adapter, others, budget: BodyBudget::default() }))
     }
 }

@@ -89,7 +89,8 @@ impl Client {
         page_token: &str,
     ) -> Result<ListQuotasResponse, ClientError> {
         let (scope, page_token) = (scope.to_owned(), page_token.to_owned());
-        let message = ListQuotasRequest { scope, page_size, page_token, read: self.read() };
+        let message =
+            ListQuotasRequest { scope, page_size, page_token, read: self.read(), ..Default::default() };
         call!(self, Repeat::Read, query.list_quotas, message)
     }
 

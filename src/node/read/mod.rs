@@ -128,6 +128,17 @@ impl ReadPath {
         // What it could not do is no answer to what it would do.
         write::check_size(&batch::encoded(request))?;
         let time = self.linearize(deadline).await?;
+        self.preview_at(time, request, deadline, look).await
+    }
+
+    /// The same on the replica as it is, and not before a time.
+    pub(super) async fn preview_at<T>(
+        &self,
+        time: LogTime,
+        request: &Request,
+        deadline: Instant,
+        look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
+    ) -> Result<T, Error> {
         // While one is looked at nothing is applied on this node: they take turns, so that entries
         // come in between.
         let turn = self.previews.acquire();
@@ -137,6 +148,21 @@ impl ReadPath {
             ));
         };
         Ok(self.context.replica.preview_with(time, request, look))
+    }
+
+    pub(super) fn needs_no_leader(&self, read: Read) -> bool {
+        match read {
+            Read::Linearizable => false,
+            Read::AtLeast(_) => true,
+            Read::Stale(max_lag) => self.freshness.reaches(Instant::now(), max_lag),
+            Read::AtRevision(revision) => revision <= self.context.progress.borrow().revision,
+            Read::AtTime(time) => self.has_passed(time),
+        }
+    }
+
+    /// How many reads wait for the next read index.
+    pub(super) fn queued(&self) -> usize {
+        self.index.queued()
     }
 
     /// The read index, for another node that took this one for the leader.

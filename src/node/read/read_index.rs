@@ -83,6 +83,10 @@ impl ReadIndex {
         }
     }
 
+    pub(in crate::node) fn queued(&self) -> usize {
+        QUEUE - self.waiting.capacity()
+    }
+
     /// Confirms by a majority that this node still leads.
     async fn read_index_as_leader(&self) -> Result<ReadPoint, Error> {
         let asked = Instant::now();

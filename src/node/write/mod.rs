@@ -86,6 +86,12 @@ pub(super) struct WritePath {
 }
 
 impl WritePath {
+    /// How many commands wait, and their bytes.
+    pub(super) fn queued(&self) -> (usize, usize) {
+        let all = queue::lock(&self.proposals.taken).all;
+        (all.commands, all.bytes)
+    }
+
     /// Also returns the receiving end of the queue, for [`batcher::run`].
     pub(super) fn new(
         context: Arc<Context>,

@@ -299,7 +299,7 @@ impl Drop for Place {
     }
 }
 
-fn lock(taken: &Mutex<Taken>) -> MutexGuard<'_, Taken> {
+pub(super) fn lock(taken: &Mutex<Taken>) -> MutexGuard<'_, Taken> {
     taken.lock().expect("nothing panics while it counts")
 }
 

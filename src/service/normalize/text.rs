@@ -64,7 +64,7 @@ fn compose(text: &mut String) {
 }
 
 /// Normalises paths and names. Returns whether there is free text beyond ASCII, which may need [`free_text`].
-pub(in crate::service) fn names(message: &mut impl Texts) -> bool {
+pub(crate) fn names(message: &mut impl Texts) -> bool {
     let mut has_free_text = false;
     message.for_each(|kind, text| match kind {
         Kind::Path => {

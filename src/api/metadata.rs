@@ -1,4 +1,4 @@
-//! The actor and the reason of a call. Plain gRPC metadata is ASCII, so each has a binary twin for UTF-8.
+//! The actor, the reason and the trace of a call. Plain gRPC metadata is ASCII, so each has a binary twin for UTF-8.
 
 use std::borrow::Cow;
 
@@ -8,6 +8,7 @@ use tonic::codegen::http::HeaderMap;
 
 use crate::ledger::Malformed;
 use crate::proto::v1;
+use crate::service::Trace;
 
 pub(super) fn actor(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
     value(headers, v1::ACTOR_KEY, v1::ACTOR_BIN_KEY)
@@ -15,6 +16,22 @@ pub(super) fn actor(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
 
 pub(super) fn reason(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
     value(headers, v1::REASON_KEY, v1::REASON_BIN_KEY)
+}
+
+pub(super) fn trace(headers: &HeaderMap) -> Option<Trace> {
+    Trace::parse(headers.get("traceparent")?.as_bytes())
+}
+
+/// For HTTP, whose plain headers can carry UTF-8.
+pub(super) fn utf8<'a>(
+    headers: &'a HeaderMap,
+    key: &str,
+    binary_key: &str,
+) -> Result<Cow<'a, [u8]>, Malformed> {
+    match headers.get(key).filter(|_| !headers.contains_key(binary_key)) {
+        Some(plain) => Ok(plain.as_bytes().into()),
+        None => value(headers, key, binary_key),
+    }
 }
 
 fn value<'a>(headers: &'a HeaderMap, key: &str, binary_key: &str) -> Result<Cow<'a, [u8]>, Malformed> {

@@ -1,0 +1,207 @@
+//! One call: from the path, the query, the headers and the body to a caller and a message, and on to its handler.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::FromRequestParts as _;
+use axum::extract::RawPathParams;
+use axum::extract::Request;
+use axum::http::HeaderMap;
+use axum::http::header;
+use axum::http::request::Parts;
+use axum::response::IntoResponse as _;
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+use http_body::Body as _;
+use prost::Message;
+use prost_reflect::DynamicMessage;
+use prost_reflect::ReflectMessage as _;
+use prost_reflect::Value;
+use tokio::time::Instant;
+
+use super::Problem;
+use super::Shared;
+use super::aliases;
+use super::json;
+use super::json::read::Scalar;
+use super::parameters;
+use super::routes::Route;
+use crate::api::metadata;
+use crate::ledger::Malformed;
+use crate::long_work::aside_if;
+use crate::proto::v1;
+use crate::service::Caller;
+use crate::service::DEFAULT_TIMEOUT;
+use crate::service::Service;
+use crate::values::duration;
+
+const KEY_HEADER: &str = "Idempotency-Key";
+const TIMEOUT_HEADER: &str = "Quorate-Timeout";
+
+const MAX_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+pub(super) type Answer = Result<Response, Problem>;
+pub(super) type Handler = fn(Call) -> BoxFuture<'static, Answer>;
+
+/// A decoded request.
+pub(super) struct Call {
+    pub shared: Arc<Shared>,
+    pub caller: Caller,
+    pub head: Parts,
+    pub message: DynamicMessage,
+    /// The numbers of the fields that the body or the query names, also as null.
+    pub given: Vec<u32>,
+}
+
+impl Call {
+    pub(super) fn service(&self) -> &Service {
+        &self.shared.service
+    }
+
+    /// The request of its RPC.
+    pub(super) fn request<M: Message + Default>(&self) -> M {
+        self.message.transcode_to().expect("a handler asks for the request of its RPC")
+    }
+}
+
+pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: Request) -> Response {
+    let has_precondition = request.headers().contains_key(header::IF_MATCH);
+    let mut is_command = false;
+    let answered = async {
+        let (mut head, body) = request.into_parts();
+        if route.method == "get" && body.is_end_stream() {
+            // Some clients send one type with every request.
+            head.headers.remove(header::CONTENT_TYPE);
+        }
+        let (body, _budget) = shared.bodies.read(&head.headers, body).await?;
+        let timeout = timeout(&head.headers)?;
+        let caller = caller(&head.headers, timeout)?;
+        let caller = if route.is_rest() && route.is_command() { caller.uncounted() } else { caller };
+        if route.operation.is_sheddable() {
+            shared.service.admit(caller.actor(), timeout, Duration::ZERO)?;
+        }
+        let handled = pin!(async {
+            let call = decode(Arc::clone(&shared), route, caller, head, body).await?;
+            is_command = route.is_command() && !call.message.has_field_by_name("validate_only");
+            (route.handler)(call).await
+        });
+        route.operation.schedule(handled).await
+    };
+    match answered.await {
+        Ok(response) => response,
+        Err(problem) => {
+            problem.of_call(is_command, has_precondition, shared.service.now_ms()).into_response()
+        }
+    }
+}
+
+fn timeout(headers: &HeaderMap) -> Result<Duration, Malformed> {
+    let Some(value) = headers.get(TIMEOUT_HEADER) else { return Ok(DEFAULT_TIMEOUT) };
+    let ms = duration::parse(value.to_str().unwrap_or("?"))
+        .map_err(|problem| Malformed::new(TIMEOUT_HEADER, problem))?;
+    Ok(Duration::from_millis(ms).min(MAX_TIMEOUT))
+}
+
+fn caller(headers: &HeaderMap, timeout: Duration) -> Result<Caller, Malformed> {
+    let actor = metadata::utf8(headers, v1::ACTOR_KEY, v1::ACTOR_BIN_KEY)?;
+    let reason = metadata::utf8(headers, v1::REASON_KEY, v1::REASON_BIN_KEY)?;
+    Ok(Caller::new(&actor, &reason, Instant::now() + timeout)?.traced(metadata::trace(headers)))
+}
+
+async fn decode(
+    shared: Arc<Shared>,
+    route: &Route,
+    caller: Caller,
+    mut head: Parts,
+    body: Vec<u8>,
+) -> Result<Call, Problem> {
+    let mut message = DynamicMessage::new(route.rpc.input());
+    // A resource that was read can be sent back, with what cannot be changed of it.
+    let read_only = (route.is_rest() && route.method == "put").then(|| route.rpc.output());
+    let mut given =
+        aside_if(body.len() > json::LARGE_BYTES, || json::read::body(&mut message, &body, read_only))?;
+    parameters::read(&mut message, head.uri.query().unwrap_or_default(), &mut given)?;
+    let variables = RawPathParams::from_request_parts(&mut head, &()).await;
+    let variables = variables.map_err(|_| Malformed::new("path", "is not percent-encoded UTF-8"))?;
+    for (field, (_, text)) in route.variables.iter().zip(&variables) {
+        let value = json::read::scalar(field, false, Scalar::Parameter(text));
+        set(
+            &mut message,
+            field.name(),
+            value.map_err(|problem| Malformed::new(field.name(), problem))?,
+            "the path",
+        )?;
+    }
+    if route.is_command() {
+        take_key(&mut message, &head.headers)?;
+        take_version(&mut message, &head.headers)?;
+    }
+
+    let read =
+        message.get_field_by_name("read").and_then(|read| read.as_message()?.transcode_to::<v1::Read>().ok());
+    if let Some(v1::read::Kind::AtLeast(revision)) = read.and_then(|read| read.kind) {
+        // A 503 after the timeout would have clients and proxies retry what cannot succeed.
+        shared.service.reach_existing(&caller, revision).await?;
+    }
+    let resolved = aliases::resolve(&shared.service, &caller, read, &mut message).await;
+    resolved.map_err(|failure| if route.is_command() { failure.before_command() } else { failure })?;
+    Ok(Call { shared, caller, head, message, given })
+}
+
+/// Sets a field from outside the body, which may repeat it.
+fn set(message: &mut DynamicMessage, field: &str, value: Value, source: &str) -> Result<(), Malformed> {
+    if message.has_field_by_name(field)
+        && message.get_field_by_name(field).is_some_and(|given| *given != value)
+    {
+        return Err(Malformed::new(field, format!("differs from {source}")));
+    }
+    message.set_field_by_name(field, value);
+    Ok(())
+}
+
+/// Changes of the membership have no key: they are safe to repeat as they are.
+fn take_key(message: &mut DynamicMessage, headers: &HeaderMap) -> Result<(), Malformed> {
+    let has_key = message.descriptor().get_field_by_name("key").is_some();
+    let mut values = headers.get_all(KEY_HEADER).iter().filter(|_| has_key);
+    let Some(value) = values.next() else { return Ok(()) };
+    let text = str::from_utf8(value.as_bytes()).map_err(|_| Malformed::new(KEY_HEADER, "is not UTF-8"))?;
+    // The IETF draft quotes it; most clients do not.
+    let key = match unquoted(text) {
+        Some(quoted) => quoted.replace("\\\"", "\"").replace("\\\\", "\\"),
+        None => text.to_owned(),
+    };
+    if key.is_empty() || values.next().is_some() {
+        return Err(Malformed::new(KEY_HEADER, "must be given once, and not be empty"));
+    }
+    set(message, "key", Value::String(key), KEY_HEADER)
+}
+
+fn take_version(message: &mut DynamicMessage, headers: &HeaderMap) -> Result<(), Problem> {
+    let Some(value) = headers.get(header::IF_MATCH) else { return Ok(()) };
+    if message.descriptor().get_field_by_name("if_version").is_none() {
+        return Err(Malformed::new(
+            "If-Match",
+            "is not for this route, which changes nothing that has a version",
+        )
+        .into());
+    }
+    let tag = value.to_str().unwrap_or("?");
+    if tag.contains(',') || headers.get_all(header::IF_MATCH).iter().count() > 1 {
+        return Err(Malformed::new("If-Match", "has several entity tags; give one").into());
+    }
+    if tag == "*" {
+        return Ok(());
+    }
+    // Proxies weaken the tags of what they compress.
+    let tag = tag.strip_prefix("W/").unwrap_or(tag);
+    // Version 0 would mean "must not exist".
+    match unquoted(tag).unwrap_or(tag).parse() {
+        Ok(version @ 1..) => Ok(set(message, "if_version", Value::U64(version), "If-Match")?),
+        _ => Err(Problem::stale(format!("If-Match: {tag} is no version; send the ETag of a GET"))),
+    }
+}
+
+fn unquoted(text: &str) -> Option<&str> {
+    text.strip_prefix('"')?.strip_suffix('"')
+}

@@ -1,0 +1,131 @@
+//! The live messages of one event. Their order depends on the event alone: cursors count them.
+
+use rust_decimal::Decimal;
+
+use crate::codec::number;
+use crate::describe;
+use crate::proto::rest::v1 as rest;
+use crate::proto::rest::v1::LiveData;
+use crate::proto::rest::v1::LiveType;
+use crate::proto::v1;
+use crate::proto::v1::event::Body;
+use crate::proto::v1::rejection::Reason;
+use crate::service::Service;
+use crate::service::percent;
+use crate::values::quota_id;
+
+fn text(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
+}
+
+fn about(event: &v1::Event, [scope, resource]: [&str; 2], [used, held]: [&str; 2]) -> LiveData {
+    LiveData {
+        id: (!resource.is_empty()).then(|| quota_id::of(scope, resource)),
+        scope: text(scope),
+        resource: text(resource),
+        log_time_ms: event.log_time_ms,
+        used: text(used),
+        held: text(held),
+        actor: text(&event.actor),
+        ..Default::default()
+    }
+}
+
+pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
+    let Some(body) = &event.body else { return Vec::new() };
+    let counters = |touched: &v1::Touched| {
+        about(event, [&touched.scope, &touched.resource], [&touched.used, &touched.held])
+    };
+    let changed = |data| (LiveType::QuotaChanged, LiveData { change: text(body.field_name()), ..data });
+    let of_scope = |path: &str| about(event, [path, ""], ["", ""]);
+    let moved = event
+        .touched
+        .iter()
+        .filter(|touched| !(touched.used_change.is_empty() && touched.held_change.is_empty()));
+    let mut messages: Vec<_> = moved.map(|touched| (LiveType::UsageUpdated, counters(touched))).collect();
+    match body {
+        Body::QuotaSet(set) => {
+            let with_policy = |touched| changed(LiveData { policy: set.policy.clone(), ..counters(touched) });
+            messages.extend(event.touched.iter().map(with_policy));
+        }
+        Body::QuotaDeleted(_)
+        | Body::QuotaLocked(_)
+        | Body::QuotaUnlocked(_)
+        | Body::QuotaScheduled(_)
+        | Body::ScheduleCancelled(_)
+        | Body::ScheduleFailed(_)
+        | Body::OverrideSwitched(_)
+        | Body::ClockEnded(_)
+        | Body::QuotaTransferred(_)
+        | Body::TransferReturned(_) => messages.extend(event.touched.iter().map(counters).map(changed)),
+        Body::ScopeMoved(moved) => {
+            messages.push(changed(LiveData { to: text(&moved.to), ..of_scope(&moved.from) }));
+        }
+        Body::ScopeDeleted(deleted) => messages.push(changed(of_scope(&deleted.path))),
+        _ => {}
+    }
+    let (overruns, denials) = match body {
+        Body::Reserved(v1::Reserved { overruns, .. })
+        | Body::Committed(v1::Committed { overruns, .. })
+        | Body::Resized(v1::Resized { overruns, .. })
+        | Body::ScopeMoved(v1::ScopeMoved { overruns, .. }) => (&overruns[..], &[][..]),
+        Body::Rejected(rejected) => (&[][..], rejected.rejection.as_ref().map_or(&[][..], denials)),
+        _ => return messages,
+    };
+    messages.extend(
+        overruns.iter().flat_map(|overrun| &overrun.blocking).map(|over| exceeded(event, over, false)),
+    );
+    messages.extend(denials.iter().map(|blocking| exceeded(event, blocking, true)));
+    messages
+}
+
+fn denials(rejection: &v1::Rejection) -> &[v1::Blocking] {
+    match &rejection.reason {
+        Some(Reason::Denied(denied)) => &denied.blocking,
+        Some(Reason::PartFailed(part)) => part.rejection.as_deref().map_or(&[], denials),
+        _ => &[],
+    }
+}
+
+fn exceeded(event: &v1::Event, blocking: &v1::Blocking, denied: bool) -> (LiveType, LiveData) {
+    let job = match event.command.as_ref().and_then(|command| command.command.as_ref()) {
+        Some(v1::batch_command::Command::Reserve(reserve)) => text(&reserve.job),
+        _ => None,
+    };
+    let explanation =
+        if denied { describe::blocking_text(blocking, None) } else { describe::over_text(blocking) };
+    let data = LiveData {
+        limit: text(&blocking.limit),
+        denied: Some(denied),
+        requested: text(&blocking.requested),
+        shortfall: text(&blocking.shortfall),
+        rule: blocking.rule,
+        job,
+        explanation: Some(explanation),
+        ..about(event, [&blocking.scope, &blocking.resource], [&blocking.used, &blocking.held])
+    };
+    (LiveType::QuotaExceeded, data)
+}
+
+fn is_within(path: &str, above: &str) -> bool {
+    above.is_empty() || path.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Of a message whose event has passed the filter. A limit above the scope that denies it concerns it too.
+pub(super) fn passes(filter: &v1::EventFilter, kind: LiveType, data: &LiveData) -> bool {
+    let Some(resource) = &data.resource else { return true };
+    let is_above = kind == LiveType::QuotaExceeded && is_within(&filter.scope, data.scope());
+    (filter.resource.is_empty() || *resource == filter.resource)
+        && (is_above || is_within(data.scope(), &filter.scope))
+}
+
+/// An event has the counters of a quota, and not its limit.
+pub(super) fn add_limit(service: &Service, message: &mut rest::LiveMessage) {
+    let Some(data) = message.data.as_mut().filter(|data| data.limit.is_none()) else { return };
+    let (Ok(used), Ok(held)) = (data.used().parse::<Decimal>(), data.held().parse()) else { return };
+    let Some(limit) = service.quota_context(data.scope(), data.resource()).limit else { return };
+    let taken = used.saturating_add(held);
+    data.limit = Some(number::write(limit));
+    data.available = Some(number::write(limit.saturating_sub(taken).max(Decimal::ZERO)));
+    data.utilization = percent(taken, limit);
+}

@@ -1,0 +1,109 @@
+//! Live updates over a WebSocket, or as server-sent events.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `feed` | the messages of one reader: resuming, coalescing, bookmarks |
+//! | `messages` | the messages of one event |
+//!
+//! Messages are made when the connection has room for them, so a slow reader only falls behind in its own watch.
+
+mod feed;
+mod messages;
+
+use std::convert::Infallible;
+
+use axum::body::Body;
+use axum::extract::FromRequestParts as _;
+use axum::extract::ws::CloseFrame;
+use axum::extract::ws::Message;
+use axum::extract::ws::WebSocket;
+use axum::extract::ws::WebSocketUpgrade;
+use axum::extract::ws::close_code;
+use axum::http::header;
+use axum::response::IntoResponse as _;
+use futures_util::SinkExt as _;
+use futures_util::StreamExt as _;
+
+use self::feed::Update;
+use self::feed::Updates;
+use super::Problem;
+use super::call::Answer;
+use super::call::Call;
+use super::json::write;
+use crate::ledger::Malformed;
+use crate::proto::rest::v1 as rest;
+
+/// A reader has nothing to say but pings.
+const MAX_INCOMING_BYTES: usize = 1 << 10;
+
+pub(super) async fn serve(mut call: Call) -> Answer {
+    let mut request: rest::LiveRequest = call.request();
+    // An EventSource reconnects with its first URL, and says here how far it has come.
+    if let Some(last) = call.head.headers.get("last-event-id").filter(|last| !last.is_empty()) {
+        (request.cursor, request.from_revision) = (last.to_str().unwrap_or("?").to_owned(), 0);
+    }
+    let updates = feed::open(call.service().clone(), &call.caller, request).await?;
+    let is_upgrade = call
+        .head
+        .headers
+        .get(header::UPGRADE)
+        .is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"));
+    if !is_upgrade {
+        // The second keeps nginx from buffering.
+        let headers = [("content-type", "text/event-stream"), ("x-accel-buffering", "no")];
+        let frames = updates.map(|update| Ok::<_, Infallible>(server_sent(update.map_err(Problem::from))));
+        return Ok((headers, Body::from_stream(frames)).into_response());
+    }
+    let upgrade = WebSocketUpgrade::from_request_parts(&mut call.head, &()).await;
+    let upgrade = upgrade.map_err(|rejection| Malformed::new("Upgrade", rejection.body_text()))?;
+    let upgrade = upgrade
+        .read_buffer_size(MAX_INCOMING_BYTES)
+        .max_message_size(MAX_INCOMING_BYTES)
+        .max_frame_size(MAX_INCOMING_BYTES);
+    Ok(upgrade.on_upgrade(async |socket| {
+        if let Err(error) = send_all(socket, updates).await {
+            tracing::debug!(%error, "a WebSocket ended");
+        }
+    }))
+}
+
+/// Messages have no event name, so that `onmessage` gets them all.
+fn server_sent(update: Result<Update, Problem>) -> String {
+    match update {
+        Ok(Update::Messages(messages)) => messages
+            .iter()
+            .map(|message| format!("id: {}\ndata: {}\n\n", message.cursor, write::text(message)))
+            .collect(),
+        Ok(Update::Position(cursor)) => format!("id: {cursor}\n\n"),
+        Err(problem) => format!("event: problem\ndata: {}\n\n", problem.into_json()),
+    }
+}
+
+async fn send_all(mut socket: WebSocket, mut updates: Updates) -> Result<(), axum::Error> {
+    loop {
+        let update = tokio::select! {
+            update = updates.next() => update,
+            // Reading answers pings and the closing handshake.
+            incoming = socket.recv() => match incoming.transpose()? {
+                Some(_) => continue,
+                None => return Ok(()),
+            },
+        };
+        match update {
+            Some(Ok(Update::Messages(messages))) => {
+                for message in &messages {
+                    socket.feed(Message::text(write::text(message))).await?;
+                }
+                socket.flush().await?;
+            }
+            Some(Ok(Update::Position(_))) => socket.send(Message::Ping(Default::default())).await?,
+            Some(Err(failure)) => {
+                let reason = Problem::from(failure).reason().into();
+                return socket
+                    .send(Message::Close(Some(CloseFrame { code: close_code::AGAIN, reason })))
+                    .await;
+            }
+            None => return Ok(()),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Allocations: holds that are committed at once unless they have a time to live.
+
+use axum::http::StatusCode;
+
+use super::created;
+use crate::api::http::Problem;
+use crate::api::http::call::Answer;
+use crate::api::http::call::Call;
+use crate::api::http::json::write;
+use crate::ledger::Malformed;
+use crate::proto::rest::v1 as rest;
+use crate::proto::v1;
+use crate::service::Lines;
+use crate::service::truncate;
+
+fn hold_id(id: &str) -> Result<u64, Problem> {
+    let detail = || format!("{:?} is no id of an allocation", truncate(id, 100));
+    let found = id.parse().ok().filter(|id| *id > 0);
+    found.ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "UNKNOWN_HOLD", detail()))
+}
+
+pub(super) async fn create(call: Call) -> Answer {
+    let asked: rest::CreateAllocationRequest = call.request();
+    if asked.mode() == v1::Mode::Check {
+        return Err(Malformed::new("mode", "is check; use POST /api/v1/allocations/check").into());
+    }
+    let lines = Lines::new([asked.scope, asked.resource, asked.amount], asked.lines)?;
+    let namer = lines.namer();
+    let commit = asked.ttl_ms.is_none();
+    let request = v1::ReserveRequest {
+        request_id: asked.request_id,
+        lines: lines.lines,
+        mode: asked.mode,
+        commit,
+        ttl_ms: asked.ttl_ms,
+        job: asked.job.clone(),
+        consumer: asked.consumer,
+        labels: asked.labels,
+        largest_holders: asked.largest_holders,
+        key: asked.key,
+    };
+    let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
+    let allocation = rest::Allocation {
+        id: granted.hold_id.to_string(),
+        state: if commit { v1::HoldState::Committed } else { v1::HoldState::Held }.into(),
+        lines: Vec::new(),
+        job: asked.job,
+        expires_at_ms: granted.expires_at_ms,
+        outcome: granted.outcome,
+        granted: granted.granted,
+        warnings: granted.warnings,
+        replayed: granted.replayed,
+        revision: granted.revision,
+    };
+    Ok(created(write::response(&allocation), format!("/api/v1/allocations/{}", allocation.id)))
+}
+
+pub(super) async fn read(call: Call) -> Answer {
+    let rest::AllocationRequest { id, read } = call.request();
+    let request = v1::GetHoldRequest { hold_id: hold_id(&id)?, read, ..Default::default() };
+    let found = call.service().query(&call.caller, request).await?;
+    let v1::Hold { hold_id, state, lines, job, expires_at_ms, .. } = found.hold.unwrap_or_default();
+    let (id, revision) = (hold_id.to_string(), found.revision);
+    Ok(write::response(&rest::Allocation {
+        id,
+        state,
+        lines,
+        job,
+        expires_at_ms,
+        revision,
+        ..Default::default()
+    }))
+}
+
+pub(super) async fn remove(call: Call) -> Answer {
+    let rest::RemoveAllocationRequest { id, key } = call.request();
+    let request = v1::ReleaseRequest { hold_id: hold_id(&id)?, key, ..Default::default() };
+    Ok(write::response(&call.service().execute(&call.caller, request).await?))
+}

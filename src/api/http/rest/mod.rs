@@ -1,0 +1,69 @@
+//! The service `quorate.rest.v1.Rest`: routes that only HTTP has, each made of calls of the service.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `quota` | a quota as a flat resource, and reading it |
+//! | `change` | creating, changing and deleting quotas |
+//! | `allocation` | allocations |
+//! | `history` | usage over time, also as CSV |
+
+mod allocation;
+mod change;
+mod history;
+mod quota;
+
+use axum::http::HeaderValue;
+use axum::http::StatusCode;
+use axum::http::header;
+use axum::response::Response;
+
+use super::Problem;
+use super::call::Answer;
+use super::call::Call;
+use super::call::Handler;
+use super::json::write;
+use super::live;
+use crate::proto::rest::v1 as rest;
+use crate::service::Operation;
+
+/// The handler of an RPC, and the operation that it is admitted and scheduled as.
+pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {
+    Some(match rpc {
+        "CreateQuota" => (Operation::SetQuota, |call| Box::pin(change::create(call))),
+        "ReplaceQuota" => (Operation::SetQuota, |call| Box::pin(change::replace(call))),
+        "UpdateQuota" => (Operation::SetQuota, |call| Box::pin(change::update(call))),
+        "RemoveQuota" => (Operation::DeleteQuota, |call| Box::pin(change::remove(call))),
+        "UseTemplate" => (Operation::ApplyTemplate, |call| Box::pin(change::use_template(call))),
+        "FindQuotas" => (Operation::ListQuotas, |call| Box::pin(quota::find(call))),
+        "ReadQuota" => (Operation::GetQuota, |call| Box::pin(quota::read(call))),
+        "ReadQuotaUsage" => (Operation::GetQuota, |call| Box::pin(quota::usage(call))),
+        "ReadQuotaHistory" => (Operation::GetHistory, |call| Box::pin(quota::history(call))),
+        "ReadUsageHistory" => (Operation::GetUsageSeries, |call| Box::pin(history::read(call))),
+        "CreateAllocation" => (Operation::Reserve, |call| Box::pin(allocation::create(call))),
+        "ReadAllocation" => (Operation::GetHold, |call| Box::pin(allocation::read(call))),
+        "RemoveAllocation" => (Operation::Release, |call| Box::pin(allocation::remove(call))),
+        "Live" => (Operation::Watch, |call| Box::pin(live::serve(call))),
+        // As short as that, and never shed.
+        "Health" => (Operation::ListMembers, |_| Box::pin(async { Ok(ok()) })),
+        "Ready" => (Operation::ListMembers, |call| Box::pin(ready(call))),
+        _ => return None,
+    })
+}
+
+fn ok() -> Response {
+    write::response(&rest::Probe { status: "ok".to_owned() })
+}
+
+async fn ready(call: Call) -> Answer {
+    let detail =
+        "this node reaches no quorum, lags behind the log, or is stopping; see: quorate cluster status";
+    let is_ready = (call.shared.is_ready)().await;
+    is_ready.then(ok).ok_or_else(|| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_READY", detail))
+}
+
+/// Makes a response a 201 for what is at a path.
+fn created(mut response: Response, path: String) -> Response {
+    *response.status_mut() = StatusCode::CREATED;
+    response.headers_mut().insert(header::LOCATION, HeaderValue::try_from(path).expect("ids are URL-safe"));
+    response
+}

@@ -1,0 +1,78 @@
+//! The routes that are one RPC each. `proto/codegen/server.rs` generates which handler an RPC has.
+
+use std::convert::Infallible;
+use std::io;
+
+use axum::body::Body;
+use axum::http::header;
+use axum::response::IntoResponse as _;
+use axum::response::Response;
+use futures_util::Stream;
+use futures_util::StreamExt as _;
+use futures_util::TryStreamExt as _;
+use futures_util::stream;
+use prost::Message;
+use prost::Name;
+
+use super::Problem;
+use super::call::Answer;
+use super::call::Call;
+use super::call::Handler;
+use super::json::write;
+use crate::proto::v1;
+use crate::service::Command;
+use crate::service::EncodedBatch;
+use crate::service::Failure;
+use crate::service::Operation;
+use crate::service::Query;
+
+include!(concat!(env!("OUT_DIR"), "/http_handlers.rs"));
+
+async fn execute<C: Command<Response: Name> + Message + Default>(call: Call) -> Answer {
+    Ok(write::response(&call.service().execute(&call.caller, call.request::<C>()).await?))
+}
+
+async fn query<Q: Query<Response: Name> + Message + Default>(call: Call) -> Answer {
+    Ok(write::response(&call.service().query(&call.caller, call.request::<Q>()).await?))
+}
+
+async fn batch(call: Call) -> Answer {
+    let results =
+        call.service().execute(&call.caller, EncodedBatch(call.message.encode_to_vec().into())).await?;
+    Ok(write::with_type("application/json", write::encoded(&v1::BatchResponse::full_name(), &results)))
+}
+
+async fn watch(call: Call) -> Answer {
+    let mut request: v1::WatchRequest = call.request();
+    request.start.get_or_insert(v1::watch_request::Start::Now(true));
+    Ok(lines(call.service().watch(&call.caller, request).await?))
+}
+
+/// The plan comes as one piece.
+async fn prepare_plan(call: Call) -> Answer {
+    let piece = stream::iter([Ok::<_, Failure>(call.request())]);
+    let mut responses =
+        Box::pin(call.service().prepare_plan(&call.caller, piece, call.shared.bodies.max_bytes).await?);
+    // An invalid plan is told first, and should have its status.
+    let first = responses.try_next().await?;
+    Ok(lines(stream::iter(first.map(Ok)).chain(responses)))
+}
+
+/// A failure on the way aborts the response, so that no client takes a part for the whole.
+async fn create_backup(call: Call) -> Answer {
+    let chunks = call.service().create_backup(&call.caller, call.request()).await?;
+    let bytes =
+        chunks.map_ok(|chunk| chunk.data).map_err(|failure| io::Error::other(failure.detail(512).message));
+    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], Body::from_stream(bytes)).into_response())
+}
+
+/// A line of JSON for each message. A failure is the last line, as `{"error": PROBLEM}`.
+fn lines<M: Name>(messages: impl Stream<Item = Result<M, Failure>> + Send + 'static) -> Response {
+    let lines = messages.map(|message| {
+        Ok::<_, Infallible>(match message {
+            Ok(message) => write::text(&message) + "\n",
+            Err(failure) => format!("{{\"error\":{}}}\n", Problem::from(failure).into_json()),
+        })
+    });
+    ([(header::CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(lines)).into_response()
+}

@@ -1,0 +1,159 @@
+//! The HTTP port: its connections, and their limits.
+
+use std::convert::Infallible;
+use std::io;
+use std::pin::Pin;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::LazyLock;
+use std::task::Context;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use hyper_util::rt::TokioTimer;
+use tokio::io::AsyncRead;
+use tokio::io::AsyncWrite;
+use tokio::io::ReadBuf;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Sleep;
+use tokio::time::sleep;
+
+use super::listen;
+use crate::api::http::Api;
+use crate::api::http::Parts;
+use crate::net::Connection;
+use crate::net::Listener;
+
+/// The request line and the headers together.
+const MAX_HEAD_BYTES: usize = 64 << 10;
+
+/// For the head of a request, and so for a connection that is idle.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A client that takes nothing of a response for so long loses its connection.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Made for the first request: until then the routes take no memory.
+type LazyApi = LazyLock<Api, Box<dyn FnOnce() -> Api + Send>>;
+
+/// Serves until `stopping` changes, and then until the requests under way are answered.
+pub(super) async fn serve(
+    listener: Box<dyn Listener>,
+    max_connections: usize,
+    parts: Parts,
+    mut stopping: watch::Receiver<()>,
+) {
+    let api: Arc<LazyApi> = Arc::new(LazyLock::new(Box::new(|| Api::new(parts))));
+    let mut incoming = Box::pin(listen::incoming(listener, max_connections));
+    let mut open = JoinSet::new();
+    let unchanged = stopping.clone();
+    loop {
+        tokio::select! {
+            Some(Ok(connection)) = incoming.next() => {
+                open.spawn(answer(connection, Arc::clone(&api), unchanged.clone()));
+            }
+            Some(_) = open.join_next() => {}
+            _ = stopping.changed() => break,
+        }
+    }
+    drop(incoming);
+    open.join_all().await;
+}
+
+async fn answer(connection: Connection, api: Arc<LazyApi>, mut stopping: watch::Receiver<()>) {
+    let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
+        let api = Arc::clone(&api);
+        async move { Ok::<_, Infallible>(api.answer(request.map(axum::body::Body::new)).await) }
+    });
+    let serving = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIMEOUT)
+        .max_header_size(MAX_HEAD_BYTES)
+        .max_buf_size(2 * MAX_HEAD_BYTES)
+        .serve_connection(TokioIo::new(WriteTimeout { stream: connection, stalled: None }), service)
+        .with_upgrades();
+    let mut serving = pin!(serving);
+    let ended = tokio::select! {
+        ended = serving.as_mut() => ended,
+        _ = stopping.changed() => {
+            serving.as_mut().graceful_shutdown();
+            serving.await
+        }
+    };
+    if let Err(error) = ended {
+        tracing::debug!(%error, "an HTTP connection ended");
+    }
+}
+
+/// Fails a write that makes no progress.
+struct WriteTimeout<S> {
+    stream: S,
+    stalled: Option<Pin<Box<Sleep>>>,
+}
+
+impl<S> WriteTimeout<S> {
+    fn watch<T>(&mut self, cx: &mut Context<'_>, poll: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if poll.is_ready() {
+            self.stalled = None;
+            return poll;
+        }
+        let stalled = self.stalled.get_or_insert_with(|| Box::pin(sleep(WRITE_TIMEOUT)));
+        stalled.as_mut().poll(cx).map(|()| Err(io::ErrorKind::TimedOut.into()))
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(cx, buf)
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        let poll = Pin::new(&mut self.stream).poll_write(cx, data);
+        self.watch(cx, poll)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let poll = Pin::new(&mut self.stream).poll_flush(cx);
+        self.watch(cx, poll)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let poll = Pin::new(&mut self.stream).poll_shutdown(cx);
+        self.watch(cx, poll)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt as _;
+    use tokio::io::AsyncWriteExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_reader_is_served_and_one_that_stops_is_cut_off() {
+        let (stream, mut client) = tokio::io::duplex(1);
+        let mut server = WriteTimeout { stream, stalled: None };
+        let slowly = async {
+            for _ in 0..4 {
+                sleep(WRITE_TIMEOUT / 2).await;
+                client.read_u8().await?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(server.write_all(b"slow"), slowly).expect("it is read");
+        let stalled = server.write_all(b"never").await.expect_err("nobody reads");
+        assert_eq!(stalled.kind(), io::ErrorKind::TimedOut);
+    }
+}

@@ -1,0 +1,148 @@
+//! Checking an allocation: a dry run that may be stale, and that says what is available.
+
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use super::Caller;
+use super::Failure;
+use super::Service;
+use super::command::CommandResult;
+use super::normalize::amounts;
+use super::normalize::amounts::Units;
+use super::usage::room;
+use crate::codec::command;
+use crate::codec::command::Message;
+use crate::codec::number;
+use crate::describe;
+use crate::ledger;
+use crate::ledger::Malformed;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::State;
+use crate::proto::v1;
+
+/// The lines of a request that may give its only line as three fields of its own.
+pub(crate) struct Lines {
+    pub lines: Vec<v1::Line>,
+    is_flat: bool,
+}
+
+impl Lines {
+    pub(crate) fn new(
+        [scope, resource, amount]: [String; 3],
+        lines: Vec<v1::Line>,
+    ) -> Result<Self, Malformed> {
+        let fields = [("scope", &scope), ("resource", &resource), ("amount", &amount)];
+        let is_flat = lines.is_empty();
+        if let Some((field, _)) = fields.iter().find(|(_, value)| value.is_empty() == is_flat) {
+            let problem = if is_flat { "is missing" } else { "is given together with lines" };
+            return Err(Malformed::new(
+                *field,
+                format!("{problem}; give either scope, resource and amount, or lines"),
+            ));
+        }
+        let lines =
+            if is_flat { vec![v1::Line { scope, resource, amount, ..Default::default() }] } else { lines };
+        Ok(Self { lines, is_flat })
+    }
+
+    /// Makes a failure name the fields as they were given.
+    pub(crate) fn namer(&self) -> impl Fn(Failure) -> Failure + use<> {
+        let prefix = if self.is_flat { "lines[0]." } else { "" };
+        move |failure| failure.renamed(|field| field.strip_prefix(prefix))
+    }
+}
+
+impl Service {
+    pub(super) async fn check_allocation(
+        &self,
+        caller: &Caller,
+        request: v1::CheckAllocationRequest,
+    ) -> Result<v1::CheckAllocationResponse, Failure> {
+        let lines = Lines::new([request.scope, request.resource, request.amount], request.lines)?;
+        let namer = lines.namer();
+        let reserve = v1::ReserveRequest {
+            lines: lines.lines,
+            commit: request.ttl_ms.is_none(),
+            ttl_ms: request.ttl_ms,
+            job: request.job,
+            consumer: request.consumer,
+            labels: request.labels,
+            largest_holders: request.largest_holders,
+            ..Default::default()
+        };
+        self.check_reservation(caller, reserve, request.read).await.map_err(namer)
+    }
+
+    async fn check_reservation(
+        &self,
+        caller: &Caller,
+        reserve: v1::ReserveRequest,
+        read: Option<v1::Read>,
+    ) -> Result<v1::CheckAllocationResponse, Failure> {
+        let holders = reserve.largest_holders as usize;
+        let mut message = Message::Reserve(reserve);
+        self.normalize_text(&mut message)?;
+        let has_suffixes = amounts::spell_out(&mut message)?;
+        let time = self.reach_present(caller, read).await?;
+        if has_suffixes {
+            Units::atomic().convert(&self.node.state(), &mut message)?;
+        }
+        let Message::Reserve(v1::ReserveRequest { lines, .. }) = &message else { unreachable!("made above") };
+        let lines = lines.clone();
+        let request = ledger::Request {
+            id: Default::default(),
+            fingerprint: Default::default(),
+            actor: Arc::clone(&caller.actor),
+            reason: Arc::clone(&caller.reason),
+            command: command::decode(message)?,
+        };
+        let look = |state: &State, applied: &ledger::Applied, revision| {
+            let verdict = applied.outcomes.first().expect("it has one outcome").verdict.clone();
+            let granted = if verdict.is_ok() { &lines[..] } else { &[] };
+            let checked = |line: &v1::Line| v1::CheckedLine {
+                scope: line.scope.clone(),
+                resource: line.resource.clone(),
+                available: available(state, line, granted).map(number::write),
+            };
+            (verdict, lines.iter().map(checked).collect::<Vec<_>>(), revision)
+        };
+        let (verdict, lines, revision) = self.node.preview_at(time, &request, caller.deadline, look).await?;
+        let available = lines.first().filter(|_| lines.len() == 1).and_then(|line| line.available.clone());
+        let mut response = v1::CheckAllocationResponse { available, lines, revision, ..Default::default() };
+        match verdict {
+            Ok(grant) => {
+                response.allowed = true;
+                response.warnings =
+                    v1::ReserveResponse::from(CommandResult::new(grant, revision, false)).warnings;
+                let warnings =
+                    response.warnings.iter().map(|over| format!("; warning: {}", describe::over_text(over)));
+                response.explanation = format!("fits{}", warnings.collect::<String>());
+            }
+            Err(rejection) => {
+                let failure = self.explained(Failure::rejected(rejection, revision, false), holders);
+                let denial = failure.rejection().filter(describe::is_denial).ok_or(failure)?;
+                response.explanation = describe::sentence(&denial);
+                response.rejection = Some(denial);
+            }
+        }
+        Ok(response)
+    }
+}
+
+/// The room at a line's scope, in a state that the `granted` lines have taken from already.
+fn available(state: &State, line: &v1::Line, granted: &[v1::Line]) -> Option<Decimal> {
+    let scope = state.scope_at(&Path::parse(&line.scope).ok()?)?;
+    let resource = state.resource_id(&Name::parse(&line.resource).ok()?)?;
+    let same = granted.iter().filter(|other| other.resource == line.resource);
+    let taken: Vec<(Path, Decimal)> = same
+        .filter_map(|other| Some((Path::parse(&other.scope).ok()?, other.amount.parse().ok()?)))
+        .collect();
+    let rooms = state.path_up(scope.id).filter_map(|level| {
+        let left = room(level.account(resource)?, state.time())?.number();
+        let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
+        Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))
+    });
+    rooms.min()
+}

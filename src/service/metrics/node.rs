@@ -1,0 +1,79 @@
+//! The gauges of the node itself.
+
+use prometheus::Registry;
+
+use super::gauge;
+use super::gauges;
+use crate::node::Node;
+use crate::proto::v1::Role;
+
+pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms: Option<u64>) {
+    let status = node.own_status(false).await;
+    let backlog = node.backlog();
+    let idempotency = status.idempotency.clone().unwrap_or_default();
+    let whole = [
+        ("quorate_is_leader", "1 on the leader.", u64::from(status.role() == Role::Leader)),
+        ("quorate_has_leader", "1 while this node knows a leader.", u64::from(status.leader_id != 0)),
+        (
+            "quorate_has_problem",
+            "1 while `cluster status` shows a problem.",
+            u64::from(!status.problem.is_empty()),
+        ),
+        ("quorate_raft_term", "The Raft term; it rises with every election.", status.term),
+        ("quorate_raft_applied_index", "The last applied log index.", status.applied_index),
+        (
+            "quorate_apply_lag_entries",
+            "Log entries that this node has and has not applied.",
+            status.last_log_index.saturating_sub(status.applied_index),
+        ),
+        ("quorate_revision", "The last event that this node has applied.", status.revision),
+        (
+            "quorate_write_queue_commands",
+            "Commands that wait for their outcome here.",
+            backlog.commands as u64,
+        ),
+        ("quorate_write_queue_bytes", "Their size.", backlog.bytes as u64),
+        ("quorate_read_queue_requests", "Reads that wait for a read index.", backlog.reads as u64),
+        ("quorate_disk_free_bytes", "Free space on the data disk.", status.disk_free_bytes),
+        ("quorate_disk_nearly_full", "1 below disk.reserve_bytes.", u64::from(status.disk_nearly_full)),
+        (
+            "quorate_key_table_used",
+            "What idempotency keys count against the capacity.",
+            idempotency.key_table_used,
+        ),
+        ("quorate_key_table_capacity", "The capacity for idempotency keys.", idempotency.key_capacity),
+    ];
+    for (name, help, value) in whole {
+        gauge(registry, name, help, value as f64);
+    }
+
+    let info = gauges(registry, "quorate_info", "Always 1.", &["cluster_name", "node_id", "version"]);
+    info.with_label_values(&[node.cluster(), &node.id().to_string(), &status.version]).set(1.0);
+
+    let help = "On the leader: log entries that a peer has not acknowledged.";
+    let lags = gauges(registry, "quorate_replication_lag_entries", help, &["peer"]);
+    for (peer, lag) in backlog.replication {
+        lags.with_label_values(&[peer.to_string()]).set(lag as f64);
+    }
+
+    let help = "Events that a projection does not show yet.";
+    let lags = gauges(registry, "quorate_projection_lag_events", help, &["projection"]);
+    for progress in node.projections() {
+        let lag = status.revision.saturating_sub(progress.revision);
+        lags.with_label_values(&[progress.about.name]).set(lag as f64);
+    }
+
+    let seconds = |ms: u64| ms as f64 / 1_000.0;
+    if let Some(interval) = backup_interval_ms {
+        gauge(
+            registry,
+            "quorate_backup_interval_seconds",
+            "The time between scheduled backups.",
+            seconds(interval),
+        );
+    }
+    if status.last_backup_ms > 0 {
+        let age = seconds(status.clock_ms.saturating_sub(status.last_backup_ms));
+        gauge(registry, "quorate_last_backup_age_seconds", "The age of the newest scheduled backup.", age);
+    }
+}

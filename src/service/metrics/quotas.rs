@@ -1,0 +1,148 @@
+//! The series per quota. A scrape looks at a bounded part of the tree, the upper levels first.
+
+use std::collections::BTreeMap;
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::sync::MutexGuard;
+
+use prometheus::IntCounter;
+use prometheus::Registry;
+
+use super::counters;
+use super::gauge;
+use super::gauges;
+use super::register;
+use crate::config::MetricsSettings;
+use crate::ledger::Amount;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::State;
+use crate::ledger::rejection::Blocking;
+use crate::service::summary::percent;
+
+const LABELS: [&str; 3] = ["entity_id", "resource_type", "level"];
+
+/// So many scopes are looked at for each quota that may be exported: most scopes may have none.
+const SCOPES_PER_QUOTA: usize = 20;
+
+struct Sample {
+    scope: Path,
+    resource: Name,
+    kind: Name,
+    taken: Amount,
+    limit: Option<Amount>,
+}
+
+/// What is exported, copied out of the state.
+pub(super) struct Selection {
+    samples: Vec<Sample>,
+    scopes: usize,
+    /// Scopes of which some or all quotas may be missing.
+    omitted_scopes: usize,
+}
+
+pub(super) fn select(state: &State, settings: MetricsSettings) -> Selection {
+    let MetricsSettings { max_depth, max_quotas } = settings;
+    let most_scopes = if max_depth == 0 { 0 } else { max_quotas * SCOPES_PER_QUOTA };
+    let mut queue: VecDeque<_> = state.trees().take(most_scopes).map(|root| (root.id, 1)).collect();
+    let (mut samples, mut complete) = (Vec::new(), 0);
+    'scopes: while let Some((id, depth)) = queue.pop_front() {
+        let scope = state.scope(id);
+        for account in scope.accounts().iter().filter(|account| account.quota.is_some()) {
+            if samples.len() == max_quotas {
+                break 'scopes;
+            }
+            samples.push(Sample {
+                scope: scope.path.clone(),
+                resource: state.resource(account.resource).name.clone(),
+                kind: scope.kind.clone(),
+                taken: account.taken(),
+                limit: account.limit(),
+            });
+        }
+        complete += 1;
+        if depth < max_depth {
+            let room = most_scopes - complete - queue.len();
+            queue.extend(scope.children.values().take(room).map(|child| (*child, depth + 1)));
+        }
+    }
+    Selection { samples, scopes: state.scope_count(), omitted_scopes: state.scope_count() - complete }
+}
+
+fn float(amount: Amount) -> f64 {
+    amount.units() as f64 / 10_f64.powi(amount.scale().into())
+}
+
+impl Selection {
+    pub(super) fn collect(self, registry: &Registry, violations: &Violations) {
+        let usage = gauges(registry, "quota_usage", "Used and held, in the unit of the resource.", &LABELS);
+        let limits =
+            gauges(registry, "quota_limit", "The effective limit, in the unit of the resource.", &LABELS);
+        let shares =
+            gauges(registry, "quota_utilization", "Usage in percent of the effective limit.", &LABELS);
+        let help = "Requests to this node that the quota denied for lack of headroom.";
+        let denials = counters(registry, "quota_violations_total", help, &LABELS);
+        let (counts, omitted) = violations.keep_only(&self.samples);
+        for (sample, count) in self.samples.iter().zip(counts) {
+            let labels = [sample.scope.as_str(), sample.resource.as_str(), sample.kind.as_str()];
+            usage.with_label_values(&labels).set(float(sample.taken));
+            denials.with_label_values(&labels).inc_by(count);
+            let Some(limit) = sample.limit else { continue };
+            limits.with_label_values(&labels).set(float(limit));
+            if let Some(share) = percent(sample.taken.number(), limit.number()) {
+                shares.with_label_values(&labels).set(share);
+            }
+        }
+        gauge(registry, "quorate_scopes", "Scopes in the ledger.", self.scopes as f64);
+        let help = "Scopes beyond metrics.max_depth or metrics.max_quotas, whose quotas have no series.";
+        gauge(registry, "quorate_metrics_omitted_scopes", help, self.omitted_scopes as f64);
+        let help = "Denials by quotas that have no series.";
+        register(registry, IntCounter::new("quorate_metrics_omitted_violations_total", help)).inc_by(omitted);
+    }
+}
+
+/// Denials by quota: of those that the last scrape exported, and of a bounded number that the next one may.
+#[derive(Default)]
+pub(super) struct Violations(Mutex<Counts>);
+
+#[derive(Default)]
+struct Counts {
+    by_quota: BTreeMap<(Path, Name), u64>,
+    omitted: u64,
+}
+
+impl Violations {
+    fn lock(&self) -> MutexGuard<'_, Counts> {
+        self.0.lock().expect("nothing panics while it counts")
+    }
+
+    pub(super) fn note(&self, blocking: &[Blocking], settings: MetricsSettings) {
+        let mut counts = self.lock();
+        for Blocking { quota, .. } in blocking {
+            let key = (quota.scope.clone(), quota.resource.clone());
+            let has_room = counts.by_quota.len() < 2 * settings.max_quotas;
+            if let Some(count) = counts.by_quota.get_mut(&key) {
+                *count += 1;
+            } else if has_room && quota.scope.segments().count() <= settings.max_depth {
+                counts.by_quota.insert(key, 1);
+            } else {
+                counts.omitted += 1;
+            }
+        }
+    }
+
+    /// The count of each sample, and the sum of all others.
+    fn keep_only(&self, samples: &[Sample]) -> (Vec<u64>, u64) {
+        let mut counts = self.lock();
+        let mut others = std::mem::take(&mut counts.by_quota);
+        let keep = |sample: &Sample| {
+            let key = (sample.scope.clone(), sample.resource.clone());
+            let count = others.remove(&key).unwrap_or(0);
+            counts.by_quota.insert(key, count);
+            count
+        };
+        let kept = samples.iter().map(keep).collect();
+        counts.omitted += others.values().sum::<u64>();
+        (kept, counts.omitted)
+    }
+}

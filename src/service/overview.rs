@@ -1,0 +1,287 @@
+//! Reads of whole subtrees: the overview, the fullest quotas, and the tree for browsing.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::collections::BinaryHeap;
+use std::ops::Bound;
+
+use rust_decimal::Decimal;
+
+use super::Caller;
+use super::Failure;
+use super::Service;
+use super::normalize::text::nfc;
+use super::page;
+use super::summary;
+use super::summary::has_status;
+use crate::codec::number;
+use crate::codec::view;
+use crate::ledger::Path;
+use crate::ledger::ResourceId;
+use crate::ledger::Scope;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+use crate::ledger::scope::Account;
+use crate::node::Read;
+use crate::proto::v1;
+use crate::proto::v1::QuotaStatus;
+use crate::proto::v1::read::Kind;
+
+/// So many scopes are visited under one lock of the state: nothing is applied meanwhile.
+const STEP: usize = 20_000;
+
+/// How many quotas and resources an overview names.
+const FULLEST: usize = 10;
+const MAX_TOTALS: usize = 1_000;
+
+/// How many quotas an entry of the tree shows.
+const MAX_ENTRY_QUOTAS: usize = 32;
+
+/// The place of a quota among others: the fullest is the least. The bits of a positive float are ordered as it is.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank(Reverse<u64>, ScopeId, ResourceId);
+
+impl Rank {
+    /// `None` without a utilization.
+    fn of(scope: &Scope, account: &Account) -> Option<Self> {
+        let share = match (account.taken().units(), account.limit()?.units()) {
+            (0, 0) => return None,
+            (_, 0) => 1.0,
+            (taken, limit) => taken as f64 / limit as f64,
+        };
+        Some(Self(Reverse(share.to_bits()), scope.id, account.resource))
+    }
+
+    fn token(self) -> String {
+        format!("{}-{}-{}", self.0.0, self.1.0, self.2.0)
+    }
+
+    fn parse(token: &str) -> Option<Self> {
+        let (share, rest) = token.split_once('-')?;
+        let (scope, resource) = rest.split_once('-')?;
+        Some(Self(
+            Reverse(share.parse().ok()?),
+            ScopeId(scope.parse().ok()?),
+            ResourceId(resource.parse().ok()?),
+        ))
+    }
+}
+
+/// The least ranks seen so far.
+struct Fullest {
+    size: usize,
+    ranks: BinaryHeap<Rank>,
+    seen: usize,
+}
+
+impl Fullest {
+    fn new(size: usize) -> Self {
+        Self { size, ranks: BinaryHeap::with_capacity(size), seen: 0 }
+    }
+
+    fn add(&mut self, rank: Rank) {
+        self.seen += 1;
+        if self.ranks.len() < self.size {
+            self.ranks.push(rank);
+        } else if let Some(mut last) = self.ranks.peek_mut().filter(|last| rank < **last) {
+            *last = rank;
+        }
+    }
+
+    fn next_page_token(&self) -> String {
+        self.ranks.peek().filter(|_| self.seen > self.size).map(|last| last.token()).unwrap_or_default()
+    }
+
+    /// Without those that were deleted since an earlier step saw them.
+    fn summaries(self, state: &State) -> Vec<v1::QuotaSummary> {
+        let summary = |Rank(_, scope, resource)| {
+            let account = state.account(scope, resource)?;
+            summary::of(state, state.scope(scope), account)
+        };
+        self.ranks.into_sorted_vec().into_iter().filter_map(summary).collect()
+    }
+}
+
+impl Service {
+    /// Folds the scopes at and below a path, in steps. `finish` sees the state of the last step.
+    async fn fold_scopes<A: Send, T>(
+        &self,
+        caller: &Caller,
+        (path, read): (&str, Option<v1::Read>),
+        mut folded: A,
+        visit: impl Fn(&mut A, &Scope),
+        finish: impl FnOnce(A, &State) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let revision = self.reach(caller, read).await?;
+        let read = match read.and_then(|read| read.kind) {
+            Some(Kind::AtRevision(_) | Kind::AtTimeMs(_)) => Read::AtRevision(revision),
+            _ => Read::AtLeast(revision),
+        };
+        let mut after: Option<Path> = None;
+        loop {
+            {
+                let state = self.node.view(read, caller.deadline).await?;
+                let mut scopes = page::scopes_after(&state, path, after)?;
+                let last = scopes.by_ref().take(STEP).inspect(|scope| visit(&mut folded, scope)).last();
+                if scopes.next().is_none() {
+                    return finish(folded, &state);
+                }
+                after = last.map(|scope| scope.path.clone());
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    pub(super) async fn get_overview(
+        &self,
+        caller: &Caller,
+        request: v1::GetOverviewRequest,
+    ) -> Result<v1::GetOverviewResponse, Failure> {
+        type Folded = (v1::GetOverviewResponse, BTreeMap<ResourceId, u64>, Fullest);
+        let visit = |(overview, counts, fullest): &mut Folded, scope: &Scope| {
+            overview.scopes += 1;
+            for account in scope.accounts().iter().filter(|account| account.quota.is_some()) {
+                overview.quotas += 1;
+                overview.active += u64::from(has_status(account, QuotaStatus::Active));
+                overview.locked += u64::from(has_status(account, QuotaStatus::Locked));
+                overview.exceeded += u64::from(has_status(account, QuotaStatus::Exceeded));
+                *counts.entry(account.resource).or_default() += 1;
+                Rank::of(scope, account).into_iter().for_each(|rank| fullest.add(rank));
+            }
+        };
+        let finish = |(overview, counts, fullest): Folded, state: &State| {
+            Ok(v1::GetOverviewResponse {
+                resources: totals(state, &request.scope, &counts)?,
+                fullest: fullest.summaries(state),
+                revision: state.revision(),
+                ..overview
+            })
+        };
+        let start = (Default::default(), BTreeMap::new(), Fullest::new(FULLEST));
+        self.fold_scopes(caller, (&request.scope, request.read), start, visit, finish).await
+    }
+
+    pub(super) async fn list_utilization(
+        &self,
+        caller: &Caller,
+        request: v1::ListUtilizationRequest,
+    ) -> Result<v1::ListUtilizationResponse, Failure> {
+        let size = page::size(request.page_size)?;
+        let after = match request.page_token.as_str() {
+            "" => None,
+            token => Some(Rank::parse(token).ok_or_else(page::strange_token)?),
+        };
+        let resource = match request.resource.as_str() {
+            "" => None,
+            name => Some(page::resource(&*self.view(caller, request.read).await?, name)?),
+        };
+        let visit = |(total, fullest): &mut (u64, Fullest), scope: &Scope| {
+            if !request.kind.is_empty() && scope.kind.as_str() != request.kind {
+                return;
+            }
+            let accounts =
+                scope.accounts().iter().filter(|account| resource.is_none_or(|id| id == account.resource));
+            for rank in accounts.filter_map(|account| Rank::of(scope, account)) {
+                *total += 1;
+                if Some(rank) > after {
+                    fullest.add(rank);
+                }
+            }
+        };
+        let finish = |(total, fullest): (u64, Fullest), state: &State| {
+            Ok(v1::ListUtilizationResponse {
+                next_page_token: fullest.next_page_token(),
+                quotas: fullest.summaries(state),
+                total,
+                revision: state.revision(),
+            })
+        };
+        self.fold_scopes(caller, (&request.scope, request.read), (0, Fullest::new(size)), visit, finish).await
+    }
+
+    pub(super) async fn list_tree(
+        &self,
+        caller: &Caller,
+        request: v1::ListTreeRequest,
+    ) -> Result<v1::ListTreeResponse, Failure> {
+        let size = page::size(request.page_size)?;
+        let search = nfc(&request.search).to_lowercase();
+        let state = self.view(caller, request.read).await?;
+        let scopes = match search.is_empty() {
+            true => children(&state, &request.scope, &request.page_token)?,
+            false => page::scopes(&state, &request.scope, &request.page_token)?,
+        };
+        let is_found =
+            |scope: &Scope| search.is_empty() || scope.path.as_str().to_lowercase().contains(&search);
+        let (entries, next_page_token) = page::take(
+            scopes,
+            size,
+            |scope| is_found(scope).then(|| entry(&state, scope)),
+            |scope| scope.path.to_string(),
+        );
+        Ok(v1::ListTreeResponse { entries, next_page_token, revision: state.revision() })
+    }
+}
+
+/// The children of a scope, or the roots, after the one in the token.
+fn children<'a>(
+    state: &'a State,
+    path: &str,
+    token: &str,
+) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Failure> {
+    let after = (!token.is_empty()).then(|| page::path_token(token)).transpose()?;
+    let name = after.as_ref().map_or("", Path::name).to_owned();
+    Ok(match page::within(path)? {
+        None => Box::new(state.trees_from(&name).filter(move |root| root.path.as_str() != name)),
+        Some(path) => {
+            let later = (Bound::Excluded(name.as_str()), Bound::Unbounded);
+            Box::new(
+                page::scope(state, &path)?.children.range::<str, _>(later).map(|(_, id)| state.scope(*id)),
+            )
+        }
+    })
+}
+
+fn entry(state: &State, scope: &Scope) -> v1::TreeEntry {
+    let mut accounts = scope.accounts().iter().filter(|account| account.quota.is_some());
+    let shown = accounts.by_ref().take(MAX_ENTRY_QUOTAS);
+    let quotas = shown.filter_map(|account| summary::of(state, scope, account)).collect();
+    let quotas_omitted = u32::try_from(accounts.count()).unwrap_or(u32::MAX);
+    v1::TreeEntry { scope: Some(view::scope(scope)), quotas, quotas_omitted }
+}
+
+/// Used, held and the limit at the tops of a subtree.
+type Sums = (Decimal, Decimal, Option<Decimal>);
+
+fn totals(
+    state: &State,
+    path: &str,
+    quotas: &BTreeMap<ResourceId, u64>,
+) -> Result<Vec<v1::ResourceTotal>, Failure> {
+    let mut sums: BTreeMap<ResourceId, Sums> = BTreeMap::new();
+    let mut add = |account: &Account| {
+        let (used, held, limit) =
+            sums.entry(account.resource).or_insert((Decimal::ZERO, Decimal::ZERO, Some(Decimal::ZERO)));
+        *used = used.saturating_add(account.used.number());
+        *held = held.saturating_add(account.held.number());
+        *limit = limit.zip(account.limit()).map(|(sum, more)| sum.saturating_add(more.number()));
+    };
+    match page::within(path)? {
+        Some(path) => page::scope(state, &path)?.accounts().iter().for_each(&mut add),
+        None => state.trees().flat_map(Scope::accounts).for_each(&mut add),
+    }
+    // Limited below, and never used: the top has no account.
+    for id in quotas.keys() {
+        sums.entry(*id).or_default();
+    }
+    let total = |(id, (used, held, limit)): (ResourceId, Sums)| v1::ResourceTotal {
+        resource: state.resource(id).name.to_string(),
+        unit: state.resource(id).unit.clone(),
+        used: number::write(used),
+        held: number::write(held),
+        limit: limit.map(number::write),
+        utilization: limit.and_then(|limit| summary::percent(used.saturating_add(held), limit)),
+        quotas: quotas.get(&id).copied().unwrap_or(0),
+    };
+    Ok(sums.into_iter().take(MAX_TOTALS).map(total).collect())
+}

@@ -1,0 +1,91 @@
+//! Quotas in brief: their status and their utilization.
+
+use rust_decimal::Decimal;
+
+use super::Service;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::Scope;
+use crate::ledger::State;
+use crate::ledger::scope::Account;
+use crate::proto::v1;
+use crate::proto::v1::QuotaStatus;
+use crate::values::quota_id;
+
+/// Cut to two decimals, so that only a full quota shows 100.
+pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {
+    if limit.is_zero() {
+        return (!taken.is_zero()).then_some(100.0);
+    }
+    let hundredths = taken.checked_div(limit)?.checked_mul(Decimal::from(10_000))?.trunc();
+    Some(hundredths.mantissa() as f64 / 100.0)
+}
+
+/// Whether an account has a quota that passes a filter.
+pub(super) fn has_status(account: &Account, status: QuotaStatus) -> bool {
+    let Some(quota) = &account.quota else { return false };
+    let is_exceeded = || account.over_by().is_some_and(|over| !over.is_zero());
+    match status {
+        QuotaStatus::Unspecified => true,
+        QuotaStatus::Active => quota.lock.is_none() && !is_exceeded(),
+        QuotaStatus::Locked => quota.lock.is_some(),
+        QuotaStatus::Exceeded => is_exceeded(),
+    }
+}
+
+/// `None` without a quota.
+pub(super) fn of(state: &State, scope: &Scope, account: &Account) -> Option<v1::QuotaSummary> {
+    let quota = account.quota.as_ref()?;
+    let resource = state.resource(account.resource);
+    let statuses = [QuotaStatus::Locked, QuotaStatus::Exceeded, QuotaStatus::Active];
+    Some(v1::QuotaSummary {
+        id: quota_id::of(scope.path.as_str(), resource.name.as_str()),
+        scope: scope.path.to_string(),
+        resource: resource.name.to_string(),
+        kind: scope.kind.to_string(),
+        unit: resource.unit.clone(),
+        limit: account.limit().map(|limit| limit.to_string()),
+        soft: quota.policy.terms().soft.map(|soft| soft.to_string()),
+        used: account.used.to_string(),
+        held: account.held.to_string(),
+        available: account.available().map(|available| available.to_string()),
+        utilization: account.limit().and_then(|limit| percent(account.taken().number(), limit.number())),
+        status: statuses.into_iter().find(|status| has_status(account, *status))?.into(),
+    })
+}
+
+/// What a `Quota` and an event do not say. Empty where the replica lacks it.
+#[derive(Default)]
+pub(crate) struct QuotaContext {
+    pub kind: String,
+    pub unit: String,
+    pub limit: Option<Decimal>,
+}
+
+impl Service {
+    /// As this node has it now.
+    pub(crate) fn quota_context(&self, scope: &str, resource: &str) -> QuotaContext {
+        let (Ok(path), Ok(name)) = (Path::parse(scope), Name::parse(resource)) else {
+            return QuotaContext::default();
+        };
+        let state = self.node.state();
+        let (scope, resource) = (state.scope_at(&path), state.resource_id(&name));
+        QuotaContext {
+            kind: scope.map(|scope| scope.kind.to_string()).unwrap_or_default(),
+            unit: resource.map(|id| state.resource(id).unit.clone()).unwrap_or_default(),
+            limit: scope.zip(resource).and_then(|(scope, id)| Some(scope.account(id)?.limit()?.number())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_full_quota_is_at_100_percent() {
+        let of = |taken: i64, limit: i64| percent(taken.into(), limit.into());
+        assert_eq!([of(16, 20), of(1, 3), of(999_999, 1_000_000)], [Some(80.0), Some(33.33), Some(99.99)]);
+        assert_eq!([of(0, 0), of(1, 0), of(30, 20)], [None, Some(100.0), Some(150.0)]);
+    }
+}
