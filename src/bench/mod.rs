@@ -13,6 +13,7 @@ mod course;
 mod draw;
 mod error;
 mod failover;
+mod http_suite;
 mod in_process;
 mod load;
 mod memory;
@@ -162,6 +163,23 @@ pub(crate) struct Options {
     pub(crate) realistic: bool,
     /// The program that spawned nodes run; the current one by default.
     pub(crate) node_program: Option<PathBuf>,
+    /// Replaces the gRPC call of the work.
+    pub(crate) http_call: Option<HttpCall>,
+    /// Measures the other HTTP calls too, and gRPC beside them.
+    pub(crate) http_suite: bool,
+    /// The HTTP addresses of running nodes, in the order of their endpoints.
+    pub(crate) http_endpoints: Vec<String>,
+}
+
+/// What is asked for over HTTP.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum HttpCall {
+    Allocate,
+    Check(Read),
+    Read(Read),
+    Overview,
+    Utilization,
+    Scrape,
 }
 
 impl Options {
@@ -177,7 +195,8 @@ impl Options {
             false => "repeated: one unit per reservation".to_owned(),
         });
         let program = self.node_program.as_ref().map(|path| ("node program", path.display().to_string()));
-        workload.map(|words| ("workload", words)).into_iter().chain(program)
+        let protocol = self.http_call.map(|_| ("protocol", "HTTP/1.1, a connection per client".to_owned()));
+        workload.map(|words| ("workload", words)).into_iter().chain(program).chain(protocol)
     }
 }
 
@@ -280,7 +299,9 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
         Place::Spawn { nodes, directory, keep } => {
             observer.begins("starting nodes", *nodes);
             let program = options.node_program.as_deref();
-            let mut cluster = Cluster::start(*nodes, program, directory.as_deref(), *keep).await?;
+            let mut cluster =
+                Cluster::start(*nodes, program, directory.as_deref(), *keep, options.http_call.is_some())
+                    .await?;
             let report = on_own_nodes(plan, options, &mut cluster, observer).await;
             let left = cluster.stop();
             return report.map(|mut report| {
@@ -295,7 +316,7 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
     }
     let site = Site::find(endpoints, None, &plan.client).await?;
     let tree = plant(plan, &site, observer.as_ref()).await?;
-    let mut report = load::run(plan, options, &site, tree, observer).await?;
+    let mut report = calls(plan, options, &site, tree, observer).await?;
     let root = report.facts.iter().find(|(name, _)| *name == "tree").map(|(_, words)| words.as_str());
     report.notes.extend(root.map(|root| format!("left behind on the cluster: {root}, and the holds in it")));
     Ok(report)
@@ -318,7 +339,23 @@ async fn on_own_nodes(
             let past = recovery::Past { events, holds };
             recovery::run(plan, options, past, restarts, cluster, &tree, observer.as_ref()).await
         }
-        _ => load::run(plan, options, &site, tree, observer).await,
+        _ => {
+            let options = Options { http_endpoints: cluster.http_endpoints(), ..options.clone() };
+            calls(plan, &options, &site, tree, observer).await
+        }
+    }
+}
+
+async fn calls(
+    plan: &Plan,
+    options: &Options,
+    site: &Site,
+    tree: Arc<Tree>,
+    observer: Arc<dyn Observer>,
+) -> Result<Report, BenchError> {
+    match options.http_suite {
+        true => Box::pin(http_suite::run(plan, options, site, tree, observer)).await,
+        false => load::run(plan, options, site, tree, observer).await,
     }
 }
 

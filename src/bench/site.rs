@@ -79,6 +79,14 @@ impl Site {
         self.client_from(self.leader, options)
     }
 
+    /// The positions of the nodes that are asked.
+    pub(super) fn asked(&self, target: Target) -> Vec<usize> {
+        match target {
+            Target::Leader => vec![self.leader],
+            Target::All => (0..self.nodes.len()).collect(),
+        }
+    }
+
     /// Clients with a connection each: so many to each node that is asked.
     pub(super) fn clients(
         &self,
@@ -86,10 +94,7 @@ impl Site {
         connections: usize,
         options: &ClientOptions,
     ) -> Result<Vec<Client>, BenchError> {
-        let asked: Vec<usize> = match target {
-            Target::Leader => vec![self.leader],
-            Target::All => (0..self.nodes.len()).collect(),
-        };
+        let asked = self.asked(target);
         let each = (0..connections).flat_map(|_| asked.iter().copied());
         each.map(|number| self.client_from(number, options)).collect()
     }

@@ -45,6 +45,8 @@ struct Node {
     id: u64,
     client: String,
     peer: String,
+    /// Only when it is measured: an older program does not know the setting.
+    http: Option<String>,
     program: PathBuf,
     folder: PathBuf,
     process: Option<Child>,
@@ -78,6 +80,7 @@ impl Cluster {
         program: Option<&Path>,
         below: Option<&Path>,
         keep: bool,
+        with_http: bool,
     ) -> Result<Self, BenchError> {
         let program = match program {
             // Absolute, so that a bare file name is not looked up in PATH.
@@ -86,14 +89,15 @@ impl Cluster {
         };
         let directory = Directory::make(below, keep)?;
         let mut ports = Vec::new();
-        for _ in 0..2 * count {
+        for _ in 0..3 * count {
             ports.push(free_port(&ports)?);
         }
         let addresses: Vec<String> = ports.iter().map(address).collect::<Result<_, _>>()?;
-        let nodes = (1..=count).zip(addresses.chunks(2)).map(|(id, addresses)| Node {
+        let nodes = (1..=count).zip(addresses.chunks(3)).map(|(id, addresses)| Node {
             id,
             client: addresses[0].clone(),
             peer: addresses[1].clone(),
+            http: with_http.then(|| addresses[2].clone()),
             program: program.clone(),
             folder: directory.path.join(format!("node{id}")),
             process: None,
@@ -121,6 +125,10 @@ impl Cluster {
 
     pub(super) fn endpoints(&self) -> Vec<String> {
         self.nodes.iter().map(|node| node.client.clone()).collect()
+    }
+
+    pub(super) fn http_endpoints(&self) -> Vec<String> {
+        self.nodes.iter().filter_map(|node| node.http.clone()).collect()
     }
 
     pub(super) fn size(&self) -> usize {
@@ -272,10 +280,12 @@ impl Node {
     fn configure(&self, members: &str, workers: usize) -> Result<(), BenchError> {
         let data = self.folder.join("data");
         fs::create_dir_all(&self.folder).map_err(BenchError::machine("make the directory", &self.folder))?;
+        let http =
+            self.http.as_ref().map(|listen| format!("\n[http]\nlisten = {listen:?}\n")).unwrap_or_default();
         // Everything else is as it is for everybody: what is measured is what people get.
         let text = format!(
             "cluster = \"bench\"\nnode_id = {}\ndata_dir = {:?}\nworkers = {workers}\n\n[client]\n\
-             listen = \"{}\"\n\n[peer]\nlisten = \"{}\"\n{members}",
+             listen = \"{}\"\n\n[peer]\nlisten = \"{}\"\n{http}{members}",
             self.id,
             data.display().to_string(),
             self.client,

@@ -1,6 +1,7 @@
 //! Clients that ask, all at once, for as long as the course says.
 
 mod batch;
+mod http;
 mod ids;
 mod mixed;
 mod read;
@@ -99,6 +100,7 @@ pub(super) async fn run(
         }
         _ => None,
     };
+    let asked = site.asked(plan.target);
     let mut askers = JoinSet::new();
     for number in 0..plan.clients {
         let asker = Asker {
@@ -111,6 +113,11 @@ pub(super) async fn run(
             course: Arc::clone(&course),
             meter: Arc::clone(&meter),
         };
+        if let Some(call) = options.http_call {
+            let address = options.http_endpoints[asked[number % asked.len()]].clone();
+            askers.spawn(asker.http(address, call, plan.client.timeout));
+            continue;
+        }
         match plan.work {
             Work::Unary => askers.spawn(asker.unary()),
             Work::Batch { .. } => {
@@ -152,7 +159,7 @@ pub(super) async fn run(
         Work::Watch { .. } => ("events, all who watch together", "call to watcher"),
         _ => ("reservations", "of a call"),
     };
-    let connections = match clients.len() {
+    let connections = match options.http_call.map_or(clients.len(), |_| plan.clients) {
         1 => "a connection".to_owned(),
         count => format!("{count} connections"),
     };

@@ -26,6 +26,7 @@ use super::Output;
 use super::times::timeout;
 use crate::bench;
 use crate::bench::BenchError;
+use crate::bench::HttpCall;
 use crate::bench::Observer;
 use crate::bench::Options;
 use crate::bench::Place;
@@ -50,7 +51,11 @@ denied, refused or unknown is counted by itself.
 Without --realistic every reservation is for one unit and has no job, so commands repeat and nodes
 serve them from their decode cache. Use --realistic to see what a scheduler would get.
 
+With --protocol http and no mode it measures allocations over HTTP against unary gRPC, and then the
+latency of checks, the overview, the utilization and a scrape, each for --duration.
+
 Examples:
+  quorate bench --protocol http --realistic --spawn 3
   quorate bench unary --realistic --spawn 3
   quorate bench batch --realistic --size 8192 --clients 2 --spawn 3 --duration 30s
   quorate bench stream --realistic --window 16 --clients 64 --spawn 3
@@ -70,7 +75,7 @@ Exit codes:
 #[command(after_help = HELP)]
 pub struct BenchArgs {
     #[command(subcommand)]
-    mode: Mode,
+    mode: Option<Mode>,
     #[command(flatten)]
     common: Common,
 }
@@ -148,6 +153,19 @@ struct Common {
     /// The quorate program that started nodes run, to measure another build [default: this one]
     #[arg(long, global = true, value_name = "FILE", requires = "spawn")]
     node_program: Option<PathBuf>,
+    /// Which API is measured; http has the modes unary and read
+    #[arg(long, global = true, value_enum, default_value_t = Protocol::Grpc)]
+    protocol: Protocol,
+    /// The HTTP addresses of the nodes of --endpoints, in the same order
+    #[arg(
+        long,
+        global = true,
+        value_name = "HOST:PORT,…",
+        value_delimiter = ',',
+        conflicts_with = "spawn",
+        default_value = "127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303"
+    )]
+    http_endpoints: Vec<String>,
     /// Give every reservation a distinct job and a random amount from 1 to 1000, so that no command repeats
     #[arg(long, global = true)]
     realistic: bool,
@@ -161,7 +179,7 @@ struct Common {
     /// Which nodes are asked [default: leader; of read: all]
     #[arg(long, global = true, value_enum)]
     to: Option<To>,
-    /// Leaves of the tree [default: 1000; of memory: 10000]
+    /// Leaves of the tree [default: 1000; of memory, and without a mode: 10000]
     #[arg(long, global = true, value_name = "COUNT",
         value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     scopes: Option<u32>,
@@ -200,6 +218,12 @@ struct Common {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Protocol {
+    Grpc,
+    Http,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum To {
     /// The node that leads: nothing is forwarded
     Leader,
@@ -210,8 +234,13 @@ enum To {
 impl BenchArgs {
     pub(super) async fn run(&self, global: &Global, output: &mut Output) -> Result<(), Failure> {
         let plan = self.plan(global)?;
-        let options =
-            Options { realistic: self.common.realistic, node_program: self.common.node_program.clone() };
+        let options = Options {
+            realistic: self.common.realistic,
+            node_program: self.common.node_program.clone(),
+            http_call: self.http_call(global)?,
+            http_suite: self.mode.is_none(),
+            http_endpoints: self.common.http_endpoints.clone(),
+        };
         let bar = Arc::new(Bar::new(std::io::stderr().is_terminal()));
         let observer: Arc<dyn Observer> = Arc::<Bar>::clone(&bar);
         // Before the first node is started, which must not outlive this program.
@@ -231,15 +260,36 @@ impl BenchArgs {
         verdict(&report)
     }
 
+    /// `None` for gRPC.
+    fn http_call(&self, global: &Global) -> Result<Option<HttpCall>, Failure> {
+        let common = &self.common;
+        let problem = match (common.protocol, &self.mode) {
+            (Protocol::Grpc, Some(_)) => return Ok(None),
+            (Protocol::Grpc, None) => {
+                "give a mode, such as unary, or --protocol http; see: quorate bench --help"
+            }
+            _ if common.spawn.is_none() && common.http_endpoints.len() != global.endpoints.len() => {
+                "give one address in --http-endpoints for each in --endpoints, in the same order"
+            }
+            (Protocol::Http, None | Some(Mode::Unary)) => return Ok(Some(HttpCall::Allocate)),
+            (Protocol::Http, Some(Mode::Read { consistency })) => {
+                return Ok(Some(HttpCall::Read(*consistency)));
+            }
+            (Protocol::Http, Some(_)) => "--protocol http has the modes unary and read, or give no mode",
+        };
+        Err(Failure::Usage(problem.to_owned()))
+    }
+
     fn plan(&self, global: &Global) -> Result<Plan, Failure> {
         let common = &self.common;
-        let work = self.mode.work();
+        let work = self.mode.as_ref().map_or(Work::Unary, Mode::work);
         let (clients, target) = match work {
             Work::Batch { .. } => (1, Target::Leader),
             Work::Read { .. } => (64, Target::All),
             _ => (64, Target::Leader),
         };
-        let leaves = common.scopes.unwrap_or(if work == Work::Memory { 10_000 } else { 1_000 });
+        let leaves =
+            common.scopes.unwrap_or(if work == Work::Memory || self.mode.is_none() { 10_000 } else { 1_000 });
         self.check(&work, leaves)?;
         let target = match common.to {
             None => target,
