@@ -85,7 +85,30 @@ async fn what_it_suggests_works_as_it_says() {
         codes.push(dev.verb(line.split('#').next().unwrap()).await.code);
     }
     assert_eq!(codes, [0, 0, 0, 3, 0].map(Some));
+    let url = dev.greeting.lines().find_map(|line| line.strip_prefix("Or over HTTP: curl ")).unwrap();
+    let fetched =
+        tokio::process::Command::new("curl").args(["-s", "--noproxy", "*", url]).output().await.unwrap();
+    assert!(String::from_utf8_lossy(&fetched.stdout).contains("\"held\":\"16\""), "{fetched:?}");
     dev.stops_quietly_on("INT").await;
+}
+
+#[tokio::test]
+async fn the_demo_has_its_own_data_says_that_it_is_simulated_and_keeps_what_its_user_changes() {
+    let home = Directory::new();
+    let start = async || {
+        Dev::start(&[&format!("HOME={}", home.path().display())], &["--demo", "--client-listen", ANY_PORT])
+            .await
+    };
+    let demo = start().await;
+    assert!(
+        demo.greeting.contains("quorate/demo\n") && demo.greeting.contains("simulated"),
+        "{}",
+        demo.greeting
+    );
+    assert!(demo.verb("hold list demo/research").await.stdout.contains("simulated-scheduler"));
+    assert_eq!(demo.verb("quota set demo vcpus 7777").await.code, Some(0));
+    demo.stops_quietly_on("TERM").await;
+    assert!(start().await.verb("quota get demo vcpus").await.stdout.contains("7777"));
 }
 
 #[tokio::test]

@@ -155,11 +155,13 @@ pub struct Settings {
     pub raft: &'static str,
     /// Of the section `[client]`.
     pub max_message_bytes: usize,
+    /// Further sections, whole.
+    pub sections: &'static str,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { nodes: 3, raft: "", max_message_bytes: 4 << 20 }
+        Self { nodes: 3, raft: "", max_message_bytes: 4 << 20, sections: "" }
     }
 }
 
@@ -333,13 +335,14 @@ impl Node {
         let mut text = format!(
             "cluster = {cluster:?}\nnode_id = {}\ndata_dir = {:?}\n\
              [client]\nlisten = {:?}\nmax_message_bytes = {}\n[peer]\nlisten = {:?}\n\
-             [log]\nlevel = \"info,openraft=warn\"\n[raft]\n{}\n",
+             [log]\nlevel = \"info,openraft=warn\"\n[raft]\n{}\n{}",
             self.id,
             self.data_dir,
             self.client.address(),
             settings.max_message_bytes,
             self.peer.address(),
             settings.raft,
+            settings.sections,
         );
         for v1::Member { node_id, client_address, peer_address, .. } in members {
             text.push_str(&format!(

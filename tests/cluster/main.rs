@@ -33,6 +33,7 @@ mod harness;
 #[allow(dead_code)]
 mod history;
 mod hostile;
+mod http;
 mod installs;
 mod keys;
 mod kills;
