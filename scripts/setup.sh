@@ -77,6 +77,12 @@ install_for_faults() {
     fi
 }
 
+# For a package that scripts/tools.sh downloads: the lists of a fresh machine are empty or old.
+update_lists() {
+    command -v apt-get >/dev/null || return 0
+    if ((EUID == 0)); then apt-get update -qq; else sudo apt-get update -qq; fi
+}
+
 if [[ ${1:-} == --tests ]]; then
     command -v shellcheck >/dev/null || install_packages shellcheck
     command -v curl >/dev/null || install_packages curl
@@ -84,6 +90,7 @@ if [[ ${1:-} == --tests ]]; then
     # For the .deb of --full.
     command -v dpkg-shlibdeps >/dev/null || ! command -v apt-get >/dev/null || install_packages dpkg-dev
     python3 -c 'import ensurepip' 2>/dev/null || ! command -v apt-get >/dev/null || install_packages python3-venv
+    [[ -x $QUORATE_TOOLS/promtool ]] || command -v promtool >/dev/null || update_lists || true
     "$QUORATE_ROOT/scripts/tools.sh"
 fi
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs the programs of others that the tests run, into QUORATE_TOOLS (see scripts/env.sh):
 #
-#   python, ruff    a virtual environment with scripts/tools-requirements.txt
-#   grpcurl, weed   from conda-forge, with micromamba; without it, those on the PATH
+#   python, ruff           a virtual environment with scripts/tools-requirements.txt
+#   grpcurl, weed          from conda-forge, with micromamba; without it, those on the PATH
+#   prometheus, promtool   those on the PATH; without them, from Debian's package
 #
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
@@ -15,7 +16,7 @@ readonly REQUIREMENTS=$QUORATE_ROOT/scripts/tools-requirements.txt
 install_python() {
     local venv=$PREFIX/venv
     if ! cmp -s "$REQUIREMENTS" "$venv/installed" || [[ ! -x $venv/bin/python ]]; then
-        echo "Installing for the tests: grpcio, PyYAML and ruff"
+        echo "Installing for the tests: grpcio, PyYAML, schemathesis and ruff"
         python3 -m venv --clear "$venv" || die "the tests need Python 3 with venv (Debian: python3-venv)"
         "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: \
             --requirement "$REQUIREMENTS" || die "pip could not install $REQUIREMENTS"
@@ -44,6 +45,25 @@ install_program() { # PROGRAM PACKAGE VERSION
     [[ $QUORATE_TOOLS/$1 -ef $program ]] || ln -sf "$program" "$QUORATE_TOOLS/$1"
 }
 
+# Unpacked, because installing the package would start a service. That of conda-forge has no promtool.
+unpack_program() { # PROGRAM DEBIAN_PACKAGE
+    local prefix=$PREFIX/$2 program
+    program=$prefix/usr/bin/$1
+    if [[ ! -x $program ]] && command -v "$1" >/dev/null; then
+        program=$(command -v "$1")
+    elif [[ ! -x $program ]]; then
+        command -v apt-get >/dev/null || die "the tests need $1: put it on the PATH, and run this again"
+        echo "Installing for the tests: $2"
+        rm -rf "$prefix" "$prefix.part"
+        mkdir "$prefix.part"
+        (cd "$prefix.part" && apt-get download -qq "$2" && dpkg-deb --extract ./*.deb root) ||
+            die "apt-get could not download $2: run apt-get update, or put $1 on the PATH, and run this again"
+        mv "$prefix.part/root" "$prefix"
+        rm -r "$prefix.part"
+    fi
+    [[ $QUORATE_TOOLS/$1 -ef $program ]] || ln -sf "$program" "$QUORATE_TOOLS/$1"
+}
+
 mkdir -p "$QUORATE_TOOLS"
 # Checkouts may share the directory.
 if command -v flock >/dev/null; then
@@ -53,3 +73,5 @@ fi
 install_python
 install_program grpcurl grpcurl 1.9.3
 install_program weed seaweedfs 4.18
+unpack_program prometheus prometheus
+unpack_program promtool prometheus
