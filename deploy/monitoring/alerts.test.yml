@@ -1,0 +1,410 @@
+# For `promtool test rules`. Each test has series that fire its alert and series that must not.
+rule_files:
+  - alerts.yml
+
+evaluation_interval: 1m
+
+tests:
+  - name: a node stays down, another restarts, and a target of another job is down
+    interval: 1m
+    input_series:
+      - series: up{cluster="a", instance="n1", job="quorate"}
+        values: 1 0x9
+      - series: up{cluster="a", instance="n2", job="quorate"}
+        values: 1 1 1 0 0 1x5
+      - series: up{cluster="a", instance="n3", job="other"}
+        values: 0x10
+    alert_rule_test:
+      - {alertname: QuorateNodeDown, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateNodeDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1, job: quorate}
+            exp_annotations:
+              summary: "Node n1 does not answer scrapes."
+              runbook: docs/operations.md#runbook
+
+  - name: two of three nodes are down, and in another cluster one
+    interval: 1m
+    input_series:
+      - series: up{cluster="a", instance="n1", job="quorate"}
+        values: 1x5
+      - series: up{cluster="a", instance="n2", job="quorate"}
+        values: 0x5
+      - series: up{cluster="a", instance="n3", job="quorate"}
+        values: 1 1 0x3
+      - series: up{cluster="b", instance="n4", job="quorate"}
+        values: 1x5
+      - series: up{cluster="b", instance="n5", job="quorate"}
+        values: 1x5
+      - series: up{cluster="b", instance="n6", job="quorate"}
+        values: 0x5
+    alert_rule_test:
+      - {alertname: QuorateMajorityDown, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateMajorityDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: "No majority of the nodes of cluster a answers scrapes."
+              runbook: docs/operations.md#there-is-no-leader
+
+  - name: one cluster loses its leader, and another fails over
+    interval: 1m
+    input_series:
+      - series: quorate_is_leader{cluster="a", instance="n1"}
+        values: 1 0x5
+      - series: quorate_is_leader{cluster="b", instance="n2"}
+        values: 1 0x5
+      - series: quorate_is_leader{cluster="b", instance="n3"}
+        values: 0 0 1x4
+    alert_rule_test:
+      - {alertname: QuorateNoLeader, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNoLeader
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: "Cluster a has no leader with a majority, and decides nothing."
+              runbook: docs/operations.md#there-is-no-leader
+
+  - name: a leader is cut off from one follower, and then from both
+    interval: 1m
+    input_series:
+      - series: quorate_is_leader{cluster="a", instance="n1"}
+        values: 1x9
+      - series: quorate_has_leader{cluster="a", instance="n1"}
+        values: 1x9
+      - series: quorate_has_leader{cluster="a", instance="n2"}
+        values: 0x9
+      - series: quorate_has_leader{cluster="a", instance="n3"}
+        values: 1x4 0x4
+    alert_rule_test:
+      - {alertname: QuorateNoLeader, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateNoLeader
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: "Cluster a has no leader with a majority, and decides nothing."
+              runbook: docs/operations.md#there-is-no-leader
+
+  - name: a node is cut off, and another cluster has no leader at all
+    interval: 1m
+    input_series:
+      - series: quorate_has_leader{cluster="a", instance="n1"}
+        values: 1 0x5
+      - series: quorate_has_leader{cluster="a", instance="n2"}
+        values: 1x6
+      - series: quorate_has_leader{cluster="a", instance="n3"}
+        values: 1x6
+      - series: quorate_has_leader{cluster="b", instance="n4"}
+        values: 0x6
+    alert_rule_test:
+      - {alertname: QuorateNodeWithoutLeader, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateNodeWithoutLeader
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 is cut off from the leader."
+              runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+
+  - name: an election every minute, and a rolling restart
+    interval: 1m
+    input_series:
+      - series: quorate_raft_term{cluster="a", instance="n1"}
+        values: 1+1x10
+      - series: quorate_raft_term{cluster="b", instance="n2"}
+        values: 1 2 3 4x7
+      - series: quorate_raft_term{cluster="b", instance="n3"}
+        values: 1 2 3 4x7
+    alert_rule_test:
+      - {alertname: QuorateLeaderFlapping, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateLeaderFlapping
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Cluster a has had more than 5 elections in 15 minutes."
+              runbook: docs/operations.md#leader-failover
+
+  - name: a problem lasts, and another passes
+    interval: 1m
+    input_series:
+      - series: quorate_has_problem{cluster="a", instance="n1"}
+        values: 1x10
+      - series: quorate_has_problem{cluster="a", instance="n2"}
+        values: 1 1 0x8
+    alert_rule_test:
+      - {alertname: QuorateNodeProblem, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateNodeProblem
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 reports a problem: see `quorate cluster status`."
+              runbook: docs/operations.md#runbook
+
+  - name: a follower is stuck, and another trails a busy leader
+    interval: 1m
+    input_series:
+      - series: quorate_raft_applied_index{cluster="a", instance="n1"}
+        values: 0+60000x20
+      - series: quorate_replication_lag_entries{cluster="a", instance="n1", peer="2"}
+        values: 0+60000x20
+      - series: quorate_replication_lag_entries{cluster="a", instance="n1", peer="3"}
+        values: 5000x20
+    alert_rule_test:
+      - {alertname: QuorateReplicationLag, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateReplicationLag
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1, peer: "2"}
+            exp_annotations:
+              summary: "Node 2 is over a minute behind the leader n1."
+              runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+
+  - name: a node applies nothing, one is busy, and one is idle
+    interval: 1m
+    input_series:
+      - series: quorate_raft_applied_index{cluster="a", instance="n1"}
+        values: 100x20
+      - series: quorate_apply_lag_entries{cluster="a", instance="n1"}
+        values: 3x20
+      - series: quorate_raft_applied_index{cluster="a", instance="n2"}
+        values: 0+60000x20
+      - series: quorate_apply_lag_entries{cluster="a", instance="n2"}
+        values: 5000x20
+      - series: quorate_raft_applied_index{cluster="a", instance="n3"}
+        values: 100x20
+      - series: quorate_apply_lag_entries{cluster="a", instance="n3"}
+        values: 0x20
+    alert_rule_test:
+      - {alertname: QuorateApplyLag, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateApplyLag
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 is over a minute behind in applying its log."
+              runbook: docs/operations.md#monitoring
+
+  - name: a projection is stuck, and another buffers
+    interval: 1m
+    input_series:
+      - series: quorate_revision{cluster="a", instance="n1"}
+        values: 0+100000x30
+      - series: quorate_projection_lag_events{cluster="a", instance="n1", projection="usage"}
+        values: 0+100000x30
+      - series: quorate_projection_lag_events{cluster="a", instance="n1", projection="history"}
+        values: 131072x30
+    alert_rule_test:
+      - {alertname: QuorateProjectionLag, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateProjectionLag
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1, projection: usage}
+            exp_annotations:
+              summary: "Projection usage on n1 is over 5 minutes behind."
+              runbook: docs/projections.md#consistency-and-flushing
+
+  - name: a tenth of the syncs is slow, and a thousandth
+    interval: 1m
+    input_series:
+      - series: quorate_log_fsync_duration_seconds_bucket{cluster="a", instance="n1", le="0.05"}
+        values: 0+900x20
+      - series: quorate_log_fsync_duration_seconds_bucket{cluster="a", instance="n1", le="0.1"}
+        values: 0+1000x20
+      - series: quorate_log_fsync_duration_seconds_bucket{cluster="a", instance="n1", le="+Inf"}
+        values: 0+1000x20
+      - series: quorate_log_fsync_duration_seconds_bucket{cluster="a", instance="n2", le="0.05"}
+        values: 0+999x20
+      - series: quorate_log_fsync_duration_seconds_bucket{cluster="a", instance="n2", le="0.1"}
+        values: 0+1000x20
+      - series: quorate_log_fsync_duration_seconds_bucket{cluster="a", instance="n2", le="+Inf"}
+        values: 0+1000x20
+    alert_rule_test:
+      - {alertname: QuorateSlowFsync, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateSlowFsync
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "The 99th percentile of log syncs on n1 is over 50 ms."
+              runbook: docs/operations.md#leader-failover
+
+  - name: a disk lasts 10 hours, and another a week
+    interval: 1m
+    input_series:
+      - series: quorate_disk_free_bytes{cluster="a", instance="n1"}
+        values: 600000-1000x120
+      - series: quorate_disk_free_bytes{cluster="a", instance="n2"}
+        values: 600000-60x120
+    alert_rule_test:
+      - {alertname: QuorateDiskFillingUp, eval_time: 30m, exp_alerts: []}
+      - alertname: QuorateDiskFillingUp
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "At this rate the data disk of n1 is full within a day."
+              runbook: docs/operations.md#low-disk-space
+
+  - name: a disk falls below the reserve
+    interval: 1m
+    input_series:
+      - series: quorate_disk_nearly_full{cluster="a", instance="n1"}
+        values: 0 1x5
+      - series: quorate_disk_nearly_full{cluster="a", instance="n2"}
+        values: 0x6
+    alert_rule_test:
+      - {alertname: QuorateDiskNearlyFull, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateDiskNearlyFull
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 has less free space than disk.reserve_bytes."
+              runbook: docs/operations.md#low-disk-space
+
+  - name: hourly backups stop, and a daily one is not due
+    interval: 1m
+    input_series:
+      - series: quorate_backup_interval_seconds{cluster="a", instance="n1"}
+        values: 3600x150
+      - series: quorate_last_backup_age_seconds{cluster="a", instance="n1"}
+        values: 0+60x150
+      - series: quorate_backup_interval_seconds{cluster="a", instance="n2"}
+        values: 86400x150
+      - series: quorate_last_backup_age_seconds{cluster="a", instance="n2"}
+        values: 0+60x150
+    alert_rule_test:
+      - {alertname: QuorateBackupOverdue, eval_time: 130m, exp_alerts: []}
+      - alertname: QuorateBackupOverdue
+        eval_time: 140m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "The newest backup of n1 is older than two intervals."
+              runbook: docs/operations.md#a-scheduled-backup-fails
+
+  - name: the first backup never comes, and another takes 10 minutes
+    interval: 1m
+    input_series:
+      - series: quorate_backup_interval_seconds{cluster="a", instance="n1"}
+        values: 3600x40
+      - series: quorate_backup_interval_seconds{cluster="a", instance="n2"}
+        values: 3600x40
+      - series: quorate_last_backup_age_seconds{cluster="a", instance="n2"}
+        values: _x10 600+60x30
+    alert_rule_test:
+      - {alertname: QuorateBackupMissing, eval_time: 29m, exp_alerts: []}
+      - alertname: QuorateBackupMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 has a backup schedule, and no backup since it started."
+              runbook: docs/operations.md#a-scheduled-backup-fails
+
+  - name: a cluster sheds 1.2%, and another only denies
+    interval: 1m
+    input_series:
+      - series: quorate_commands_total{cluster="a", instance="n1", outcome="applied"}
+        values: 0+988x20
+      - series: quorate_commands_total{cluster="a", instance="n1", outcome="overloaded"}
+        values: 0+6x20
+      - series: quorate_commands_total{cluster="a", instance="n2", outcome="not_tried"}
+        values: 0+6x20
+      - series: quorate_commands_total{cluster="b", instance="n3", outcome="denied"}
+        values: 0+999x20
+      - series: quorate_commands_total{cluster="b", instance="n3", outcome="overloaded"}
+        values: 0+1x20
+    alert_rule_test:
+      - {alertname: QuorateOverloaded, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateOverloaded
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Cluster a sheds over 1% of its commands."
+              runbook: docs/operations.md#overload-and-backpressure
+
+  - name: unknown outcomes go on, and one failover causes many
+    interval: 1m
+    input_series:
+      - series: quorate_commands_total{cluster="a", instance="n1", outcome="unknown"}
+        values: 0+1x20
+      - series: quorate_commands_total{cluster="b", instance="n2", outcome="unknown"}
+        values: 0x11 500x8
+    alert_rule_test:
+      - {alertname: QuorateUnknownOutcomes, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateUnknownOutcomes
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Commands to cluster a keep ending without a known outcome."
+              runbook: docs/operations.md#leader-failover
+
+  - name: a table is 90% full, and another 89%
+    interval: 1m
+    input_series:
+      - series: quorate_key_table_used{cluster="a", instance="n1"}
+        values: 900x10
+      - series: quorate_key_table_capacity{cluster="a", instance="n1"}
+        values: 1000x10
+      - series: quorate_key_table_used{cluster="b", instance="n2"}
+        values: 890x10
+      - series: quorate_key_table_capacity{cluster="b", instance="n2"}
+        values: 1000x10
+    alert_rule_test:
+      - {alertname: QuorateKeyTableNearlyFull, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateKeyTableNearlyFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "The idempotency key table of cluster a is at least 90% full."
+              runbook: docs/idempotency.md#a-full-table
+
+  - name: two nodes export a full quota and a half-full one
+    interval: 1m
+    input_series:
+      - series: quota_utilization{cluster="a", instance="n1", entity_id="acme", resource_type="vcpus", level="org"}
+        values: 95x20
+      - series: quota_utilization{cluster="a", instance="n2", entity_id="acme", resource_type="vcpus", level="org"}
+        values: 95x20
+      - series: quota_utilization{cluster="a", instance="n1", entity_id="beta", resource_type="vcpus", level="org"}
+        values: 50x20
+      - series: quota_utilization{cluster="a", instance="n2", entity_id="beta", resource_type="vcpus", level="org"}
+        values: 50x20
+    alert_rule_test:
+      - {alertname: QuotaNearlyFull, eval_time: 14m, exp_alerts: []}
+      - alertname: QuotaNearlyFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
+            exp_annotations:
+              summary: "acme has taken 95% of its vcpus."
+              runbook: docs/rules.md#limits
+
+  - name: a quota denies on two nodes in turn, and another denied once
+    interval: 1m
+    input_series:
+      - series: quota_violations_total{cluster="a", instance="n1", entity_id="acme", resource_type="vcpus", level="org"}
+        values: 0+1x10 10x19
+      - series: quota_violations_total{cluster="a", instance="n2", entity_id="acme", resource_type="vcpus", level="org"}
+        values: 0x10 1+1x19
+      - series: quota_violations_total{cluster="a", instance="n1", entity_id="beta", resource_type="vcpus", level="org"}
+        values: 0x17 9x12
+    alert_rule_test:
+      - {alertname: QuotaDenying, eval_time: 15m, exp_alerts: []}
+      - alertname: QuotaDenying
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
+            exp_annotations:
+              summary: "The vcpus quota of acme keeps denying requests."
+              runbook: docs/rules.md#reading-a-denial

@@ -1,0 +1,190 @@
+# Alerting rules for Quorate. See docs/metrics.md; alerts.test.yml has their tests.
+groups:
+  - name: quorate-availability
+    rules:
+      - alert: QuorateNodeDown
+        expr: up{job="quorate"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} does not answer scrapes."
+          runbook: docs/operations.md#runbook
+
+      # A leader that has lost its followers still calls itself leader.
+      - alert: QuorateMajorityDown
+        expr: avg by (cluster) (up{job="quorate"}) <= 0.5
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No majority of the nodes of cluster {{ $labels.cluster }} answers scrapes."
+          runbook: docs/operations.md#there-is-no-leader
+
+      # The second half is for a leader that is cut off from its followers.
+      - alert: QuorateNoLeader
+        expr: max by (cluster) (quorate_is_leader) == 0 or avg by (cluster) (quorate_has_leader) <= 0.5
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} has no leader with a majority, and decides nothing."
+          runbook: docs/operations.md#there-is-no-leader
+
+      - alert: QuorateNodeWithoutLeader
+        expr: quorate_has_leader == 0 and on (cluster) avg by (cluster) (quorate_has_leader) > 0.5
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} is cut off from the leader."
+          runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+
+      # A rolling restart of three nodes takes up to three elections.
+      - alert: QuorateLeaderFlapping
+        expr: max by (cluster) (changes(quorate_raft_term[15m])) > 5
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} has had more than 5 elections in 15 minutes."
+          runbook: docs/operations.md#leader-failover
+
+      - alert: QuorateNodeProblem
+        expr: quorate_has_problem == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} reports a problem: see `quorate cluster status`."
+          runbook: docs/operations.md#runbook
+
+  # A lag is compared with recent progress, so that one rule fits an idle cluster and a busy one.
+  - name: quorate-lag
+    rules:
+      - alert: QuorateReplicationLag
+        expr: quorate_replication_lag_entries > ignoring (peer) group_left delta(quorate_raft_applied_index[1m])
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.peer }} is over a minute behind the leader {{ $labels.instance }}."
+          runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+
+      - alert: QuorateApplyLag
+        expr: quorate_apply_lag_entries > delta(quorate_raft_applied_index[1m])
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} is over a minute behind in applying its log."
+          runbook: docs/operations.md#monitoring
+
+      - alert: QuorateProjectionLag
+        expr: quorate_projection_lag_events > ignoring (projection) group_left delta(quorate_revision[5m])
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Projection {{ $labels.projection }} on {{ $labels.instance }} is over 5 minutes behind."
+          runbook: docs/projections.md#consistency-and-flushing
+
+  - name: quorate-storage
+    rules:
+      # Half of the default raft.heartbeat_ms.
+      - alert: QuorateSlowFsync
+        expr: histogram_quantile(0.99, rate(quorate_log_fsync_duration_seconds_bucket[5m])) > 0.05
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The 99th percentile of log syncs on {{ $labels.instance }} is over 50 ms."
+          runbook: docs/operations.md#leader-failover
+
+      - alert: QuorateDiskFillingUp
+        expr: predict_linear(quorate_disk_free_bytes[6h], 24 * 3600) < 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "At this rate the data disk of {{ $labels.instance }} is full within a day."
+          runbook: docs/operations.md#low-disk-space
+
+      - alert: QuorateDiskNearlyFull
+        expr: quorate_disk_nearly_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} has less free space than disk.reserve_bytes."
+          runbook: docs/operations.md#low-disk-space
+
+      - alert: QuorateBackupOverdue
+        expr: quorate_last_backup_age_seconds > 2 * quorate_backup_interval_seconds
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest backup of {{ $labels.instance }} is older than two intervals."
+          runbook: docs/operations.md#a-scheduled-backup-fails
+
+      # A node that starts makes up for the current interval, however long that is.
+      - alert: QuorateBackupMissing
+        expr: quorate_backup_interval_seconds unless quorate_last_backup_age_seconds
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} has a backup schedule, and no backup since it started."
+          runbook: docs/operations.md#a-scheduled-backup-fails
+
+  - name: quorate-commands
+    rules:
+      - alert: QuorateOverloaded
+        expr: |
+          sum by (cluster) (rate(quorate_commands_total{outcome=~"overloaded|not_tried"}[5m]))
+            / sum by (cluster) (rate(quorate_commands_total[5m])) > 0.01
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} sheds over 1% of its commands."
+          runbook: docs/operations.md#overload-and-backpressure
+
+      # Longer than the range, so that a single failover does not fire it.
+      - alert: QuorateUnknownOutcomes
+        expr: sum by (cluster) (rate(quorate_commands_total{outcome="unknown"}[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Commands to cluster {{ $labels.cluster }} keep ending without a known outcome."
+          runbook: docs/operations.md#leader-failover
+
+      - alert: QuorateKeyTableNearlyFull
+        expr: max by (cluster) (quorate_key_table_used / quorate_key_table_capacity) >= 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The idempotency key table of cluster {{ $labels.cluster }} is at least 90% full."
+          runbook: docs/idempotency.md#a-full-table
+
+  - name: quorate-quotas
+    rules:
+      - alert: QuotaNearlyFull
+        expr: max by (cluster, entity_id, resource_type, level) (quota_utilization) >= 90
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.entity_id }} has taken {{ $value }}% of its {{ $labels.resource_type }}."
+          runbook: docs/rules.md#limits
+
+      - alert: QuotaDenying
+        expr: sum by (cluster, entity_id, resource_type, level) (rate(quota_violations_total[5m])) > 0
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: "The {{ $labels.resource_type }} quota of {{ $labels.entity_id }} keeps denying requests."
+          runbook: docs/rules.md#reading-a-denial
