@@ -1,0 +1,118 @@
+"""Gives generated requests something to work on: a tree of scopes, and a valid request of each operation for it."""
+
+import json
+from dataclasses import dataclass
+
+from harness import call
+
+LATER = "2100-01-01T00:00:00Z"
+
+
+@dataclass
+class Tenant:
+    root: str
+    hold_id: int
+    schedule_id: int
+    quota_id: str
+
+
+def furnish(url, root):
+    """What the examples of the document expect of `acme`, and what fills the optional parts of answers."""
+
+    def quota(scope, resource, **policy):
+        return {"set_quota": {"scope": scope, "resource": resource, "policy": policy}}
+
+    def reserve(scope, resource, amount, **more):
+        return {"reserve": {"lines": [{"scope": scope, "resource": resource, "amount": amount}]} | more}
+
+    ml, web = f"{root}/ml", f"{root}/web"
+    commands = [
+        {"create_scope": {"path": root, "kind": "organization", "labels": {"tier": "gold"}}},
+        *({"create_scope": {"path": path, "kind": "team"}} for path in (ml, web, f"{root}/empty")),
+        {"put_template": {"name": "small", "quotas": [{"resource": "vcpus", "policy": {"limit": "8"}}]}},
+        quota(root, "memory_gb", limit="100", soft="10", grace="1h"),
+        quota(root, "vcpus", limit="64", allow_transfer=True),
+        quota(ml, "vcpus", limit="8", burst="48", max_burst="1h"),
+        {"apply_template": {"scope": web, "template": "small"}},
+        quota(web, "vcpus", limit="32"),
+        quota(web, "memory_gb", limit="8"),
+        {"lock_quota": {"scope": web, "resource": "memory_gb", "reason": "audit"}},
+        {"transfer_quota": {"resource": "vcpus", "from": web, "to": ml, "amount": "2", "until": LATER}},
+        reserve(ml, "vcpus", "12", commit=True, consumer="trainer"),
+        reserve(ml, "vcpus", "1000"),
+        reserve(root, "memory_gb", "32", ttl="1h", job="train-1", labels={"tier": "gold"}, key=root),
+        {
+            "override_quota": {
+                "scope": root,
+                "resource": "memory_gb",
+                "limit": "200",
+                "start": "2099-01-01T00:00:00Z",
+                "end": LATER,
+            }
+        },
+    ]
+    results = call("POST", f"{url}/api/v1/batch", {"commands": commands}).json()["results"]
+    assert [result["reason"] for result in results if result["code"]] == ["DENIED"], results
+    made = call("GET", f"{url}/api/v1/quotas", params={"scope": root, "resource": "memory_gb"}).json()["quotas"][0]
+    return Tenant(root, results[-2]["reserve"]["hold_id"], made["schedule"][0]["schedule_id"], made["id"])
+
+
+def valid_request(url, tenant, operation):
+    """The path variables, and the body or else the query, with which an operation of the document succeeds."""
+    root, name = tenant.root, operation["operationId"]
+    variables = {
+        "scope": root,
+        "path": f"{root}/empty",
+        "resource": "memory_gb",
+        "id": tenant.hold_id if "Allocation" in name else tenant.quota_id,
+        "hold_id": tenant.hold_id,
+        "hold_key": root,
+        "schedule_id": tenant.schedule_id,
+        "name": "small",
+        "node_id": 1,
+    } | {
+        "ApplyTemplate": {"scope": f"{root}/empty"},
+        "UnlockQuota": {"scope": f"{root}/web"},
+        "RebuildProjection": {"name": "history"},
+        "UpdateResource": {"resource": root},
+        "DeleteResource": {"resource": root},
+    }.get(name, {})
+    if variables["resource"] == root:
+        call("POST", f"{url}/api/v1/resources", {"resource": {"name": root, "unit": "seat", "kind": "capacity"}})
+
+    example = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("example", {})
+    quota = {"scope": root, "resource": "memory_gb"}
+    fields = json.loads(json.dumps(example).replace('"acme', f'"{root}')) | {
+        "CreateScope": {"path": f"{root}/new"},
+        "Batch": {"commands": [{"create_scope": {"path": f"{root}/new"}}]},
+        "CreateQuota": {"scope": f"{root}/new"},
+        "RegisterResource": {"resource": {"name": f"{root}-licenses", "unit": "seat", "kind": "capacity"}},
+        "ClaimKey": {"key": f"{root}-import"},
+        "CompactEvents": {"through_revision": 3},
+        "TransferLeadership": {"node_id": 1},
+        "GetProof": {"revision": 1},
+        "GetHistory": quota,
+        "GetUsageSeries": quota | {"period": "minute"},
+        "ListHolders": quota,
+        "ListHolds": {"scope": root},
+        "GetUsage": {"scope": root},
+        "GetDenials": {"scope": root},
+        "GetDrift": {"scope": root},
+        "ExportPlan": {"scope": root},
+    }.get(name, {})
+    return variables, fields
+
+
+def refusals(tenant, name):
+    """Fields that have the valid request of an operation denied, and locked out. Chance seldom finds them."""
+    too_much = {"scope": tenant.root, "resource": "memory_gb", "amount": "90"}
+    locked = {"scope": f"{tenant.root}/web", "resource": "memory_gb", "amount": "1"}
+    explained = {"largest_holders": 3}
+    if name in ("CreateAllocation", "CheckAllocation"):
+        return [too_much | explained, locked]
+    if name in ("Reserve", "Check"):
+        return [{"lines": [too_much]} | explained, {"lines": [locked]}]
+    if name == "Batch":
+        commands = [{"reserve": {"lines": [line]}} for line in (too_much, locked)]
+        return [{"commands": commands, "atomic": atomic} for atomic in (True, False)]
+    return []
