@@ -243,4 +243,8 @@ Try next, or the tour of the rules in docs/cli.md:
     scripts/cluster.sh pause 1                    a node that hangs; resume 1, kill 1, start 1
     scripts/cluster.sh down                       stop; wipe also removes the data
 NEXT
+else
+    tell "Without --once the cluster goes on, and these work."
 fi
+tell "The dashboard:  http://$(listen_of 1 http)/"
+echo "The REST API:   curl 'http://$(listen_of 1 http)/api/v1/quotas?scope=$project'"

@@ -95,11 +95,14 @@ rolling_upgrade() {
 step "set-up" prepare
 step "shell scripts" lint_scripts
 step "python" "$QUORATE_TOOLS/ruff" check --no-cache .
+step "dashboard: lints and build" scripts/web.sh check
 step "format" cargo fmt --all --check
 step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
 step "client without a C compiler" client_only
 step "build" cargo test --locked --workspace --no-run
 step "suites" suites
+step "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+step "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "patched crate" cargo test --locked --manifest-path patches/base2histogram/Cargo.toml
 if [[ -z $full ]]; then
     step "simulation: 4 seeds, 2 of them twice" scripts/sim.sh --seeds 4 --twice 2
