@@ -52,11 +52,11 @@ tests:
   - name: one cluster loses its leader, and another fails over
     interval: 1m
     input_series:
-      - series: quorate_is_leader{cluster="a", instance="n1"}
+      - series: quorate_ready{cluster="a", instance="n1"}
         values: 1 0x5
-      - series: quorate_is_leader{cluster="b", instance="n2"}
+      - series: quorate_ready{cluster="b", instance="n2"}
         values: 1 0x5
-      - series: quorate_is_leader{cluster="b", instance="n3"}
+      - series: quorate_ready{cluster="b", instance="n3"}
         values: 0 0 1x4
     alert_rule_test:
       - {alertname: QuorateNoLeader, eval_time: 1m, exp_alerts: []}
@@ -73,11 +73,11 @@ tests:
     input_series:
       - series: quorate_is_leader{cluster="a", instance="n1"}
         values: 1x9
-      - series: quorate_has_leader{cluster="a", instance="n1"}
-        values: 1x9
-      - series: quorate_has_leader{cluster="a", instance="n2"}
+      - series: quorate_ready{cluster="a", instance="n1"}
+        values: 1x4 0x4
+      - series: quorate_ready{cluster="a", instance="n2"}
         values: 0x9
-      - series: quorate_has_leader{cluster="a", instance="n3"}
+      - series: quorate_ready{cluster="a", instance="n3"}
         values: 1x4 0x4
     alert_rule_test:
       - {alertname: QuorateNoLeader, eval_time: 4m, exp_alerts: []}
@@ -92,13 +92,13 @@ tests:
   - name: a node is cut off, and another cluster has no leader at all
     interval: 1m
     input_series:
-      - series: quorate_has_leader{cluster="a", instance="n1"}
+      - series: quorate_ready{cluster="a", instance="n1"}
         values: 1 0x5
-      - series: quorate_has_leader{cluster="a", instance="n2"}
+      - series: quorate_ready{cluster="a", instance="n2"}
         values: 1x6
-      - series: quorate_has_leader{cluster="a", instance="n3"}
+      - series: quorate_ready{cluster="a", instance="n3"}
         values: 1x6
-      - series: quorate_has_leader{cluster="b", instance="n4"}
+      - series: quorate_ready{cluster="b", instance="n4"}
         values: 0x6
     alert_rule_test:
       - {alertname: QuorateNodeWithoutLeader, eval_time: 2m, exp_alerts: []}

@@ -21,9 +21,9 @@ groups:
           summary: "No majority of the nodes of cluster {{ $labels.cluster }} answers scrapes."
           runbook: docs/operations.md#there-is-no-leader
 
-      # The second half is for a leader that is cut off from its followers.
+      # Not by roles: a leader keeps its role without a quorum, and its scrape may be the one that fails.
       - alert: QuorateNoLeader
-        expr: max by (cluster) (quorate_is_leader) == 0 or avg by (cluster) (quorate_has_leader) <= 0.5
+        expr: max by (cluster) (quorate_ready) == 0
         for: 1m
         labels:
           severity: critical
@@ -32,7 +32,7 @@ groups:
           runbook: docs/operations.md#there-is-no-leader
 
       - alert: QuorateNodeWithoutLeader
-        expr: quorate_has_leader == 0 and on (cluster) avg by (cluster) (quorate_has_leader) > 0.5
+        expr: quorate_ready == 0 and on (cluster) max by (cluster) (quorate_ready) == 1
         for: 2m
         labels:
           severity: warning
