@@ -85,6 +85,27 @@ scenario(
   },
 );
 
+scenario(
+  "a change in flight cannot be cancelled, and its outcome is told after leaving",
+  { expected: /ERR_FAILED/ },
+  async (page, node) => {
+    await acme(node);
+    await page.goto(quotaPage("acme/ml"));
+    await page.route(`**/api/v1${quotaPath("acme/ml")}`, async (route) => {
+      if (!route.request().headers()["idempotency-key"]) return route.fallback();
+      await gone(page.getByRole("dialog"));
+      await route.abort();
+    });
+    await button(page, "Change limit").click();
+    await field(page, "Limit").fill("30");
+    await button(page, "Apply").click();
+    await button(page, "Sending…").waitFor();
+    assert(await button(page, "Cancel").isDisabled());
+    await page.evaluate(() => (location.hash = "#/cluster"));
+    await page.getByText("the outcome is unknown").waitFor();
+  },
+);
+
 scenario("a quota is locked and unlocked", {}, async (page, node) => {
   await acme(node);
   await page.goto(quotaPage("acme/ml"));
@@ -112,7 +133,10 @@ scenario("a template is previewed and applied, and drift from it shows", {}, asy
   await button(card(page, "developer"), "Apply…").click();
   await field(page, "Scope").fill("acme/web");
   await sees(card(page, "Preview"), /vcpus\s*limit 40 → 8/, /memory_gb\s*new: limit 16/);
-  assert.equal((await readQuota(node, "acme/web")).limit, "40");
+  await node.call("PATCH", quotaPath("acme/web"), { limit: "41" });
+  await button(page, "Apply").click();
+  await sees(page.getByRole("dialog"), "the preview was out of date", /vcpus\s*limit 41 → 8/);
+  assert.equal((await readQuota(node, "acme/web")).limit, "41");
   await button(page, "Apply").click();
   await gone(page.getByRole("dialog"));
   assert.equal((await readQuota(node, "acme/web")).limit, "8");

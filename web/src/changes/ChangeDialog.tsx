@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import type { Change } from "../api/http";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type Change, dryRun } from "../api/http";
 import { closeDialog, Dialog } from "../components/Dialog";
 import { Field } from "../components/Fields";
 import { Loading, Notice } from "../components/States";
@@ -19,6 +19,8 @@ interface Props<T> {
   change?: Change;
   hint?: string;
   preview: (answer: T) => ComponentChildren;
+  /** For a change that no version guards: what it does. It is sent only while a new dry run has the same effect. */
+  effect?: (answer: T) => unknown;
   /** Reads the quota again after somebody else has changed it. */
   onStale?: () => void;
   /** The reason, if the form has its own field for it. */
@@ -29,14 +31,22 @@ interface Props<T> {
 
 /** Every change goes through here: a form, its dry run, and a confirmation that is safe to retry. */
 export function ChangeDialog<T>(props: Props<T>) {
-  const { change, onStale } = props;
+  const { effect, onStale } = props;
   const [reason, setReason] = useState("");
+  const [recheck, setRecheck] = useState<"running" | "differs">();
   const name = useStore(actor);
-  const preview = usePreview<T>(change);
-  const { sending, submit } = useSend(() => {
-    closeDialog();
-    toast(props.done);
+  const open = useRef(true);
+  useEffect(() => () => void (open.current = false), []);
+  // Following a link closes the dialog, and the outcome must still be told.
+  const { sending, unresolved, submit } = useSend((outcome) => {
+    if (outcome.state === "done" && open.current) closeDialog();
+    if (outcome.state === "done") toast(props.done);
+    else if (open.current) return;
+    else if (outcome.state === "refused") toast(`${props.title}: nothing was changed. ${outcome.error.message}`);
+    else toast(`${props.title}: the outcome is unknown. See the events before you try again.`);
   });
+  const change = unresolved ?? props.change;
+  const preview = usePreview<T>(change);
 
   const refusal =
     sending.state === "refused" && JSON.stringify(sending.change) === JSON.stringify(change)
@@ -49,17 +59,27 @@ export function ChangeDialog<T>(props: Props<T>) {
   }, [stale, error]);
 
   const unknown = sending.state === "unknown";
-  const ready =
-    change !== undefined && (unknown || (preview.data !== undefined && !stale && sending.state !== "sending"));
+  const busy = sending.state === "sending" || recheck === "running";
+  const ready = change !== undefined && !busy && (unknown || (preview.data !== undefined && !stale));
+  const confirm = async (confirmed: Change) => {
+    if (effect && !unknown && preview.data !== undefined) {
+      setRecheck("running");
+      const fresh = await dryRun<T>(confirmed, new AbortController().signal).then(effect, () => undefined);
+      const same = JSON.stringify(fresh) === JSON.stringify(effect(preview.data));
+      setRecheck(same ? undefined : "differs");
+      if (!same || !open.current) return preview.retry();
+    }
+    await submit(confirmed, { actor: name.trim() || "dashboard", reason: (props.reason ?? reason).trim() });
+  };
   const onSubmit = (event: Event) => {
     event.preventDefault();
-    if (ready) void submit(change, { actor: name.trim() || "dashboard", reason: (props.reason ?? reason).trim() });
+    if (ready) void confirm(change);
   };
 
   return (
-    <Dialog title={props.title} onClose={closeDialog}>
+    <Dialog title={props.title} onClose={closeDialog} busy={busy}>
       <form onSubmit={onSubmit}>
-        <fieldset disabled={unknown || sending.state === "sending"}>
+        <fieldset disabled={unknown || busy}>
           {props.children}
           <div class="fields">
             {props.reason === undefined && (
@@ -84,6 +104,9 @@ export function ChangeDialog<T>(props: Props<T>) {
             </Notice>
           )}
         </section>
+        {recheck === "differs" && (
+          <Notice tone="warning">Nothing was changed: the preview was out of date. Look at the new one.</Notice>
+        )}
         {refusal && <Notice tone="danger">Nothing was changed: {refusal.message}</Notice>}
         {unknown && (
           <Notice tone="warning">
@@ -92,11 +115,11 @@ export function ChangeDialog<T>(props: Props<T>) {
           </Notice>
         )}
         <footer>
-          <button type="button" onClick={closeDialog}>
+          <button type="button" onClick={closeDialog} disabled={busy}>
             {unknown ? "Close" : "Cancel"}
           </button>
           <button type="submit" class={props.destructive ? "destructive" : "primary"} disabled={!ready}>
-            {unknown ? "Retry" : props.confirm}
+            {busy ? "Sending…" : unknown ? "Retry" : props.confirm}
           </button>
         </footer>
       </form>

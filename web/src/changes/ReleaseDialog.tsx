@@ -28,6 +28,7 @@ export function ReleaseDialog({ hold }: { hold: Hold }) {
       done={`Hold ${hold.hold_id} was released.`}
       destructive
       change={releaseHold(hold.hold_id)}
+      effect={({ would_write }) => would_write.flatMap(({ touched }) => touched.map(returned))}
       preview={preview}
     >
       <p>

@@ -20,6 +20,7 @@ export function TemplateDialog(initial: { scope?: string; template?: string }) {
       done={`The template ${name} was applied.`}
       change={template && scope.trim() ? applyTemplate(scope.trim(), template) : undefined}
       hint="Choose a scope and a template to see what would change."
+      effect={({ would_write }: ApplyTemplateResponse) => would_write.map(({ quota_set }) => quota_set)}
       preview={(answer: ApplyTemplateResponse) => <Changes answer={answer} />}
     >
       <div class="fields">

@@ -2,8 +2,8 @@ import { useRef, useState } from "preact/hooks";
 import { ApiError, type Change, send } from "../api/http";
 import { idempotencyKey } from "../lib/encoding";
 
-export type Sending =
-  { state: "idle" | "sending" } | { state: "unknown" } | { state: "refused"; error: ApiError; change: Change };
+export type Outcome = { state: "done" | "unknown" } | { state: "refused"; error: ApiError; change: Change };
+export type Sending = { state: "idle" | "sending" } | Outcome;
 
 /** Whether the command certainly had no effect. After an unknown outcome, only the ledger's own decision says so. */
 function isRefusal({ problem }: ApiError, retry: boolean): boolean {
@@ -12,7 +12,7 @@ function isRefusal({ problem }: ApiError, retry: boolean): boolean {
 }
 
 /** Sends a change. While its outcome is unknown, every further call repeats it under the same idempotency key. */
-export function useSend(onDone: () => void) {
+export function useSend(onOutcome: (outcome: Outcome) => void) {
   const [sending, setSending] = useState<Sending>({ state: "idle" });
   const unresolved = useRef<Parameters<typeof send> | null>(null);
 
@@ -20,15 +20,17 @@ export function useSend(onDone: () => void) {
     const retry = unresolved.current !== null;
     const attempt = (unresolved.current ??= [change, { ...by, key: idempotencyKey() }]);
     setSending({ state: "sending" });
+    let outcome: Outcome = { state: "done" };
     try {
       await send(...attempt);
-      onDone();
     } catch (thrown) {
       const error = ApiError.from(thrown);
       const refused = isRefusal(error, retry);
       if (refused) unresolved.current = null;
-      setSending(refused ? { state: "refused", error, change: attempt[0] } : { state: "unknown" });
+      outcome = refused ? { state: "refused", error, change: attempt[0] } : { state: "unknown" };
     }
+    setSending(outcome);
+    onOutcome(outcome);
   };
-  return { sending, submit };
+  return { sending, unresolved: unresolved.current?.[0], submit };
 }

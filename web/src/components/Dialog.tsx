@@ -11,10 +11,13 @@ export const OpenDialog = () => useStore(current);
 export function Dialog({
   title,
   onClose,
+  busy,
   children,
 }: {
   title: string;
   onClose: () => void;
+  /** Escape does not close it meanwhile. */
+  busy?: boolean;
   children: ComponentChildren;
 }) {
   const element = useRef<HTMLDialogElement>(null);
@@ -25,7 +28,11 @@ export function Dialog({
     return () => dialog?.close();
   }, []);
   return (
-    <dialog ref={element} aria-label={title} onCancel={onClose}>
+    <dialog
+      ref={element}
+      aria-label={title}
+      onCancel={(event) => (busy && event.cancelable ? event.preventDefault() : onClose())}
+    >
       <h2>{title}</h2>
       {children}
     </dialog>

@@ -43,13 +43,13 @@ export function Denial({ event }: { event: Event }) {
 /** Whether a rejected reservation would be granted now. */
 export function Recheck({ event }: { event: Event }) {
   const [request, ...others] = reservationsOf(event);
-  const { data } = useQuery(
+  const { data, error } = useQuery(
     event.revision,
     async (signal) =>
       request && others.length === 0 && isDenial(event) ? check(request.lines, request.ttl_ms, signal) : null,
     { everyMs: 3000 },
   );
-  if (!data) return null;
+  if (!data || error) return null;
   return data.allowed ? (
     <Notice tone="ok">
       <strong>The same request would be granted now.</strong>

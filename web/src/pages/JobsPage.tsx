@@ -47,6 +47,9 @@ function Job({ job }: { job: string }) {
   const events = useList(job, history({ job }), 20);
   const denied = denials.data?.events[0];
   const granted = events.data?.items.find((event) => event.reserved);
+  // Its grant may lie beyond the history that is loaded, and a recheck would then count its own hold against it.
+  const searched =
+    events.data && (!events.data.more || (events.data.items.at(-1)?.revision ?? 0) < (denied?.revision ?? 0));
   return (
     <>
       {granted && granted.revision > (denied?.revision ?? 0) ? (
@@ -54,7 +57,7 @@ function Job({ job }: { job: string }) {
           <strong>Its latest request was granted</strong> <Ago time={granted.log_time} />.
         </Notice>
       ) : (
-        denied && <Recheck event={denied} />
+        denied && searched && <Recheck event={denied} />
       )}
       <Card title="Denials">
         <Denials query={denials} empty="No denial of this job" />

@@ -21,9 +21,8 @@ const ROWS = 8;
 export function OverviewPage() {
   const scope = param("scope");
   const totals = useQuery(scope, (signal) => overview(scope, signal), { on: ["quota_changed", "usage_updated"] });
-  const denied = useQuery(scope, async (signal) => byQuota((await denialsOfADay(scope, signal)).denials), {
-    on: ["quota_exceeded"],
-  });
+  // The node scans a day of counts for each answer.
+  const denied = useQuery(scope, (signal) => denialsOfADay(scope, signal), { everyMs: 15_000 });
   const latest = useEvents(scope, { scope, kinds: DENIAL_KINDS }, 3, { keep: isDenial });
   useFollow(totals.data && scope);
   const denialsHref = href("events", { scope, kind: "denied" });
@@ -55,7 +54,11 @@ export function OverviewPage() {
                 />
                 <Stat
                   label="Quotas with denials"
-                  value={denied.data ? count(denied.data.length) : "–"}
+                  value={
+                    denied.data
+                      ? count(byQuota(denied.data.denials).length) + (denied.data.omitted > 0 ? "+" : "")
+                      : "–"
+                  }
                   unit="in 24 h"
                   href={denialsHref}
                 />
@@ -69,7 +72,9 @@ export function OverviewPage() {
                   )}
                 </Card>
                 <Card title="Most denied" aside={<span class="muted">Last 24 hours</span>}>
-                  <Loaded query={denied}>{(counts) => <MostDenied counts={counts.slice(0, ROWS)} />}</Loaded>
+                  <Loaded query={denied}>
+                    {({ denials }) => <MostDenied counts={byQuota(denials).slice(0, ROWS)} />}
+                  </Loaded>
                 </Card>
                 <Card title="Latest denials" aside={<a href={denialsHref}>All denials</a>}>
                   <Denials query={latest} />

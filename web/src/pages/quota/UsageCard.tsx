@@ -1,4 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
+import { connection } from "../../api/live";
 import { usageCsvUrl, usageHistory } from "../../api/reads";
 import type { Quota, QuotaSummary, UsagePoint } from "../../api/types";
 import { param, setParams } from "../../app/router";
@@ -24,7 +25,8 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
   const range = RANGES.has(param("range")) ? param("range") : "1h";
   const span = RANGES.get(range) ?? HOUR;
   const stored = useQuery([quota.id, span], (signal) => usageHistory(quota, span, signal), { everyMs: 30_000 });
-  const live = useLiveSamples(usage);
+  const connected = useStore(connection) !== "disconnected";
+  const live = useLiveSamples(usage, connected);
   useStore(seconds);
   const aside = (
     <>
@@ -45,7 +47,7 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
       <Loaded query={stored}>
         {({ points, period }) => (
           <UsageChart
-            samples={combine(points, period === "minute" ? live : live.slice(-1), now() - span)}
+            samples={combine(points, period === "minute" ? live : live.slice(-1), now() - span, connected)}
             limits={{ limit: usage.limit, soft: quota.soft, burst: quota.burst }}
           />
         )}
@@ -54,22 +56,27 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
   );
 }
 
-/** The stored history has one point a minute at best. These are the changes seen since the page was opened. */
-function useLiveSamples({ used, held }: QuotaSummary): Sample[] {
+/** The stored history has one point a minute at best. These are the changes seen without interruption. */
+function useLiveSamples({ used, held }: QuotaSummary, connected: boolean): Sample[] {
   const [samples, setSamples] = useState<Sample[]>([]);
+  // The stored history then shows what happened meanwhile.
   useEffect(() => {
+    if (connected) setSamples([]);
+  }, [connected]);
+  useEffect(() => {
+    if (!connected) return;
     const parts = [Number(used) > 0 && `${amount(used)} used`, Number(held) > 0 && `${amount(held)} held`];
     const text = parts.filter(Boolean).join(" + ") || "0";
     const value = Number(used) + Number(held);
     setSamples((old) => [
       ...old.slice(-MAX_LIVE_SAMPLES),
-      { time: Math.max(now(), (old.at(-1)?.time ?? 0) + 1), usage: { value, text }, peak: { value, text } },
+      { time: Math.max(now(), (old.at(-1)?.time ?? 0) + 1), usage: { value, text }, peak: { value, text: "–" } },
     ]);
-  }, [used, held]);
+  }, [used, held, connected]);
   return samples;
 }
 
-function combine(points: UsagePoint[], live: Sample[], from: number): Sample[] {
+function combine(points: UsagePoint[], live: Sample[], from: number, connected: boolean): Sample[] {
   const exact = (text: string) => ({ value: Number(text), text: amount(text) });
   const stored = points
     .map(({ start, average, peak }) => ({ time: Date.parse(start ?? ""), usage: exact(average), peak: exact(peak) }))
@@ -84,5 +91,5 @@ function combine(points: UsagePoint[], live: Sample[], from: number): Sample[] {
     .slice(Math.max(firstUse, firstInRange, 0))
     .map((sample) => ({ ...sample, time: Math.max(sample.time, from) }));
   const last = shown.at(-1);
-  return last ? [...shown, { ...last, time: Math.max(now(), last.time + 1) }] : [];
+  return last ? [...shown, { ...last, time: Math.max(connected ? now() : 0, last.time + 1) }] : [];
 }

@@ -22,7 +22,7 @@ interface Props {
 /** Also the requests from this scope that another quota denied: whoever asks here wants to know of those too. */
 export function RecentDenials({ name }: Props) {
   const denials = useEvents(name, { ...name, kinds: DENIAL_KINDS }, 3, { keep: isDenial, on: ["quota_exceeded"] });
-  const counts = useQuery(name, (signal) => denialsOfADay(name.scope, signal), { on: ["quota_exceeded"] });
+  const counts = useQuery(name, (signal) => denialsOfADay(name.scope, signal), { everyMs: 15_000 });
   const own = byQuota(counts.data?.denials ?? []).find(
     ({ scope, resource }) => scope === name.scope && resource === name.resource,
   );
@@ -68,22 +68,28 @@ export function Holders({ name }: Props) {
 }
 
 export function LimitsAbove({ name }: Props) {
-  const { data } = useQuery(name, (signal) => quotasAbove(name, signal));
+  const query = useQuery(name, (signal) => quotasAbove(name, signal));
+  const { data } = query;
   if (!data?.length) return null;
   return (
     <Card title="Limits above">
-      <Table columns={["Scope", "Utilisation"]}>
-        {data.map((quota) => (
-          <tr key={quota.id}>
-            <td class="name">
-              <a href={quotaHref(quota.scope, quota.resource)}>{quota.scope}</a> <StatusBadge status={quota.status} />
-            </td>
-            <td>
-              <Meter usage={summarize(quota)} label={quota.scope} />
-            </td>
-          </tr>
-        ))}
-      </Table>
+      <Loaded query={query}>
+        {() => (
+          <Table columns={["Scope", "Utilisation"]}>
+            {data.map((quota) => (
+              <tr key={quota.id}>
+                <td class="name">
+                  <a href={quotaHref(quota.scope, quota.resource)}>{quota.scope}</a>{" "}
+                  <StatusBadge status={quota.status} />
+                </td>
+                <td>
+                  <Meter usage={summarize(quota)} label={quota.scope} />
+                </td>
+              </tr>
+            ))}
+          </Table>
+        )}
+      </Loaded>
     </Card>
   );
 }

@@ -43,7 +43,7 @@ export function Rows({ level, depth, total, view }: { level: Level; depth: numbe
             </Fragment>
           ),
       )}
-      {((level.data?.more ?? true) || (depth === 0 && level.error)) && (
+      {((level.data?.more ?? true) || level.error) && (
         <tr>
           <td colSpan={view.columns.length + 2} style={indent(depth)}>
             <Loaded query={level}>
