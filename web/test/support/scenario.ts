@@ -32,6 +32,7 @@ export function scenario(name: string, options: Options, body: (page: Page, node
       context.diagnostic(`${page.url()} showed:\n${await page.locator("body").innerText()}\n${problems.join("\n")}`);
       throw error;
     } finally {
+      await page.context().unrouteAll({ behavior: "ignoreErrors" });
       await page.context().close();
     }
   });
