@@ -20,6 +20,7 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("path", &["scope", "from"]),
     ("scope", &["path"]),
     ("resource", &["name"]),
+    ("booking_id", &["booking"]),
     ("hold_id", &["hold"]),
     ("key", &["idempotency_key"]),
     ("schedule_id", &["id"]),

@@ -53,6 +53,12 @@ pub struct CommitArgs {
     /// Keep held what is not committed, instead of giving it back
     #[arg(long, requires = "lines")]
     keep_rest: bool,
+    /// Close the hold too: budget stays spent, and everything else is given back
+    #[arg(long, conflicts_with = "keep_rest")]
+    close: bool,
+    /// Record what it really cost, even over a limit or a rate, but not over a lock
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     pub(super) preview: Preview,
 }
@@ -128,21 +134,24 @@ pub struct ListHoldsArgs {
 
 impl CommitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, keep_rest, preview } = self;
+        let Self { name, lines, keep_rest, close, force, preview } = self;
         let (hold_id, hold_key, hold) = name.parts();
         let message = v1::CommitRequest {
             hold_id,
             hold_key,
             lines,
+            close,
+            force,
             r#final: keep_rest.then_some(false),
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
+        let done = if close { "committed and closed" } else { "committed" };
         let response = context.send(message, Client::commit).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
             let over = warnings(&response.warnings, response.warnings_omitted);
-            format!("{}{over}", preview.sentence(&format!("committed: hold {hold}"), &told).trim_end())
+            format!("{}{over}", preview.sentence(&format!("{done}: hold {hold}"), &told).trim_end())
         })?;
         Ok(())
     }

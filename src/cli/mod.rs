@@ -23,6 +23,7 @@ mod output;
 mod pages;
 mod plan;
 mod policy;
+mod policy_time;
 mod preview;
 mod quota;
 mod quota_view;

@@ -242,6 +242,8 @@ fn without_defaults(mut plan: v1::Plan) -> v1::Plan {
     let templates = plan.templates.iter_mut().flat_map(|template| &mut template.quotas);
     let scopes = plan.scopes.iter_mut().flat_map(|scope| &mut scope.quotas);
     for policy in templates.chain(scopes).filter_map(|quota| quota.policy.as_mut()) {
+        // The node that takes the plan derives it from `tz`.
+        policy.tz_rule.clear();
         if policy.enforcement() == v1::Enforcement::Enforce {
             policy.set_enforcement(v1::Enforcement::Unspecified);
         }

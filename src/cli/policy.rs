@@ -6,6 +6,9 @@ use clap::Args;
 use clap::ValueEnum;
 
 use super::arguments;
+use super::policy_time::TimeArgs;
+use super::policy_time::period_text;
+use super::policy_time::rate_text;
 use super::times::span_text;
 use crate::client::v1;
 use crate::client::v1::limit::Limit;
@@ -51,6 +54,8 @@ pub(super) struct PolicyArgs {
         value_parser = clap::builder::BoolishValueParser::new()
     )]
     allow_transfer: Option<bool>,
+    #[command(flatten)]
+    time: TimeArgs,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -112,7 +117,8 @@ impl PolicyArgs {
             ("max_ttl_ms", self.max_ttl.is_some()),
             ("allow_transfer", self.allow_transfer.is_some()),
         ];
-        let fields = said.iter().filter(|(_, said)| *said).map(|(name, _)| (*name).to_owned()).collect();
+        let mut fields: Vec<_> =
+            said.iter().filter(|(_, said)| *said).map(|(name, _)| (*name).to_owned()).collect();
         let policy = v1::Policy {
             limit,
             soft: self.soft.unwrap_or_default(),
@@ -125,6 +131,7 @@ impl PolicyArgs {
             default_ttl_ms: self.default_ttl.unwrap_or_default(),
             max_ttl_ms: self.max_ttl.unwrap_or_default(),
             allow_transfer: self.allow_transfer.unwrap_or_default(),
+            ..self.time.policy(&mut fields)
         };
         (policy, fields)
     }
@@ -154,6 +161,9 @@ pub(super) fn policy_text(policy: &v1::Policy) -> String {
     if policy.allow_transfer {
         words.push("transfers below allowed".to_owned());
     }
+    words.extend(period_text(policy).map(|text| format!("period {text}")));
+    words.extend(rate_text(policy).map(|text| format!("rate {text}")));
+    words.extend(policy.count_denials.then(|| "denials counted".to_owned()));
     words.join(", ")
 }
 
@@ -177,6 +187,14 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&crate::proto::Field
             "default_ttl_ms" => span(policy.default_ttl_ms),
             "max_ttl_ms" => span(policy.max_ttl_ms),
             "allow_transfer" => Some(policy.allow_transfer.to_string()),
+            "period" => text(&policy.period),
+            "anchor" => text(&policy.anchor),
+            "tz" => text(&policy.tz),
+            "rollover" => text(&policy.rollover),
+            "rate" => text(&policy.rate),
+            "rate_burst" => text(&policy.rate_burst),
+            "carry_overage" => Some(policy.carry_overage.to_string()),
+            "count_denials" => Some(policy.count_denials.to_string()),
             _ => Some("something that this program does not know".to_owned()),
         };
         let name = field.strip_suffix("_ms").unwrap_or(field).replace('_', " ");
@@ -267,11 +285,14 @@ pub(super) mod tests {
     #[test]
     fn the_names_in_the_mask_are_fields_of_the_policy() {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
-                     --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer";
+                     --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
+                     --rate none --count-denials";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::cli::output::descriptor::<v1::Policy>().expect("described");
         let mut names: Vec<_> = descriptor.fields().map(|field| field.name().to_owned()).collect();
+        // `tz` covers it.
+        names.retain(|name| name != "tz_rule");
         names.sort();
         fields.sort();
         assert_eq!(fields, names);

@@ -15,6 +15,8 @@ use super::pages::Page;
 use super::policy;
 use super::policy::change_text;
 use super::policy::limit_text;
+use super::policy_time::period_text;
+use super::policy_time::rate_text;
 use super::quota::QuotaName;
 use super::read::ReadArgs;
 use super::times::distance;
@@ -96,6 +98,23 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
         ("over by", or_dash(counters.over_by.as_ref())),
     ];
     let mut said = |name: &'static str, text: Option<String>| rows.extend(text.map(|text| (name, text)));
+    said("accruing", counters.accruing.clone());
+    said("period", period_text(policy));
+    if let Some(period) = &quota.period {
+        said("turns", (period.end_ms > 0).then(|| utc_and_distance(period.end_ms, now_ms)));
+        said("rolled over", (!policy.rollover.is_empty()).then(|| period.rolled_over.clone()));
+        said("lifetime total", Some(period.lifetime_used.clone()));
+    }
+    said("rate", rate_text(policy));
+    said(
+        "tokens",
+        quota.bucket.as_ref().map(|bucket| match bucket.full_at_ms {
+            0 => format!("{} (full)", bucket.tokens),
+            ms => format!("{} (full {})", bucket.tokens, distance(ms, now_ms)),
+        }),
+    );
+    let counts = policy.count_denials || quota.denials_counted > 0;
+    said("denials counted", counts.then(|| quota.denials_counted.to_string()));
     let grace = clock_text("grace", quota.grace.as_ref(), now_ms);
     said("soft", policy::soft_text(policy).map(|text| format!("{text}{grace}")));
     let burst = clock_text("burst", quota.burst.as_ref(), now_ms);
@@ -228,6 +247,14 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     }
     let enforcement = quota.policy.as_ref().and_then(|policy| policy::enforcement_text(policy.enforcement()));
     notes.extend(enforcement.map(str::to_owned));
+    let period = quota.period.as_ref().filter(|period| period.end_ms > 0);
+    notes.extend(period.map(|period| format!("period turns {}", distance(period.end_ms, now_ms))));
+    notes.extend(quota.bucket.as_ref().map(|bucket| format!("{} tokens", bucket.tokens)));
+    let accruing = quota.counters.as_ref().and_then(|counters| counters.accruing.as_ref());
+    notes.extend(accruing.map(|amount| format!("accruing {amount}")));
+    if quota.denials_counted > 0 {
+        notes.push(format!("{} denials counted", quota.denials_counted));
+    }
     if quota.would_deny > 0 {
         notes.push(format!("would have denied {}", quota.would_deny));
     }
@@ -263,6 +290,7 @@ mod tests {
                 effective_limit: available.map(|_| "20".to_owned()),
                 ceiling: available.map(|_| "20".to_owned()),
                 ceiling_rule: v1::Rule::HardLimit.into(),
+                accruing: None,
             }),
             ..Default::default()
         }

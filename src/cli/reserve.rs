@@ -50,6 +50,9 @@ pub struct ReserveArgs {
     /// How long it is held, such as 10m [default: what the quotas say, or for ever]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     ttl: Option<u64>,
+    /// Draw on the open window of this booking; the hold ends with it at the latest
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    booking: Option<u64>,
     /// What it is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
@@ -104,6 +107,7 @@ impl ReserveArgs {
             mode: mode.into(),
             commit: self.commit,
             ttl_ms: self.ttl,
+            booking_id: self.booking.unwrap_or_default(),
             job: self.job,
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,

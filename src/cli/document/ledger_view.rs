@@ -173,6 +173,15 @@ fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u
         default_ttl_ms,
         max_ttl_ms,
         allow_transfer,
+        period,
+        anchor,
+        tz,
+        rollover,
+        rate,
+        rate_burst,
+        carry_overage,
+        count_denials,
+        tz_rule: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
     // A timer goes with its threshold.
@@ -185,6 +194,15 @@ fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u
     keep(&mut policy.default_ttl_ms, default_ttl_ms, has(9));
     keep(&mut policy.max_ttl_ms, max_ttl_ms, has(10));
     keep(&mut policy.allow_transfer, allow_transfer, has(11));
+    keep(&mut policy.period, period, has(12));
+    let no_period = policy.period.is_empty();
+    keep(&mut policy.anchor, anchor, has(13) || no_period);
+    keep(&mut policy.tz, tz, has(14) || no_period);
+    keep(&mut policy.rollover, rollover, has(16) || no_period);
+    keep(&mut policy.carry_overage, carry_overage, has(17) || no_period);
+    keep(&mut policy.rate, rate, has(18));
+    keep(&mut policy.rate_burst, rate_burst, has(19) || policy.rate.is_empty());
+    keep(&mut policy.count_denials, count_denials, has(20));
     *policy != before
 }
 

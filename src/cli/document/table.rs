@@ -10,7 +10,7 @@ use super::tree::Node;
 use crate::text_file::closest;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 13] = [
+const COLUMNS: [&str; 21] = [
     "scope",
     "resource",
     "limit",
@@ -24,6 +24,14 @@ const COLUMNS: [&str; 13] = [
     "default_ttl",
     "max_ttl",
     "allow_transfer",
+    "period",
+    "anchor",
+    "tz",
+    "rollover",
+    "rate",
+    "rate_burst",
+    "carry_overage",
+    "count_denials",
 ];
 const REQUIRED: usize = 3;
 const SYNONYMS: [(&str, &str); 8] = [
@@ -36,7 +44,10 @@ const SYNONYMS: [(&str, &str); 8] = [
     ("soft_limit", "soft"),
     ("burst_limit", "burst"),
 ];
-const AMOUNTS: [&str; 4] = ["limit", "soft", "burst", "overcommit"];
+const AMOUNTS: [&str; 6] = ["limit", "soft", "burst", "overcommit", "rollover", "rate_burst"];
+/// The texts that `none` clears.
+const CLEARABLE: [&str; 9] =
+    ["soft", "burst", "overcommit", "period", "anchor", "tz", "rollover", "rate", "rate_burst"];
 const DURATIONS: [(&str, &str); 4] = [
     ("grace", "grace_ms"),
     ("max_burst", "max_burst_ms"),
@@ -241,7 +252,7 @@ impl Layout {
                 _ if cell.is_empty() => {}
                 ("scope", _) => cell.clone_into(&mut row.scope),
                 ("resource", _) => cell.clone_into(&mut row.resource),
-                ("soft" | "burst" | "overcommit", _) if is_none => {
+                _ if is_none && CLEARABLE.contains(&name) => {
                     row.policy.push((name, Node::from_text(at, "")));
                 }
                 (_, Some((_, in_ms))) if is_none => row.policy.push((in_ms, Node::from_text(at, "0"))),

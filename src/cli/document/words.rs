@@ -16,10 +16,10 @@ use crate::values::quantity::Quantity;
 const MS: &str = "_ms";
 
 /// Fields that are lengths of time, without that end. Others that have it are points in time.
-const SPANS: [&str; 5] = ["grace", "max_burst", "default_ttl", "max_ttl", "ttl"];
+const SPANS: [&str; 6] = ["lapse_after", "grace", "max_burst", "default_ttl", "max_ttl", "ttl"];
 
 /// Fields that are amounts or ratios: in YAML and JSON they may stand without quotes.
-const AMOUNTS: [&str; 3] = ["soft", "burst", "overcommit"];
+const AMOUNTS: [&str; 5] = ["soft", "burst", "overcommit", "rollover", "rate_burst"];
 
 pub(super) fn is_limit(message: &MessageDescriptor) -> bool {
     message.full_name() == "quorate.v1.Limit"

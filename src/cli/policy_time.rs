@@ -1,0 +1,97 @@
+//! Periods and rates of a policy: the options that say them, and how they read.
+//!
+//! They are sent as typed: the node parses them.
+
+use std::convert::Infallible;
+
+use clap::Args;
+use clap::builder::BoolishValueParser;
+
+use super::arguments;
+use crate::client::v1;
+
+#[derive(Debug, Default, Args)]
+#[group(id = "policy_time")]
+pub(super) struct TimeArgs {
+    /// When a budget is whole again: hour, day, week, month, quarter, year, or a duration such as 90m; or 'none'
+    #[arg(long, value_parser = text_or_none)]
+    period: Option<String>,
+    /// When a period begins: 2026-01-31 or 2026-01-31T09:00 in --tz, or RFC 3339; or 'none'
+    #[arg(long, value_name = "TIME", value_parser = text_or_none)]
+    anchor: Option<String>,
+    /// The time zone of the period, such as Asia/Tokyo; or 'none' [default: UTC]
+    #[arg(long, value_name = "ZONE", value_parser = text_or_none)]
+    tz: Option<String>,
+    /// Add what a period leaves unused to the next one, up to this amount; or 'none'
+    #[arg(long, value_name = "CAP", value_parser = arguments::amount_or_none)]
+    rollover: Option<String>,
+    /// Count what a period spent above its limit as used in the next one
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
+    carry_overage: Option<bool>,
+    /// A token bucket that refills by so much, such as 100/1s; or 'none'
+    #[arg(long, value_name = "AMOUNT/DURATION", value_parser = text_or_none)]
+    rate: Option<String>,
+    /// The size of the bucket; or 'none' [default: the amount of --rate]
+    #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount_or_none)]
+    rate_burst: Option<String>,
+    /// Count the denials of this quota instead of recording an event for each
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
+    count_denials: Option<bool>,
+}
+
+fn text_or_none(text: &str) -> Result<String, Infallible> {
+    Ok(if text.eq_ignore_ascii_case("none") { String::new() } else { text.to_owned() })
+}
+
+impl TimeArgs {
+    /// A policy with these fields alone. Adds the names of those that were said to `fields`.
+    pub(super) fn policy(self, fields: &mut Vec<String>) -> v1::Policy {
+        // What depends on a period or a rate goes with it.
+        let no_period = self.period.as_deref() == Some("");
+        let no_rate = self.rate.as_deref() == Some("");
+        let said = [
+            ("period", self.period.is_some()),
+            ("anchor", no_period || self.anchor.is_some()),
+            ("tz", no_period || self.tz.is_some()),
+            ("rollover", no_period || self.rollover.is_some()),
+            ("carry_overage", no_period || self.carry_overage.is_some()),
+            ("rate", self.rate.is_some()),
+            ("rate_burst", no_rate || self.rate_burst.is_some()),
+            ("count_denials", self.count_denials.is_some()),
+        ];
+        fields.extend(said.iter().filter(|(_, said)| *said).map(|(name, _)| (*name).to_owned()));
+        v1::Policy {
+            period: self.period.unwrap_or_default(),
+            anchor: self.anchor.unwrap_or_default(),
+            tz: self.tz.unwrap_or_default(),
+            rollover: self.rollover.unwrap_or_default(),
+            carry_overage: self.carry_overage.unwrap_or_default(),
+            rate: self.rate.unwrap_or_default(),
+            rate_burst: self.rate_burst.unwrap_or_default(),
+            count_denials: self.count_denials.unwrap_or_default(),
+            ..Default::default()
+        }
+    }
+}
+
+/// "month (anchor …, tz Asia/Tokyo, rule JST-9)"; none without a period. The rule may be all that differs in a diff.
+pub(super) fn period_text(policy: &v1::Policy) -> Option<String> {
+    let v1::Policy { period, anchor, tz, tz_rule, rollover, .. } = policy;
+    let named = [("anchor", anchor), ("tz", tz), ("rule", tz_rule), ("rollover", rollover)];
+    let named = named.into_iter().filter(|(_, value)| !value.is_empty());
+    let mut terms: Vec<String> = named.map(|(name, value)| format!("{name} {value}")).collect();
+    terms.extend(policy.carry_overage.then(|| "overage carried".to_owned()));
+    let terms = if terms.is_empty() { String::new() } else { format!(" ({})", terms.join(", ")) };
+    (!period.is_empty()).then(|| format!("{period}{terms}"))
+}
+
+/// "100/1s (burst 200)"; none without a rate.
+pub(super) fn rate_text(policy: &v1::Policy) -> Option<String> {
+    match (policy.rate.as_str(), policy.rate_burst.as_str()) {
+        ("", _) => None,
+        (rate, "") => Some(rate.to_owned()),
+        (rate, burst) => Some(format!("{rate} (burst {burst})")),
+    }
+}
