@@ -327,6 +327,14 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
             };
             granted(response, &reserve.lines, reserve.commit, now_ms)
         }
+        Some(Answer::Booking(booked)) => {
+            format!(
+                "booked: booking {} at revision {}{}",
+                booked.booking_id,
+                result.revision,
+                replayed(result.replayed)
+            )
+        }
         _ if result.code == Code::Ok as i32 => {
             let warnings = match &result.result {
                 Some(Answer::Scope(response)) => &response.name_warnings[..],

@@ -2,6 +2,7 @@
 //!
 //! Knows nothing of what follows from an event.
 
+use super::event_text_time;
 use super::output::one_line;
 use super::output::text_or_dash;
 use super::policy::change_text;
@@ -23,13 +24,15 @@ pub(super) fn line(event: &v1::Event) -> String {
 
 /// What happened, without when and by whom.
 pub(super) fn happened(event: &v1::Event) -> String {
-    match &event.body {
+    let what = match &event.body {
         Some(body) => tree_event(body)
             .or_else(|| quota_event(event, body))
             .or_else(|| hold_event(event, body))
+            .or_else(|| event_text_time::happened(event, body))
             .unwrap_or_else(|| other_event(event, body)),
         None => "something that this program does not know: it is older than the server".to_owned(),
-    }
+    };
+    format!("{what}{}", event_text_time::besides(event))
 }
 
 fn tree_event(body: &Body) -> Option<String> {
@@ -226,7 +229,7 @@ fn correction(event: &v1::Event) -> &'static str {
 }
 
 /// A hold, and whose it is unless whoever asked reserved it for himself.
-fn changed(event: &v1::Event, hold: u64, origin: &Option<v1::HoldOrigin>) -> String {
+pub(super) fn changed(event: &v1::Event, hold: u64, origin: &Option<v1::HoldOrigin>) -> String {
     let whose = origin.as_ref().map_or("", |origin| match origin.consumer.as_str() {
         "" if origin.actor != event.actor => &origin.actor,
         consumer => consumer,
@@ -352,7 +355,7 @@ fn drain(amount: &str) -> String {
 }
 
 /// Limits that were gone over, and why that was no denial.
-fn overruns(overruns: &[v1::Overrun]) -> String {
+pub(super) fn overruns(overruns: &[v1::Overrun]) -> String {
     let reason = |reason| match reason {
         v1::OverrunReason::Warn => "only warns",
         v1::OverrunReason::Shadow => "only counts",
@@ -368,7 +371,7 @@ fn overruns(overruns: &[v1::Overrun]) -> String {
 }
 
 /// A quota of which the event tells the numbers only.
-fn quota(event: &v1::Event, scope_id: u32, resource_id: u32) -> String {
+pub(super) fn quota(event: &v1::Event, scope_id: u32, resource_id: u32) -> String {
     let is_it = |touched: &&v1::Touched| touched.scope_id == scope_id && touched.resource_id == resource_id;
     match event.touched.iter().find(is_it) {
         Some(touched) => format!("{}:{}", touched.scope, touched.resource),
@@ -556,6 +559,15 @@ mod tests {
             Body::EventsCompacted(v1::EventsCompacted::default()),
             Body::ClusterUpgraded(v1::ClusterUpgraded::default()),
             Body::EpochStarted(v1::EpochStarted::default()),
+            Body::Consumed(v1::Consumed::default()),
+            Body::Refunded(v1::Refunded::default()),
+            Body::QuotaReset(v1::QuotaReset::default()),
+            Body::DenialsCounted(v1::DenialsCounted::default()),
+            Body::PriceSet(v1::PriceSet::default()),
+            Body::Accrued(v1::Accrued::default()),
+            Body::BudgetExhausted(v1::BudgetExhausted::default()),
+            Body::BookingCreated(v1::BookingCreated::default()),
+            Body::BookingEnded(v1::BookingEnded::default()),
         ];
         let mut words: Vec<String> = bodies.into_iter().map(|body| happened(&event(body))).collect();
         assert!(words.iter().all(|words| !words.contains("something")), "{words:?}");

@@ -21,6 +21,7 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("scope", &["path"]),
     ("resource", &["name"]),
     ("booking_id", &["booking"]),
+    ("to", &["until"]),
     ("hold_id", &["hold"]),
     ("key", &["idempotency_key"]),
     ("schedule_id", &["id"]),

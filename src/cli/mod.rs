@@ -9,10 +9,13 @@ mod audit;
 mod backup;
 mod batch;
 mod bench;
+mod booking;
 mod claim;
 mod cluster;
+mod cost;
 mod document;
 mod event_text;
+mod event_text_time;
 mod events;
 mod failure;
 mod flags;
@@ -25,6 +28,7 @@ mod plan;
 mod policy;
 mod policy_time;
 mod preview;
+mod price;
 mod quota;
 mod quota_view;
 mod read;
@@ -36,6 +40,7 @@ mod rollout;
 mod scope;
 mod settings;
 mod spelling;
+mod spend;
 mod start;
 mod template;
 mod times;
@@ -175,6 +180,19 @@ pub enum Command {
     /// Show holds
     #[command(subcommand)]
     Hold(hold::HoldCommand),
+    /// Spend budgets in one step, without a hold
+    Consume(Box<spend::ConsumeArgs>),
+    /// Take a spend back
+    Refund(Box<spend::RefundArgs>),
+    /// Set and show prices
+    #[command(subcommand)]
+    Price(price::PriceCommand),
+    /// Show what was spent
+    #[command(subcommand)]
+    Cost(cost::CostCommand),
+    /// Make, show and cancel bookings: capacity guaranteed for a window of time
+    #[command(subcommand)]
+    Booking(booking::BookingCommand),
     /// Carry out the commands of a file
     Batch(batch::BatchArgs),
     /// Show what the ledger decided, denials included
@@ -402,6 +420,11 @@ async fn carry_out(
         Command::Release(arguments) => arguments.run(&mut context).await,
         Command::Renew(arguments) => arguments.run(&mut context).await,
         Command::Resize(arguments) => arguments.run(&mut context).await,
+        Command::Consume(arguments) => arguments.run(&mut context).await,
+        Command::Refund(arguments) => arguments.run(&mut context).await,
+        Command::Price(command) => command.run(&mut context).await,
+        Command::Cost(command) => command.run(&mut context).await,
+        Command::Booking(command) => command.run(&mut context).await,
         Command::Batch(arguments) => arguments.run(&mut context).await,
         Command::Hold(command) => command.run(&mut context).await,
         Command::Events(command) => command.run(&mut context).await,
@@ -456,6 +479,10 @@ impl Command {
             | Self::Release(hold::ReleaseArgs { preview, .. })
             | Self::Renew(hold::RenewArgs { preview, .. })
             | Self::Resize(hold::ResizeArgs { preview, .. }) => !preview.is_wanted(),
+            Self::Consume(arguments) => !arguments.preview.is_wanted(),
+            Self::Refund(arguments) => !arguments.preview.is_wanted(),
+            Self::Price(command) => command.has_request_id(),
+            Self::Booking(command) => command.has_request_id(),
             Self::Batch(arguments) => arguments.has_request_id(),
             Self::Reserve(arguments) => arguments.has_request_id(),
             Self::Scope(command) => command.has_request_id(),
@@ -470,6 +497,7 @@ impl Command {
             | Self::Dev(_)
             | Self::Man(_)
             | Self::Hold(_)
+            | Self::Cost(_)
             | Self::Verify(_)
             | Self::Replay(_)
             | Self::Usage(_)
@@ -546,6 +574,9 @@ mod tests {
             "commit 17 --keep-rest",
             "batch -f - --preview",
             "quota set acme gpu",
+            "consume",
+            "price set gpu 1 --per day",
+            "booking create a:gpu=1 --until +1h --count 2",
             "quota set acme gpu 5 --at tomorrow",
             "quota override acme gpu 5",
             "renew 17",

@@ -8,6 +8,7 @@ use clap::Subcommand;
 use super::Context;
 use super::Failure;
 use super::arguments;
+use super::booking::ids_text;
 use super::policy::PolicyArgs;
 use super::policy::limit_text;
 use super::preview::Preview;
@@ -32,6 +33,8 @@ pub enum QuotaCommand {
     Lock(LockArgs),
     /// End a lock
     Unlock(ChangeArgs),
+    /// Make a budget whole: nothing is used in its current period
+    Reset(ChangeArgs),
     /// Replace the limit for a while
     Override(OverrideArgs),
     /// Take back a scheduled change, an override or a transfer that waits; what is active ends at once
@@ -65,6 +68,8 @@ const SET_EXAMPLES: &str = "\
 Examples:
   quorate quota set acme gpu 20
   quorate quota set acme gpu 20 --soft 16 --grace 4h --burst 30 --max-burst 1h
+  quorate quota set acme api_calls 50000 --period day --tz Asia/Tokyo
+  quorate quota set acme api_calls unlimited --rate 100/1s --rate-burst 200
   quorate quota set acme gpu --patch --enforcement warn    # the rest stays as it is
   quorate quota set acme gpu --patch --burst none --max-burst none
   quorate quota set acme gpu 40 --at 2026-12-01T00:00:00Z --preview
@@ -78,7 +83,7 @@ pub struct SetArgs {
     #[command(flatten)]
     quota: QuotaName,
     /// An amount, 'unlimited', or 'inherit' for no ceiling of its own; may be left out with --patch
-    #[arg(value_parser = arguments::limit, required_unless_present = "patch")]
+    #[arg(value_parser = arguments::limit, required_unless_present_any = ["patch", "policy_time"])]
     limit: Option<v1::Limit>,
     #[command(flatten)]
     policy: PolicyArgs,
@@ -88,6 +93,9 @@ pub struct SetArgs {
     /// When it takes effect: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: at once]
     #[arg(long, value_name = "TIME")]
     at: Option<Moment>,
+    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     guard: Guard,
 }
@@ -99,6 +107,9 @@ pub struct AdjustArgs {
     /// Such as 5 or -2.5
     #[arg(value_parser = arguments::delta, allow_hyphen_values = true)]
     delta: String,
+    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     guard: Guard,
 }
@@ -138,6 +149,9 @@ pub struct OverrideArgs {
     /// Why, for those who look later
     #[arg(long, default_value = "", hide_default_value = true)]
     reason: String,
+    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     guard: Guard,
 }
@@ -148,6 +162,9 @@ pub struct CancelArgs {
     quota: QuotaName,
     /// The number that `quota get` shows in the schedule, or of a transfer
     id: u64,
+    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     guard: Guard,
 }
@@ -172,6 +189,9 @@ pub struct TransferArgs {
     /// Only if the quota of TO is at this version
     #[arg(long, value_name = "N")]
     if_to_version: Option<u64>,
+    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     preview: Preview,
 }
@@ -186,6 +206,7 @@ impl QuotaCommand {
             | Self::Delete(ChangeArgs { guard, .. })
             | Self::Lock(LockArgs { guard, .. })
             | Self::Unlock(ChangeArgs { guard, .. })
+            | Self::Reset(ChangeArgs { guard, .. })
             | Self::Override(OverrideArgs { guard, .. })
             | Self::Cancel(CancelArgs { guard, .. }) => !guard.preview.is_wanted(),
         }
@@ -198,6 +219,7 @@ impl QuotaCommand {
             Self::Delete(arguments) => arguments.delete(context).await,
             Self::Lock(arguments) => arguments.run(context).await,
             Self::Unlock(arguments) => arguments.unlock(context).await,
+            Self::Reset(arguments) => arguments.reset(context).await,
             Self::Override(arguments) => arguments.run(context).await,
             Self::Cancel(arguments) => arguments.run(context).await,
             Self::Transfer(arguments) => arguments.run(context).await,
@@ -209,7 +231,12 @@ impl QuotaCommand {
 
 impl SetArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { quota: QuotaName { scope, resource }, limit, policy, patch, at, guard } = self;
+        let Self { quota: QuotaName { scope, resource }, limit, policy, patch, at, force, guard } = self;
+        if limit.is_none() && !patch {
+            return Err(Failure::Usage(format!(
+                "LIMIT is missing: write `quota set {scope} {resource} unlimited …` for no limit, or add --patch to keep the rest of an existing quota"
+            )));
+        }
         let (policy, fields) = policy.policy(limit);
         if patch && fields.is_empty() {
             return Err(Failure::Usage("--patch changes what is said, and nothing is: add an option".into()));
@@ -221,6 +248,7 @@ impl SetArgs {
             false => format!("set: {scope} {resource} to {what}"),
         };
         let message = v1::SetQuotaRequest {
+            force,
             scope,
             resource,
             policy: Some(policy),
@@ -241,9 +269,10 @@ impl SetArgs {
 
 impl AdjustArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { quota: QuotaName { scope, resource }, delta, guard } = self;
+        let Self { quota: QuotaName { scope, resource }, delta, force, guard } = self;
         let done = format!("adjusted: {scope} {resource} by {delta}");
         let message = v1::AdjustQuotaRequest {
+            force,
             scope,
             resource,
             delta,
@@ -268,6 +297,20 @@ impl ChangeArgs {
             ..Default::default()
         };
         let response = context.send(message, Client::delete_quota).await?;
+        show(context, guard.preview, &done, &response).await
+    }
+
+    async fn reset(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { quota: QuotaName { scope, resource }, guard } = self;
+        let done = format!("reset: {scope} {resource}");
+        let message = v1::ResetQuotaRequest {
+            scope,
+            resource,
+            if_version: guard.if_version,
+            validate_only: guard.preview.is_wanted(),
+            ..Default::default()
+        };
+        let response = context.send(message, Client::reset_quota).await?;
         show(context, guard.preview, &done, &response).await
     }
 
@@ -305,11 +348,12 @@ impl LockArgs {
 
 impl OverrideArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { quota: QuotaName { scope, resource }, limit, from, until, reason, guard } = self;
+        let Self { quota: QuotaName { scope, resource }, limit, from, until, reason, force, guard } = self;
         let (start_ms, end_ms) = (context.log_time_of(from).await?, context.log_time_of(Some(until)).await?);
         let limit_text = limit_text(Some(&limit));
         let mut done = format!("overridden: {scope} {resource} is {limit_text}");
         let message = v1::OverrideQuotaRequest {
+            force,
             scope,
             resource,
             limit: Some(limit),
@@ -333,9 +377,10 @@ impl OverrideArgs {
 
 impl CancelArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { quota: QuotaName { scope, resource }, id, guard } = self;
+        let Self { quota: QuotaName { scope, resource }, id, force, guard } = self;
         let done = format!("cancelled: number {id} of {scope} {resource}");
         let message = v1::CancelScheduleRequest {
+            force,
             scope,
             resource,
             schedule_id: id,
@@ -350,10 +395,11 @@ impl CancelArgs {
 
 impl TransferArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { resource, from, to, amount, until, if_from_version, if_to_version, preview } = self;
+        let Self { resource, from, to, amount, until, if_from_version, if_to_version, force, preview } = self;
         let until_ms = context.log_time_of(until).await?;
         let mut done = format!("transferred: {amount} {resource} from {from} to {to}");
         let message = v1::TransferQuotaRequest {
+            force,
             resource,
             from,
             to,
@@ -396,7 +442,11 @@ fn changed(
     let told = Told { unchanged, ..response.into() };
     if !preview.is_wanted() {
         let done = format!("{done}, now version {version},");
-        return preview.sentence(&done, &told);
+        let broken = match &response.broken_booking_ids[..] {
+            [] => String::new(),
+            ids => format!("\n  warning: these bookings no longer fit: {}", ids_text(ids)),
+        };
+        return format!("{}{broken}", preview.sentence(&done, &told));
     }
     let after = match quota {
         Some(quota) => format!("and the quota would be:\n{}", quota_view::details(quota, now_ms)),

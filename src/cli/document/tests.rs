@@ -232,7 +232,7 @@ fn the_shipped_examples_are_plans() {
             let (plan, _) = DocumentArgs { file: path.clone() }
                 .read::<v1::Plan>()
                 .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-            assert!(!plan.scopes.is_empty(), "{}", path.display());
+            assert!(!plan.scopes.is_empty() || !plan.templates.is_empty(), "{}", path.display());
             let text = std::fs::read_to_string(&path).expect("the example");
             for long in ["ENFORCEMENT_", "KIND_", "POLICY_", "REDUCE_", "_ms:", "amount:"] {
                 assert!(!text.contains(long), "{}: {long}", path.display());

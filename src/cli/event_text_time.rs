@@ -1,0 +1,108 @@
+//! How the events of spending, prices and bookings read in one line.
+
+use super::booking::ids_text;
+use super::booking::window_text;
+use super::event_text::changed;
+use super::event_text::overruns;
+use super::event_text::quota;
+use super::times::utc;
+use crate::client::v1;
+use crate::client::v1::event::Body;
+
+pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
+    let used = |lines: &[v1::EventLine]| lines_text(lines, |line| &line.used);
+    let held = |lines: &[v1::EventLine]| lines_text(lines, |line| &line.held);
+    Some(match body {
+        Body::Consumed(spent) => {
+            let how = match spent.hold_id {
+                0 => "consumed".to_owned(),
+                hold => format!("committed and closed {}:", changed(event, hold, &spent.origin)),
+            };
+            format!("{how} {}{}", used(&spent.lines), overruns(&spent.overruns))
+        }
+        Body::Refunded(refunded) => format!("refunded {}", used(&refunded.lines)),
+        Body::QuotaReset(reset) => {
+            let name = quota(event, reset.scope_id, reset.resource_id);
+            format!("reset {name}, of which {} was used (version {})", reset.used, reset.version)
+        }
+        Body::DenialsCounted(counted) => {
+            let counts =
+                counted.counts.iter().map(|it| format!("{} by {}:{}", it.count, it.scope, it.resource));
+            format!("counted denials: {}", counts.collect::<Vec<_>>().join(", "))
+        }
+        Body::PriceSet(set) => format!(
+            "set the price of {} to {} in {} from {}",
+            resource(event, set.resource_id),
+            set.amount.as_ref().map_or("inherit".to_owned(), |amount| format!(
+                "{amount} {}",
+                resource(event, set.budget_id)
+            )),
+            set.scope_id.map_or("every tree".to_owned(), |id| scope(event, id)),
+            utc(set.effective_at_ms)
+        ),
+        Body::Accrued(accrued) => {
+            format!(
+                "{} accrued until {}",
+                changed(event, accrued.hold_id, &accrued.origin),
+                utc(accrued.through_ms)
+            )
+        }
+        Body::BudgetExhausted(dry) => {
+            format!("{} ran dry at {}", quota(event, dry.scope_id, dry.resource_id), utc(dry.at_ms))
+        }
+        Body::BookingCreated(created) => {
+            let first = created.windows.first().map(window_text).unwrap_or_default();
+            let times = match created.windows.len() {
+                0 | 1 => String::new(),
+                count => format!(", {count} times"),
+            };
+            let why =
+                if created.purpose.is_empty() { String::new() } else { format!(" ({})", created.purpose) };
+            format!(
+                "created booking {}: {} from {first}{times}{why}",
+                created.booking_id,
+                held(&created.lines)
+            )
+        }
+        Body::BookingEnded(ended) => {
+            let how = match ended.cause() {
+                v1::BookingEnd::Cancelled => "was cancelled",
+                v1::BookingEnd::Lapsed => "lapsed",
+                v1::BookingEnd::Elapsed | v1::BookingEnd::Unspecified => "ended",
+            };
+            let part = if ended.windows_left > 0 { "a window of " } else { "" };
+            format!("{part}booking {} {how}: {}", ended.booking_id, held(&ended.lines))
+        }
+        _ => return None,
+    })
+}
+
+/// What any event may say besides: its booking, its charges and the bookings that it breaks.
+pub(super) fn besides(event: &v1::Event) -> String {
+    let mut text = String::new();
+    if event.booking_id > 0 {
+        text.push_str(&format!("; drawn on booking {}", event.booking_id));
+    }
+    for charge in event.cost.iter().flat_map(|cost| &cost.charges) {
+        text.push_str(&format!("; charged {} {}", charge.amount, resource(event, charge.budget_id)));
+    }
+    if !event.broken_booking_ids.is_empty() {
+        text.push_str(&format!("; breaks bookings {}", ids_text(&event.broken_booking_ids)));
+    }
+    text
+}
+
+fn lines_text(lines: &[v1::EventLine], amount: fn(&v1::EventLine) -> &String) -> String {
+    let lines = lines.iter().map(|line| format!("{}:{}={}", line.scope, line.resource, amount(line)));
+    lines.collect::<Vec<_>>().join(" ")
+}
+
+fn resource(event: &v1::Event, id: u32) -> String {
+    let touched = event.touched.iter().find(|touched| touched.resource_id == id);
+    touched.map_or_else(|| format!("resource number {id}"), |touched| touched.resource.clone())
+}
+
+fn scope(event: &v1::Event, id: u32) -> String {
+    let touched = event.touched.iter().find(|touched| touched.scope_id == id);
+    touched.map_or_else(|| format!("scope number {id}"), |touched| touched.scope.clone())
+}
