@@ -15,6 +15,7 @@ readonly SLOW=(
     a_change_of_members_whose_leader_dies_in_the_middle_can_be_finished
     a_million_holds_are_backed_up_while_grants_go_on_and_restored_in_bounded_memory
     a_plan_of_200_000_quotas_goes_in_parts
+    counted_denials_show_up_in_their_quota
     memory_is_compared_with_that_of_empty_nodes
     nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens
     one_changed_byte_anywhere_in_the_events_is_found

@@ -44,6 +44,7 @@ mod membership;
 mod messages;
 mod misuse;
 mod names;
+mod over_time;
 mod overload;
 mod past;
 mod plans;

@@ -46,7 +46,18 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
     let client = cluster.client(cluster.follower().await);
     cluster.converge().await;
     let log = cluster.nodes[0].told().await.last_log_index;
-    for words in ["resource delete backups", "resource delete backups --preview"] {
+    for words in [
+        "resource delete backups",
+        "resource delete backups --preview",
+        "consume a:api_calls=1",
+        "refund a:api_calls=1",
+        "quota reset a api_calls",
+        "quota set a api_calls 1 --period day",
+        "price set api_calls 1",
+        "booking create a:vcpus=1 --until +1h",
+        "booking cancel 1",
+        "commit 1 --close",
+    ] {
         shell.failure(words, 4, &["needs cluster version 13", "quorate cluster upgrade"]).await;
     }
     let atomic = batch(true, vec![create_scope("acme"), delete_resource("backups")]);

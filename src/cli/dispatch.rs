@@ -1,0 +1,187 @@
+//! Hands a parsed command to its verb, with a client that suits it.
+
+use std::time::Duration;
+
+use super::Command;
+use super::CompletionsArgs;
+use super::Context;
+use super::Failure;
+use super::Format;
+use super::Global;
+use super::backup::BackupCommand;
+use super::definition;
+use super::hold;
+use super::output::Output;
+use super::spelling;
+use crate::client::Client;
+use crate::client::ClientOptions;
+use crate::client::new_request_id;
+
+pub(super) async fn carry_out(
+    global: &Global,
+    command: Command,
+    output: &mut Output,
+    hint: &mut Option<String>,
+) -> Result<(), Failure> {
+    let (key, command) = match command {
+        Command::Keyed(key, command) => (Some(key), *command),
+        command => (None, command),
+    };
+    let is_preview = global.invocation.iter().any(|word| word == "--preview");
+    if key.is_some() && !command.has_request_id() && !is_preview {
+        let message = "--key is for commands that change the ledger: this one changes nothing, leave it out";
+        return Err(Failure::Usage(message.to_owned()));
+    }
+    if global.request_id.is_some() && !command.has_request_id() {
+        let message = "--request-id is for commands that change the ledger: this one has none, leave it out";
+        return Err(Failure::Usage(message.to_owned()));
+    }
+    // These need no node.
+    match &command {
+        Command::Completions(arguments) => return completions(arguments, output),
+        Command::Man(arguments) => return arguments.run(definition(), output),
+        Command::Verify(arguments) => return arguments.run(output),
+        Command::Replay(arguments) => return arguments.run(output),
+        Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
+        Command::Backup(BackupCommand::Restore(arguments)) => return arguments.run(output).await,
+        Command::Recover(arguments) => return arguments.run(output).await,
+        // This one has its own clients, and may start its own nodes.
+        Command::Bench(arguments) => return arguments.run(global, output).await,
+        _ => {}
+    }
+    let options = ClientOptions {
+        actor: global.actor.clone(),
+        reason: global.why.clone(),
+        timeout: global.timeout,
+        try_timeout: command.try_timeout(global.timeout),
+        seed: None,
+    };
+    let client = Client::new(&global.endpoints, options)?;
+    let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
+    let request_id = global.request_id.unwrap_or_else(new_request_id);
+    let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), key, output };
+    let result = match command {
+        Command::Scope(command) => command.run(&mut context).await,
+        Command::Resource(command) => command.run(&mut context).await,
+        Command::Quota(command) => command.run(&mut context).await,
+        Command::Template(command) => command.run(&mut context).await,
+        Command::Apply(arguments) => arguments.run(&mut context).await,
+        Command::Diff(arguments) => arguments.run(&mut context).await,
+        Command::Export(arguments) => arguments.run(&mut context).await,
+        Command::Reserve(arguments) => arguments.run(&mut context).await,
+        Command::Commit(arguments) => arguments.run(&mut context).await,
+        Command::Release(arguments) => arguments.run(&mut context).await,
+        Command::Renew(arguments) => arguments.run(&mut context).await,
+        Command::Resize(arguments) => arguments.run(&mut context).await,
+        Command::Consume(arguments) => arguments.run(&mut context).await,
+        Command::Refund(arguments) => arguments.run(&mut context).await,
+        Command::Price(command) => command.run(&mut context).await,
+        Command::Cost(command) => command.run(&mut context).await,
+        Command::Booking(command) => command.run(&mut context).await,
+        Command::Batch(arguments) => arguments.run(&mut context).await,
+        Command::Hold(command) => command.run(&mut context).await,
+        Command::Events(command) => command.run(&mut context).await,
+        Command::Usage(command) => command.run(&mut context).await,
+        Command::History(command) => command.run(&mut context).await,
+        Command::Projection(command) => command.run(&mut context).await,
+        Command::Cluster(command) => command.run(&mut context).await,
+        Command::Backup(BackupCommand::Create(arguments)) => arguments.run(&mut context).await,
+        Command::Start(_)
+        | Command::StartWithHttp(..)
+        | Command::Dev(_)
+        | Command::Backup(_)
+        | Command::Recover(_)
+        | Command::Completions(_)
+        | Command::Man(_)
+        | Command::Verify(_)
+        | Command::Replay(_)
+        | Command::Keyed(..)
+        | Command::Bench(_) => {
+            Err(Failure::Usage("this is not a verb of the client: its caller carries it out".to_owned()))
+        }
+    };
+    if let (Err(failure), Format::Table) = (&result, global.output) {
+        *hint = spelling::hint(&context.client, failure).await;
+    }
+    result
+}
+
+fn discovery_is_on() -> Result<bool, Failure> {
+    match std::env::var_os("QUORATE_DISCOVERY")
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_ascii_lowercase()
+        .as_str()
+    {
+        "" | "on" => Ok(true),
+        "off" => Ok(false),
+        other => Err(Failure::Usage(format!("QUORATE_DISCOVERY is {other:?}: write on or off"))),
+    }
+}
+
+impl Command {
+    /// Whether members may come and go meanwhile. The other verbs end before they would have discovered any.
+    fn runs_long(&self) -> bool {
+        matches!(self, Self::Events(_) | Self::Batch(_) | Self::Apply(_))
+    }
+
+    pub(super) fn has_request_id(&self) -> bool {
+        match self {
+            Self::Apply(_) => true,
+            Self::Commit(hold::CommitArgs { preview, .. })
+            | Self::Release(hold::ReleaseArgs { preview, .. })
+            | Self::Renew(hold::RenewArgs { preview, .. })
+            | Self::Resize(hold::ResizeArgs { preview, .. }) => !preview.is_wanted(),
+            Self::Consume(arguments) => !arguments.preview.is_wanted(),
+            Self::Refund(arguments) => !arguments.preview.is_wanted(),
+            Self::Price(command) => command.has_request_id(),
+            Self::Booking(command) => command.has_request_id(),
+            Self::Batch(arguments) => arguments.has_request_id(),
+            Self::Reserve(arguments) => arguments.has_request_id(),
+            Self::Scope(command) => command.has_request_id(),
+            Self::Resource(command) => command.has_request_id(),
+            Self::Quota(command) => command.has_request_id(),
+            Self::Template(command) => command.has_request_id(),
+            Self::Events(command) => command.has_request_id(),
+            Self::Cluster(command) => command.has_request_id(),
+            Self::Keyed(_, command) => command.has_request_id(),
+            Self::Start(_)
+            | Self::StartWithHttp(..)
+            | Self::Dev(_)
+            | Self::Man(_)
+            | Self::Hold(_)
+            | Self::Cost(_)
+            | Self::Verify(_)
+            | Self::Replay(_)
+            | Self::Usage(_)
+            | Self::History(_)
+            | Self::Projection(_)
+            | Self::Backup(_)
+            | Self::Recover(_)
+            | Self::Bench(_)
+            | Self::Diff(_)
+            | Self::Export(_)
+            | Self::Completions(_) => false,
+        }
+    }
+
+    /// What reads or writes a whole state may take all the time there is on the first node.
+    fn try_timeout(&self, timeout: Duration) -> Duration {
+        match self {
+            Self::Cluster(command) if command.is_long() => timeout,
+            // A checkpoint reads the whole state.
+            Self::Events(_) | Self::Backup(_) => timeout,
+            // What is large may take long.
+            Self::Apply(_) | Self::Diff(_) | Self::Export(_) | Self::Batch(_) => timeout,
+            _ => ClientOptions::default().try_timeout,
+        }
+    }
+}
+
+fn completions(arguments: &CompletionsArgs, output: &mut Output) -> Result<(), Failure> {
+    // Into memory first: the generator panics when what it writes to fails.
+    let mut script = Vec::new();
+    clap_complete::generate(arguments.shell, &mut definition(), "quorate", &mut script);
+    output.raw(&script)?;
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! Spending, periods, rates, cost and bookings through the program.
+
+use serde_json::Value;
+
+use crate::command_line::Shell;
+use crate::harness::Cluster;
+use crate::harness::Settings;
+use crate::harness::eventually;
+
+async fn one_node() -> (Cluster, Shell) {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    shell.answer("scope create acme").await;
+    (cluster, shell)
+}
+
+async fn quota(shell: &Shell, resource: &str) -> Value {
+    shell.json(&format!("quota get acme {resource}")).await["quota"].take()
+}
+
+async fn verify(shell: &Shell) {
+    let file = shell.directory.path().join("events").display().to_string();
+    shell.answer(&format!("events export -o {file}")).await;
+    let verified = shell.run(&format!("verify {file}")).await;
+    assert_eq!(verified.code, Some(0), "{verified:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_priced_budget_is_spent_refunded_reset_and_reported() {
+    let (_cluster, shell) = one_node().await;
+    shell.answer("quota set acme api_calls 10 --period 1000w").await;
+    shell.answer("price set api_calls 0.5").await;
+    assert_eq!(shell.json("price list").await["prices"][0]["amount"], "0.5");
+    shell.failure("price set api_calls 1 --at 2020-01-01", 4, &[]).await;
+    for words in ["--preview", "--key a", "--key a"] {
+        shell.answer(&format!("consume acme:api_calls=8 {words}")).await;
+    }
+    shell.failure("consume acme:api_calls=3", 3, &["period limit"]).await;
+    shell.failure("refund acme:api_calls=9", 4, &[]).await;
+    shell.answer("refund acme:api_calls=2").await;
+    let hold = shell.json("reserve acme:api_calls=1").await["hold_id"].take();
+    shell.answer(&format!("commit {hold} acme:api_calls=6 --close --force")).await;
+    assert_eq!(quota(&shell, "api_calls").await["counters"]["used"], "12");
+    shell.answer("quota reset acme api_calls").await;
+    let reset = quota(&shell, "api_calls").await;
+    assert_eq!((&reset["counters"]["used"], &reset["period"]["lifetime_used"]), (&"0".into(), &"12".into()));
+    assert_eq!(shell.json("cost report acme").await["total"], "6");
+    assert_eq!(
+        shell.run("cost report acme --by resource --csv").await.stdout,
+        "resource,cost_usd\napi_calls,6\n"
+    );
+    verify(&shell).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_booking_keeps_its_room_until_it_is_cancelled() {
+    let (_cluster, shell) = one_node().await;
+    shell.answer("quota set acme vcpus 8").await;
+    let id =
+        shell.json("booking create acme:vcpus=6 --until +1h --purpose training").await["booking_id"].take();
+    assert!(shell.answer("booking list acme").await.contains("training"));
+    shell.failure("booking create acme:vcpus=3 --until +1h", 3, &[]).await;
+    shell.failure("reserve acme:vcpus=3", 3, &["booked"]).await;
+    shell.failure(&format!("reserve acme:vcpus=7 --booking {id}"), 4, &[]).await;
+    shell.answer(&format!("reserve acme:vcpus=2 --booking {id}")).await;
+    assert!(shell.answer(&format!("booking get {id}")).await.contains("(2 drawn)"));
+    shell.failure("quota set acme vcpus 4", 4, &[]).await;
+    assert!(shell.answer("quota set acme vcpus 4 --force").await.contains(&format!("no longer fit: {id}")));
+    shell.answer(&format!("booking cancel {id}")).await;
+    shell.failure(&format!("booking get {id}"), 1, &[]).await;
+    verify(&shell).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn periods_and_rates_survive_an_export_and_a_table() {
+    let (_cluster, shell) = one_node().await;
+    let save = |name: &str, text: &str| {
+        let path = shell.directory.path().join(name);
+        std::fs::write(&path, text).expect("written");
+        path.display().to_string()
+    };
+    shell.answer(concat!("diff -f ", env!("CARGO_MANIFEST_DIR"), "/examples/monthly-tiers.yaml")).await;
+    shell.failure("quota set acme api_calls --rate 5/1s", 2, &["unlimited", "--patch"]).await;
+    shell
+        .answer("quota set acme api_calls 9 --period month --anchor 2026-01-31 --tz Asia/Tokyo --rate 5/1s")
+        .await;
+    let exported = shell.answer("export acme").await;
+    assert!(exported.contains("tz: Asia/Tokyo") && !exported.contains("tz_rule"), "{exported}");
+    shell.answer(&format!("diff -f {}", save("plan.yaml", &exported))).await;
+    let table = save("rows.csv", "scope,resource,limit,period\nacme,api_calls,9,none\n");
+    assert_eq!(shell.run(&format!("apply -f {table}")).await.code, Some(0));
+    let policy = quota(&shell, "api_calls").await["policy"].take();
+    assert_eq!((&policy["tz"], &policy["rate"]), (&"".into(), &"5/1s".into()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_bucket_stays_empty_over_a_leader_change_and_a_restart() {
+    let mut cluster = Cluster::of_three().await;
+    let shell = Shell::new(&cluster);
+    for words in
+        ["scope create acme", "quota set acme api_calls unlimited --rate 2/1d", "consume acme:api_calls=2"]
+    {
+        shell.answer(words).await;
+    }
+    let leader = cluster.leader().await;
+    cluster.nodes[leader].kill();
+    cluster.leader().await;
+    shell.failure("consume acme:api_calls=1", 3, &["rate"]).await;
+    cluster.start_node(leader);
+    cluster.converge().await;
+    shell.failure("consume acme:api_calls=1", 3, &["rate"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn counted_denials_show_up_in_their_quota() {
+    let (_cluster, shell) = one_node().await;
+    shell.answer("quota set acme api_calls 0 --count-denials").await;
+    shell.failure("consume acme:api_calls=1", 3, &[]).await;
+    eventually("it is counted", async || {
+        (quota(&shell, "api_calls").await["denials_counted"] == 1).then_some(())
+    })
+    .await;
+    verify(&shell).await;
+}
