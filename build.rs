@@ -12,10 +12,12 @@ use std::path::PathBuf;
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
 
-const PROTOS: [&str; 16] = [
+const PROTOS: [&str; 18] = [
     "quorate/v1/types.proto",
     "quorate/v1/policy.proto",
     "quorate/v1/rejection.proto",
+    "quorate/v1/cost.proto",
+    "quorate/v1/booking.proto",
     "quorate/v1/command.proto",
     "quorate/v1/read.proto",
     "quorate/v1/ledger.proto",

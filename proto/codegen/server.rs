@@ -89,7 +89,10 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
         pub(super) fn shape(command: &Command) -> Shape {{ match command {{
             {arms}Command::Keyed(keyed) => shape(keyed.command()),
             Command::ByHoldKey(by_key) => shape(by_key.command()),
-            Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
+            Command::Forced(forced) => shape(forced.command()),
+                Command::CommitAndClose(commit) => shape(&Command::Commit(crate::ledger::command::Commit::all(commit.hold))),
+                Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
+                Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
         }} }}\n"
     )
 }
