@@ -1,5 +1,7 @@
 //! Everything that is encoded decodes to the same, and what clients get wrong is named.
 
+mod timed;
+
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
@@ -119,6 +121,7 @@ fn said() -> NewPolicy {
         default_ttl_ms: Some(3),
         max_ttl_ms: Some(4),
         allow_transfer: true,
+        ..NewPolicy::default()
     }
 }
 
@@ -294,6 +297,7 @@ fn commands() -> Vec<Command> {
 fn requests_come_out_of_the_log_as_they_went_in() {
     let requests: Vec<Request> = commands()
         .into_iter()
+        .chain(timed::commands())
         .map(|command| Request {
             id: request_id(),
             fingerprint: batch::fingerprint(&command),
@@ -512,7 +516,7 @@ fn rejections() -> Vec<Rejection> {
 
 #[test]
 fn verdicts_come_back_as_they_were() {
-    for rejection in rejections() {
+    for rejection in rejections().into_iter().chain(timed::rejections()) {
         assert_eq!(rejection::decode(rejection::encode(&rejection)).as_ref(), Ok(&rejection));
         let verdict = Err(Box::new(rejection));
         assert_eq!(verdict::decode(verdict::encode(&verdict)), Ok(verdict));
@@ -527,6 +531,7 @@ fn verdicts_come_back_as_they_were() {
         Ok(Grant::plain(Granted::Hold { hold: 3, expires_at: None })),
         Ok(Grant::new(Granted::Hold { hold: 3, expires_at }, details)),
         Ok(Grant::plain(Granted::Version(0))),
+        Ok(Grant::plain(Granted::Booking(7))),
         Ok(Grant::plain(Granted::Done)),
     ] {
         assert_eq!(verdict::decode(verdict::encode(&verdict)), Ok(verdict));
@@ -751,7 +756,7 @@ fn events_come_back_as_they_were() {
     };
     let causes = [Cause::Time, Cause::Request { id, fingerprint: [7; 16], actor: "alice".into() }];
     let parts = [None, Some(Part { index: 0, of: 2 })];
-    for body in tree_bodies().into_iter().chain(policy_bodies()).chain(hold_bodies()) {
+    for body in tree_bodies().into_iter().chain(policy_bodies()).chain(hold_bodies()).chain(timed::bodies()) {
         for (cause, part) in causes.clone().into_iter().zip(parts) {
             let event = Event {
                 revision: 12,
@@ -782,7 +787,7 @@ fn exported_in_json(event: &v1::Event) {
     match json::record(line.as_bytes()) {
         Some(encoded) => assert_eq!(encoded, record.encode_to_vec(), "{line}"),
         None => {
-            let rare = ["_mask\":\"", "\"below\":[", "\"transfer_ids\":["];
+            let rare = ["_mask\":\"", "\"below\":[", "\"transfer_ids\":[", "booking_ids\":["];
             assert!(rare.iter().any(|field| line.contains(field)), "{line}");
         }
     }
@@ -859,7 +864,7 @@ fn all_rows() -> Vec<Row> {
 
 #[test]
 fn rows_come_back_as_they_were() {
-    for row in all_rows() {
+    for row in all_rows().into_iter().chain(timed::rows()) {
         let bytes = rows::encode([&row]);
         let message: storage::Record = local::message("rows", &bytes).expect("rows");
         assert_eq!(local::framed(&message), bytes, "{row:?}");

@@ -17,6 +17,7 @@ use quorate::ledger::version::UpgradeCluster;
 use rust_decimal::Decimal;
 
 use crate::model::Item;
+use crate::model::Place;
 use crate::model::Planned;
 use crate::model::World;
 use crate::model::is_within;
@@ -94,6 +95,7 @@ fn policy(resource: &str, wish: &PolicyWish) -> Option<NewPolicy> {
         default_ttl_ms: wish.ttl.0,
         max_ttl_ms: wish.ttl.1,
         allow_transfer: wish.allow_transfer,
+        ..NewPolicy::default()
     };
     policy.checked("policy.").ok()
 }
@@ -249,7 +251,8 @@ impl World {
             Wish::Set { target, policy: new, mask, at, guess } => {
                 let place = self.place_at(*target);
                 let chosen = |mask: &u16| -> Vec<PolicyField> {
-                    let fields = PolicyField::ALL.iter().enumerate();
+                    let fields =
+                        PolicyField::ALL.iter().filter(|(field, _)| *field < PolicyField::Period).enumerate();
                     fields.filter(|(bit, _)| mask & (1 << bit) != 0).map(|(_, (field, _))| *field).collect()
                 };
                 let fields = mask.as_ref().map(chosen).filter(|fields| !fields.is_empty());
@@ -433,9 +436,23 @@ impl World {
                 let hold = self.picked(*hold);
                 Command::Resize(Resize::new(hold, self.named_lines(hold, lines)).ok()?)
             }
+            Wish::Consume { lines, force } => {
+                let lines = lines.iter().map(|(target, amount)| amount_at(&self.limited_at(*target), amount));
+                Command::Consume(Consume::new(lines.collect(), Tags::default(), *force).ok()?)
+            }
+            Wish::Refund((at, resource), amount) => {
+                let place = |path: &str| (path.to_string(), (*resource).to_string());
+                let scope = self.at_of(*at, |path| self.consumed.contains_key(&place(path)));
+                let lines = vec![amount_at(&place(&scope), amount)];
+                Command::Refund(Refund::new(lines, Tags::default(), None).ok()?)
+            }
             _ => return None,
         })
     }
+}
+
+fn amount_at((scope, resource): &Place, amount: &str) -> HoldAmount {
+    HoldAmount { scope: path(scope), resource: name(resource), amount: number(resource, amount) }
 }
 
 /// What a mask does not name is not sent.
@@ -454,6 +471,7 @@ fn only(fields: &[PolicyField], asked: &NewPolicy) -> NewPolicy {
             PolicyField::DefaultTtl => policy.default_ttl_ms = asked.default_ttl_ms,
             PolicyField::MaxTtl => policy.max_ttl_ms = asked.max_ttl_ms,
             PolicyField::AllowTransfer => policy.allow_transfer = asked.allow_transfer,
+            _ => unreachable!("the model has no rule for {field:?}"),
         }
     }
     policy

@@ -113,6 +113,8 @@ const KINDS: &[&str] = &[
     "Expired",
     "Renewed",
     "Resized",
+    "Consumed",
+    "Refunded",
     "TimeRefused",
     "Rejected",
     "Unchanged",

@@ -231,6 +231,9 @@ impl Pair {
         let mut previewed = None;
         for ask in &entry.asks {
             let Some(request) = self.request(ask) else { continue };
+            if self.model.world.refunds_a_live_hold(&request.command) {
+                continue;
+            }
             if entry.preview && entry.asks.len() == 1 {
                 previewed = Some(self.preview(stamp.time, &request)?);
             }

@@ -295,11 +295,21 @@ fn plan() -> impl Strategy<Value = Wish> {
     })
 }
 
+fn spend_wish() -> impl Strategy<Value = Wish> {
+    let budget = || (at(), prop_oneof![8 => select(&["gpu_hours", "tokens"][..]), 1 => resource()]);
+    let lines = prop::collection::vec((budget(), amount()), 1..3);
+    prop_oneof![
+        (lines, prop::bool::weighted(0.1)).prop_map(|(lines, force)| Wish::Consume { lines, force }),
+        (budget(), amount()).prop_map(|(target, amount)| Wish::Refund(target, amount)),
+    ]
+}
+
 pub fn wish() -> impl Strategy<Value = Wish> {
     let single = prop_oneof![12 => hold_wish(), 8 => policy_wish(), 2 => tree_wish()].boxed();
     prop_oneof![
         40 => single.clone(),
         2 => plan(),
+        2 => spend_wish(),
         3 => prop::collection::vec(single, 1..5).prop_map(Wish::Batch),
     ]
 }

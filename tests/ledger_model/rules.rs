@@ -172,6 +172,7 @@ pub fn check_use(state: &State) -> Result<(), TestCaseError> {
 pub fn check_nobody_went_further_over(before: &State, event: &Event) -> Result<(), TestCaseError> {
     let overruns: &[Overrun] = match &event.body {
         Body::Reserved(reserved) => &reserved.overruns,
+        Body::Consumed(spend) => &spend.overruns,
         Body::ScopeMoved { overruns, .. } => overruns,
         _ => &[],
     };

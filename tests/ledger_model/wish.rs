@@ -231,6 +231,12 @@ pub enum Wish {
         hold: Pick,
         lines: HoldLines,
     },
+    Consume {
+        lines: Vec<(Target, &'static str)>,
+        force: bool,
+    },
+    /// Where something was spent, if there is such a scope.
+    Refund(Target, &'static str),
     Batch(Vec<Wish>),
 }
 

@@ -91,7 +91,7 @@ impl World {
     }
 
     /// Somebody must have said a limit above each of these lines.
-    fn check_limited(&self, lines: &[Place]) -> Result<(), Rejection> {
+    pub fn check_limited(&self, lines: &[Place]) -> Result<(), Rejection> {
         let says_nothing =
             |place: &Place| self.quotas.get(place).is_none_or(|quota| quota.hard() == Cap::Inherit);
         let mut silent = Vec::new();
@@ -180,7 +180,7 @@ impl World {
         if small.is_empty() { Ok(named) } else { Err(Rejection::HoldTooSmall { hold: id, lines: small }) }
     }
 
-    fn check_lines(&self, lines: &[HoldAmount]) -> Result<(), Rejection> {
+    pub fn check_lines(&self, lines: &[HoldAmount]) -> Result<(), Rejection> {
         for (position, line) in lines.iter().enumerate() {
             if self.kind(line.resource.as_str()).is_some() {
                 self.read(line.amount, line.resource.as_str(), &format!("lines[{position}].amount"))?;
@@ -353,7 +353,7 @@ fn shrink(part: &mut Part, amount: i128) {
 }
 
 /// What lines together ask for at every place.
-fn growth_of(lines: &[Place], amounts: &[i128]) -> BTreeMap<Place, i128> {
+pub fn growth_of(lines: &[Place], amounts: &[i128]) -> BTreeMap<Place, i128> {
     let mut growth = BTreeMap::new();
     for (line, amount) in lines.iter().zip(amounts) {
         for place in places_up(line) {

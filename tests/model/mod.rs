@@ -4,7 +4,7 @@
 //! Everything is kept under paths and names. There are no counters: use is summed over all holds
 //! each time it is asked for. Numbers are `i128`, in the smallest unit that the resource counts.
 //! There are no indexes, no undo: what may fail is tried on a copy of everything. Texts for people
-//! are left out.
+//! are left out. It has no periods, rates, prices or bookings, and is given none.
 //!
 //! | file | subject |
 //! |---|---|
@@ -17,6 +17,7 @@
 //! | `place` | how limits nest |
 //! | `room` | whether something fits, and why not |
 //! | `hold` | reservations |
+//! | `spend` | spends and refunds |
 //! | `bulk` | several commands as one |
 //! | `decimals` | raising the decimals of a resource |
 //! | `keys` | idempotency keys |
@@ -34,6 +35,7 @@ mod policy;
 mod room;
 mod schedule;
 mod seen;
+mod spend;
 mod time;
 mod tree;
 mod world;
@@ -225,6 +227,16 @@ impl World {
             Command::Release(command) => self.release(command),
             Command::Renew(command) => self.renew(command),
             Command::Resize(command) => self.resize(command),
+            Command::Consume(command) => self.consume(command),
+            Command::Refund(command) => self.refund(command),
+            Command::CommitAndClose(_)
+            | Command::ResetQuota(_)
+            | Command::CountDenials(_)
+            | Command::SetPrice(_)
+            | Command::CreateBooking(_)
+            | Command::CancelBooking(_)
+            | Command::ReserveBooked(_)
+            | Command::Forced(_) => unreachable!("the model has no rule for {}", command.name()),
             Command::UpdateClusterSettings(settings) => {
                 Ok(self.set_key_window(settings.get(Setting::KeyWindow)))
             }
@@ -265,6 +277,8 @@ fn needs_version_13(command: &Command) -> bool {
         Command::Keyed(_)
         | Command::ByHoldKey(_)
         | Command::UpdateClusterSettings(_)
+        | Command::Consume(_)
+        | Command::Refund(_)
         | Command::ClaimKey(_) => true,
         command => matches!(
             command,

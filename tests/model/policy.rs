@@ -47,6 +47,7 @@ impl Policy {
                 PolicyField::DefaultTtl => policy.default_ttl_ms = new.default_ttl_ms,
                 PolicyField::MaxTtl => policy.max_ttl_ms = new.max_ttl_ms,
                 PolicyField::AllowTransfer => policy.allow_transfer = new.allow_transfer,
+                _ => unreachable!("the model has no rule for {field:?}"),
             }
         }
         policy

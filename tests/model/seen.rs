@@ -89,6 +89,9 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
                 world.closed.insert(closing.hold, (closing.state, closing.revision));
             }
             Row::Request(..) | Row::Key(..) | Row::HoldKey(..) => {}
+            Row::Price(..) | Row::Billing(..) | Row::Booking(_) => {
+                panic!("nothing was priced or booked: {row:?}")
+            }
         }
     }
     world.templates.sort_by(|a, b| a.name.cmp(&b.name));
@@ -207,6 +210,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
     };
     let overruns: &[Overrun] = match &event.body {
         Body::Reserved(reserved) => &reserved.overruns,
+        Body::Consumed(spend) => &spend.overruns,
         Body::Committed { overruns, .. }
         | Body::Resized { overruns, .. }
         | Body::ScopeMoved { overruns, .. } => overruns,

@@ -277,7 +277,9 @@ impl World {
         let mut in_use = Vec::new();
         for kind in &self.kinds {
             let place = (path.to_string(), kind.name.clone());
-            if self.taken(&place) != (0, 0) {
+            let mut parts = self.holds.values().flat_map(|hold| &hold.parts);
+            let has_hold = parts.any(|part| part.place.1 == kind.name && is_within(&part.place.0, path));
+            if has_hold || (self.version < 13 && self.taken(&place) != (0, 0)) {
                 in_use.push(self.taken_of(&place));
             }
         }
@@ -287,6 +289,13 @@ impl World {
         let loans = self.loans(path);
         if !loans.is_empty() {
             return Err(Rejection::OnLoan(loans.into_iter().take(SLOTS).collect()));
+        }
+        // What was spent stays with the parent, so no counter that is left changes.
+        for ((at, resource), used) in std::mem::take(&mut self.consumed) {
+            let heir = if is_within(&at, path) { parent(path) } else { Some(at.as_str()) };
+            if let Some(heir) = heir {
+                *self.consumed.entry((heir.into(), resource)).or_default() += used;
+            }
         }
         let before = self.counters();
         self.scopes.retain(|scope, _| !is_within(scope, path));

@@ -201,7 +201,7 @@ pub struct World {
     pub next_scope: u32,
     pub accounts: BTreeMap<Place, Touches>,
     pub quotas: BTreeMap<Place, Quota>,
-    /// What was given back of budgets after it had been committed: it stays used.
+    /// What is used of budgets without a hold: spent outright, or committed and given back. Never 0.
     pub consumed: BTreeMap<Place, i128>,
     pub holds: BTreeMap<u64, Hold>,
     /// Their last state, and the revision that brought them there.

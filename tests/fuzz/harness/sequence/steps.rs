@@ -434,7 +434,9 @@ impl Asker<'_, '_> {
     fn patch_quota(&mut self) -> Option<Command> {
         let (scope, resource, if_version) = self.quota();
         let mask = u16::from_be_bytes([self.source.byte(), self.source.byte()]);
-        let fields = (0..).zip(PolicyField::ALL).filter(|(bit, _)| mask & 1 << bit != 0);
+        // Sequences stay at the oldest cluster version, which has no periods or rates.
+        let known = PolicyField::ALL.into_iter().filter(|(field, _)| *field < PolicyField::Period);
+        let fields = (0..).zip(known).filter(|(bit, _)| mask & 1 << bit != 0);
         let fields: Vec<PolicyField> = fields.map(|(_, (field, _))| field).collect();
         let effective_at = if self.source.one_in(8) { Some(self.time()) } else { None };
         let policy = only(&fields, self.policy()?);
@@ -553,5 +555,6 @@ fn only(fields: &[PolicyField], said: NewPolicy) -> NewPolicy {
         default_ttl_ms: said.default_ttl_ms.filter(|_| keep(PolicyField::DefaultTtl)),
         max_ttl_ms: said.max_ttl_ms.filter(|_| keep(PolicyField::MaxTtl)),
         allow_transfer: said.allow_transfer && keep(PolicyField::AllowTransfer),
+        timing: nothing.timing,
     }
 }

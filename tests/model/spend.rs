@@ -1,0 +1,76 @@
+//! Spends without holds, and refunds.
+
+use quorate::ledger::Grant;
+use quorate::ledger::Granted;
+use quorate::ledger::Rejection;
+use quorate::ledger::command::Command;
+use quorate::ledger::command::Consume;
+use quorate::ledger::command::HoldAmount;
+use quorate::ledger::command::Refund;
+use quorate::ledger::outcome::Details;
+
+use super::hold::growth_of;
+use super::malformed;
+use super::policy::place_of;
+use super::precondition;
+use super::room::warnings;
+use super::world::Happened;
+use super::world::Place;
+use super::world::World;
+use super::world::places_up;
+
+impl World {
+    pub fn consume(&mut self, command: &Consume) -> Result<Grant, Rejection> {
+        let (places, amounts) = self.budget_lines(&command.lines)?;
+        self.check_limited(&places)?;
+        self.check_locks(places.iter().flat_map(places_up))?;
+        let overruns = self.judge(&growth_of(&places, &amounts), command.force, None)?;
+        let before = self.counters();
+        self.count(&overruns);
+        for (place, amount) in places.into_iter().zip(amounts) {
+            *self.consumed.entry(place).or_default() += amount;
+        }
+        let details = Details { warnings: warnings(&overruns), ..Details::default() };
+        self.happen(Happened { overruns, ..Happened::new("Consumed") }, &[], &before);
+        Ok(Grant::new(Granted::Done, details))
+    }
+
+    pub fn refund(&mut self, command: &Refund) -> Result<Grant, Rejection> {
+        let (places, amounts) = self.budget_lines(&command.lines)?;
+        if places.iter().zip(&amounts).any(|(place, amount)| *amount > self.own_spend(place)) {
+            return Err(precondition("REFUND_TOO_LARGE"));
+        }
+        let before = self.counters();
+        for (place, amount) in places.into_iter().zip(amounts) {
+            *self.consumed.entry(place).or_default() -= amount;
+        }
+        self.consumed.retain(|_, used| *used != 0);
+        self.happen(Happened::new("Refunded"), &[], &before);
+        Ok(Grant::plain(Granted::Done))
+    }
+
+    /// Whether it takes back what a live hold has committed, for which the model has no rule.
+    pub fn refunds_a_live_hold(&self, command: &Command) -> bool {
+        let Command::Refund(refund) = command.unkeyed() else { return false };
+        let (places, amounts) = self.budget_lines(&refund.lines).unwrap_or_default();
+        places.iter().zip(amounts).any(|(place, amount)| {
+            amount > self.consumed.get(place).copied().unwrap_or(0) && amount <= self.own_spend(place)
+        })
+    }
+
+    /// What a scope has spent without those below it.
+    fn own_spend(&self, place: &Place) -> i128 {
+        let parts = self.holds.values().flat_map(|hold| &hold.parts).filter(|part| part.place == *place);
+        parts.map(|part| part.used).sum::<i128>() + self.consumed.get(place).copied().unwrap_or(0)
+    }
+
+    fn budget_lines(&self, lines: &[HoldAmount]) -> Result<(Vec<Place>, Vec<i128>), Rejection> {
+        self.check_lines(lines)?;
+        if let Some(position) = lines.iter().position(|line| !self.is_budget(line.resource.as_str())) {
+            return Err(malformed(format!("lines[{position}].resource")));
+        }
+        let places = lines.iter().map(|line| place_of(&line.scope, &line.resource)).collect();
+        let amounts = lines.iter().map(|line| self.read(line.amount, line.resource.as_str(), "amount"));
+        Ok((places, amounts.collect::<Result<_, _>>()?))
+    }
+}
