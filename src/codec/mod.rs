@@ -8,8 +8,10 @@
 
 pub mod batch;
 pub mod block;
+mod booking;
 pub mod command;
 mod compat;
+mod cost;
 pub mod counted;
 pub mod digest;
 pub mod event;
@@ -29,6 +31,7 @@ pub mod rejection;
 pub mod rows;
 pub(crate) mod settings;
 pub mod sha256;
+mod timing;
 #[cfg(test)]
 mod tests;
 pub mod verdict;

@@ -3,6 +3,7 @@
 use prost::Message;
 use rust_decimal::Decimal;
 
+use super::booking;
 use super::Corrupt;
 use super::command::name;
 use super::command::path;
@@ -78,7 +79,8 @@ pub fn encode(rejection: &Rejection) -> v1::Rejection {
         Rejection::InUse(taken) => Reason::InUse(message::InUse { taken: all(taken, encode_taken) }),
         Rejection::OnLoan(transfers) => Reason::OnLoan(message::OnLoan { transfer_ids: transfers.clone() }),
         Rejection::Locked(locks) => Reason::Locked(message::Locked { locks: all(locks, encode_locked) }),
-        rejection => encode_conflict(rejection),
+        Rejection::Unbookable { conflicts, earliest } => Reason::Unbookable(booking::encode_refusal(conflicts, *earliest)),
+rejection => encode_conflict(rejection),
     };
     v1::Rejection { reason: Some(reason), omitted: 0 }
 }
@@ -172,7 +174,8 @@ pub fn shorten(rejection: &mut v1::Rejection, bytes: usize) {
         Some(Reason::OnLoan(reason)) => cut(&mut reason.transfer_ids, bytes, |_| MAX_VARINT),
         Some(Reason::Locked(reason)) => cut_messages(&mut reason.locks, bytes),
         Some(Reason::SequenceMismatch(reason)) => cut_messages(&mut reason.found, bytes),
-        Some(Reason::Denied(reason)) => cut_blocking(&mut reason.blocking, bytes),
+        Some(Reason::Unbookable(reason)) => cut_messages(&mut reason.conflicts, bytes),
+Some(Reason::Denied(reason)) => cut_blocking(&mut reason.blocking, bytes),
         Some(Reason::PreconditionFailed(reason)) => cut(&mut reason.violations, bytes, String::len),
         Some(Reason::PartFailed(reason)) => {
             if let Some(rejection) = reason.rejection.as_deref_mut() {
@@ -264,7 +267,8 @@ pub fn decode(rejection: v1::Rejection) -> Result<Rejection, Corrupt> {
         Reason::InUse(reason) => Rejection::InUse(each(&reason.taken, decode_taken)?),
         Reason::OnLoan(reason) => Rejection::OnLoan(reason.transfer_ids),
         Reason::Locked(reason) => Rejection::Locked(each(&reason.locks, decode_locked)?),
-        reason => decode_conflict(reason)?,
+        Reason::Unbookable(reason) => booking::decode_refusal(reason)?,
+reason => decode_conflict(reason)?,
     })
 }
 
@@ -338,7 +342,7 @@ fn decode_name(text: &str) -> Result<Name, Corrupt> {
     name("name", text).map_err(Corrupt::from_malformed(WHAT))
 }
 
-fn decode_number(text: &str) -> Result<Decimal, Corrupt> {
+pub(super) fn decode_number(text: &str) -> Result<Decimal, Corrupt> {
     number::parse("a number", text).map_err(Corrupt::from_malformed(WHAT))
 }
 
@@ -350,15 +354,15 @@ pub(super) fn decode_granted(texts: &[String]) -> Result<Option<Box<[Decimal]>>,
     each(texts, |text| decode_number(text)).map(|granted| Some(granted.into()))
 }
 
-fn encode_quota(quota: &QuotaName) -> v1::QuotaName {
+pub(super) fn encode_quota(quota: &QuotaName) -> v1::QuotaName {
     v1::QuotaName { scope: quota.scope.to_string(), resource: quota.resource.to_string() }
 }
 
-fn decode_quota(message: &v1::QuotaName) -> Result<QuotaName, Corrupt> {
+pub(super) fn decode_quota(message: &v1::QuotaName) -> Result<QuotaName, Corrupt> {
     Ok(QuotaName { scope: decode_path(&message.scope)?, resource: decode_name(&message.resource)? })
 }
 
-fn decode_its(message: Option<v1::QuotaName>) -> Result<QuotaName, Corrupt> {
+pub(super) fn decode_its(message: Option<v1::QuotaName>) -> Result<QuotaName, Corrupt> {
     decode_quota(&required(message, WHAT, "a quota")?)
 }
 
@@ -420,7 +424,7 @@ pub(super) fn encode_rule(rule: Rule) -> v1::Rule {
         Rule::HardLimit => v1::Rule::HardLimit,
         Rule::BurstLimit => v1::Rule::BurstLimit,
         Rule::BurstEnded => v1::Rule::BurstEnded,
-        Rule::SoftLimit => v1::Rule::SoftLimit,
+        Rule::SoftLimit => v1::Rule::SoftLimit, Rule::PeriodLimit => v1::Rule::PeriodLimit, Rule::Rate => v1::Rule::Rate, Rule::Booked => v1::Rule::Booked,
     }
 }
 
@@ -429,7 +433,7 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
         Ok(v1::Rule::HardLimit) => Ok(Rule::HardLimit),
         Ok(v1::Rule::BurstLimit) => Ok(Rule::BurstLimit),
         Ok(v1::Rule::BurstEnded) => Ok(Rule::BurstEnded),
-        Ok(v1::Rule::SoftLimit) => Ok(Rule::SoftLimit),
+        Ok(v1::Rule::SoftLimit) => Ok(Rule::SoftLimit), Ok(v1::Rule::PeriodLimit) => Ok(Rule::PeriodLimit), Ok(v1::Rule::Rate) => Ok(Rule::Rate), Ok(v1::Rule::Booked) => Ok(Rule::Booked),
         Ok(v1::Rule::Unspecified) | Err(_) => Err(Corrupt::new(WHAT, format!("{rule} is no rule"))),
     }
 }
@@ -446,8 +450,7 @@ pub fn encode_blocking(blocking: &Blocking) -> v1::Blocking {
         requested: number::write(blocking.requested),
         shortfall: number::write(blocking.shortfall),
         waiting_can_help: blocking.waiting_can_help,
-        fits_at_ms: blocking.fits_at.unwrap_or_default(),
-        largest_holders: Vec::new(),
+        fits_at_ms: blocking.fits_at.unwrap_or_default(), ..Default::default()
     }
 }
 

@@ -6,20 +6,28 @@ use super::command::encode_child_policy;
 use super::command::encode_labels;
 use super::command::encode_resource;
 use super::hold;
+use super::number;
 use super::policy;
 use super::rejection;
 use crate::ledger::Hold;
 use crate::ledger::Limit;
+use crate::ledger::LogTime;
 use crate::ledger::Policy;
+use crate::ledger::Quota;
 use crate::ledger::Resource;
 use crate::ledger::ResourceId;
+use crate::ledger::ResourceKind;
 use crate::ledger::Scope;
 use crate::ledger::State;
+use crate::ledger::booking::Booking;
 use crate::ledger::drift::Drift;
 use crate::ledger::hold::Closing;
 use crate::ledger::holders::Holder;
+use crate::ledger::meter::Standing;
+use crate::ledger::price::PriceKey;
+use crate::ledger::price::PriceStep;
+use crate::ledger::quota::Ceiling;
 use crate::ledger::quota::ClockKind;
-use crate::ledger::scope::Account;
 use crate::ledger::template::Template;
 use crate::proto::v1;
 
@@ -47,11 +55,18 @@ pub fn scope(scope: &Scope) -> v1::Scope {
     }
 }
 
-/// A quota with its counters; `None` when none is set there.
+/// A quota with its counters as of the last event; `None` when none is set there.
 pub fn quota(state: &State, scope: &Scope, resource: ResourceId) -> Option<v1::Quota> {
+    quota_at(state, scope, resource, state.time())
+}
+
+/// The same with its period, its rate and what is accruing as of a later time.
+pub fn quota_at(state: &State, scope: &Scope, resource: ResourceId, now: LogTime) -> Option<v1::Quota> {
+    let now = now.max(state.time());
     let account = scope.account(resource)?;
     let quota = account.quota.as_ref()?;
-    let clocks = quota.clocks();
+    let standing = state.standing(scope.id, account, now);
+    let clocks = quota.clocks_now(now);
     let clock = |clock: Option<_>, kind| clock.map(|clock| policy::encode_clock(clock, quota.ends(kind)));
     Some(v1::Quota {
         scope: scope.path.to_string(),
@@ -60,14 +75,30 @@ pub fn quota(state: &State, scope: &Scope, resource: ResourceId) -> Option<v1::Q
         version: account.version,
         sequence: account.sequence,
         lock: quota.lock.as_deref().map(policy::encode_lock),
-        counters: Some(counters(state, account)),
+        counters: Some(counters(&standing, ceiling(state, quota, now))),
         grace: clock(clocks.grace, ClockKind::Grace),
         burst: clock(clocks.burst, ClockKind::Burst),
         schedule: quota.schedule().iter().map(policy::encode_scheduled).collect(),
         would_deny: quota.would_deny(),
         loans: loans(state, scope, resource),
         lasting_limit: lasting_limit(state, scope, resource, &quota.policy),
+        period: standing.period.map(|period| v1::CurrentPeriod {
+            start_ms: period.start,
+            end_ms: if period.end == LogTime::MAX { 0 } else { period.end },
+            rolled_over: period.rolled_over.to_string(),
+            lifetime_used: account.used.to_string(),
+        }),
+        bucket: quota.tokens_at(now).map(|tokens| v1::TokenBucket {
+            tokens: tokens.available().to_string(),
+            full_at_ms: tokens.fits_at(tokens.burst.units()).filter(|time| *time > now).unwrap_or(0),
+        }),
+        denials_counted: quota.meter().denials,
     })
+}
+
+/// The ceiling that readers are shown. A period turns without an event; the end of a clock has one.
+pub(crate) fn ceiling(state: &State, quota: &Quota, now: LogTime) -> Option<Ceiling> {
+    quota.ceiling(if quota.meter().period.is_some() { now } else { state.time() })
 }
 
 /// The limit of a policy once the loans of its quota have returned; `None` when it is the same.
@@ -83,14 +114,14 @@ pub(crate) fn lasting_limit(
     }
 }
 
-fn counters(state: &State, account: &Account) -> v1::Counters {
-    let ceiling = account.quota.as_ref().and_then(|quota| quota.ceiling(state.time()));
+fn counters(standing: &Standing, ceiling: Option<Ceiling>) -> v1::Counters {
     v1::Counters {
-        used: account.used.to_string(),
-        held: account.held.to_string(),
-        available: account.available().map(|amount| amount.to_string()),
-        over_by: account.over_by().map(|amount| amount.to_string()),
-        effective_limit: account.limit().map(|amount| amount.to_string()),
+        used: standing.used.to_string(),
+        held: standing.held.to_string(),
+        accruing: (!standing.accruing.is_zero()).then(|| standing.accruing.to_string()),
+        available: standing.available().map(|amount| amount.to_string()),
+        over_by: standing.over_by().map(|amount| amount.to_string()),
+        effective_limit: standing.limit.map(|amount| amount.to_string()),
         ceiling: ceiling.map(|ceiling| ceiling.amount.to_string()),
         ceiling_rule: ceiling
             .map_or(v1::Rule::Unspecified, |ceiling| rejection::encode_rule(ceiling.rule))
@@ -155,6 +186,41 @@ pub fn holder(state: &State, holder: &Holder) -> v1::Holder {
         held: holder.held.to_string(),
         used: holder.used.to_string(),
         expires_at_ms: hold.expires_at.map_or(0, NonZeroU64::get),
+    }
+}
+
+/// A booking that has not ended.
+pub fn booking(state: &State, booking: &Booking) -> v1::Booking {
+    let lines = booking.lines.iter().zip(state.drawn(booking)).map(|(line, drawn)| v1::BookingLine {
+        scope: state.scope(line.scope).path.to_string(),
+        resource: state.resource(line.resource).name.to_string(),
+        amount: line.amount.to_string(),
+        drawn: drawn.to_string(),
+    });
+    let windows = booking.windows.iter().map(|window| v1::Window { start_ms: window.start, end_ms: window.end });
+    v1::Booking {
+        booking_id: booking.id,
+        lines: lines.collect(),
+        windows: windows.collect(),
+        purpose: booking.purpose.to_string(),
+        actor: booking.actor.to_string(),
+        lapse_after_ms: booking.lapse_after_ms.unwrap_or(0),
+        claimed: booking.claimed,
+        hold_ids: booking.holds.iter().copied().collect(),
+    }
+}
+
+/// A price from a time on.
+pub fn price(state: &State, key: PriceKey, step: &PriceStep, is_current: bool) -> v1::Price {
+    let resource = state.resource(key.resource);
+    v1::Price {
+        resource: resource.name.to_string(),
+        scope: key.scope.map(|scope| state.scope(scope).path.to_string()).unwrap_or_default(),
+        into: state.resource(key.budget).name.to_string(),
+        amount: step.amount.map(number::write),
+        per_hour: resource.kind == ResourceKind::Capacity,
+        effective_at_ms: step.from,
+        current: is_current,
     }
 }
 

@@ -3,6 +3,7 @@
 //!
 //! Knows the vocabulary of the ledger. Knows nothing of gRPC, exit codes or where the words go.
 
+mod booking;
 #[cfg_attr(not(feature = "server"), allow(dead_code))]
 pub(crate) mod escape;
 mod malformed;
@@ -47,13 +48,14 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
         Reason::LimitConflict(_) => "limit conflict",
         Reason::BelowUse(_) => "below use",
         Reason::Denied(_) => "denied",
+        Reason::Unbookable(_) => "cannot be booked",
         Reason::Uncountable(_) => "too many digits",
         Reason::RequestIdReused(_) => "request id reused",
         Reason::RequestIdExpired(_) => "request id expired",
         Reason::PreconditionFailed(failed) => match failed.reason.as_str() {
             "KEY_REUSED" => "key reused",
             "KEY_TABLE_FULL" => "no room for the key",
-            "UNKNOWN_HOLD_KEY" => "not found",
+            "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" => "not found",
             _ => "precondition failed",
         },
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),
@@ -63,7 +65,7 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
 /// Whether it says that there is no room, or that somebody locked it.
 pub fn is_denial(rejection: &v1::Rejection) -> bool {
     match &rejection.reason {
-        Some(Reason::Denied(_) | Reason::Locked(_)) => true,
+        Some(Reason::Denied(_) | Reason::Locked(_) | Reason::Unbookable(_)) => true,
         Some(Reason::PartFailed(part)) => part.rejection.as_deref().is_some_and(is_denial),
         _ => false,
     }
@@ -117,6 +119,7 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             denied.blocking.iter().flat_map(|blocking| blocking_lines(blocking, now_ms)).collect()
         }
         Some(Reason::PreconditionFailed(failed)) => failed.violations.clone(),
+        Some(Reason::Unbookable(refusal)) => booking::refusal(refusal),
         Some(Reason::PartFailed(part)) => {
             let inner = part.rejection.as_deref();
             let reasons = inner.map(|rejection| reasons_at(rejection, now_ms)).unwrap_or_default();
@@ -249,7 +252,12 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
         (true, 0) => "waiting can help".to_owned(),
         (true, at_ms) => format!("fits at {}", at_text(at_ms, now_ms)),
     };
-    format!("{}: short by {}; {waiting}", numbers(blocking), blocking.shortfall)
+    format!(
+        "{}: short by {}; {waiting}{}",
+        numbers(blocking),
+        blocking.shortfall,
+        booking::of_denial(blocking)
+    )
 }
 
 fn numbers(blocking: &v1::Blocking) -> String {
@@ -286,6 +294,9 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::BurstLimit => "burst limit",
         v1::Rule::BurstEnded => "limit after the end of its burst",
         v1::Rule::SoftLimit => "soft limit",
+        v1::Rule::PeriodLimit => "period limit",
+        v1::Rule::Rate => "rate, with a burst of",
+        v1::Rule::Booked => "limit beside what is booked",
         v1::Rule::Unspecified => "limit",
     }
 }

@@ -137,6 +137,18 @@ impl Amount {
         Some(Self { low, high, ..self })
     }
 
+    /// As [`Amount::of_units`], with the nearest amount that can be counted.
+    #[inline]
+    pub(crate) fn clamped(self, units: i128) -> Self {
+        self.of_units(units.clamp(0, UNITS_END - 1)).expect("it is in range")
+    }
+
+    /// The sum, or the greatest amount that can be counted.
+    #[inline]
+    pub(crate) fn saturating_add(self, other: Self) -> Self {
+        self.clamped(self.units() + other.units())
+    }
+
     /// The same value with at least as many decimals; `None` when that has too many digits.
     pub(super) fn with_decimals(self, decimals: u8) -> Option<Self> {
         let more = decimals.checked_sub(self.scale())?;

@@ -121,7 +121,16 @@ impl<'a> Applying<'a> {
                 outcomes.push(outcome);
                 continue;
             }
+            let before = state.revision();
             let verdict = carry_out(state, *now, request, events);
+            if let Err(denial) = &verdict
+                && state.revision() == before
+            {
+                // Without an event it must not be remembered: a repeat is decided anew.
+                state.count_denial(denial);
+                outcomes.push(Outcome { revision: before, replayed: false, verdict });
+                continue;
+            }
             if let Command::Keyed(keyed) = &request.command {
                 state.remember_key(&keyed.key, keyed.fingerprint, verdict.clone());
             }
@@ -188,11 +197,14 @@ fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Ve
         }
         Some(Err(decision)) => *decision,
         None => {
-            let cx = Context { state, now, actor: &request.actor, places_later: false };
-            request
-                .command
-                .decide(cx)
-                .unwrap_or_else(|rejection| decide::rejected(request.command.verb(), rejection))
+            let cx = Context { state, now, actor: &request.actor, places_later: false, force: false };
+            match decide::command(cx, &request.command) {
+                Ok(decision) => decision,
+                Err(rejection) if state.counting_quotas(&rejection).is_some() => {
+                    return Err(Box::new(rejection));
+                }
+                Err(rejection) => decide::rejected(request.command.verb(), rejection),
+            }
         }
     };
     // From here on nothing can fail.
@@ -250,7 +262,8 @@ fn sweep(
     // All of it: commands of this entry must not be decided under limits that have ended. Each was
     // scheduled by a command of its own.
     while let Some((_, due)) = state.policy_deadlines.first().copied().filter(|(time, _)| *time <= now) {
-        let decision = decide::due(Context { state, now, actor: &nobody, places_later: false }, due);
+        let decision =
+            decide::due(Context { state, now, actor: &nobody, places_later: false, force: false }, due);
         happened(state, now, Cause::Time, decision, events);
     }
     for expired in 0..SWEEP {
@@ -261,7 +274,8 @@ fn sweep(
             hand_over(events);
             warm_due(state, now);
         }
-        let decision = decide::expire(Context { state, now, actor: &nobody, places_later: false }, hold);
+        let decision =
+            decide::expire(Context { state, now, actor: &nobody, places_later: false, force: false }, hold);
         happened(state, now, Cause::Time, decision, events);
     }
 }

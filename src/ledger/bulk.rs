@@ -167,11 +167,17 @@ type Done = Result<(), Rejection>;
 
 impl Parts<'_> {
     fn context(&self) -> Context<'_> {
-        Context { state: self.state, now: self.now, actor: self.actor, places_later: self.is_document }
+        Context {
+            state: self.state,
+            now: self.now,
+            actor: self.actor,
+            places_later: self.is_document,
+            force: false,
+        }
     }
 
     fn run(&mut self, command: &Command) -> Done {
-        let decision = command.decide(self.context())?;
+        let decision = decide::command(self.context(), command)?;
         // A document has no part for what is so already; a batch has one for every command.
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());
@@ -445,6 +451,7 @@ pub fn as_said(policy: &Policy) -> NewPolicy {
         default_ttl_ms: terms.default_ttl_ms,
         max_ttl_ms: terms.max_ttl_ms,
         allow_transfer: terms.allow_transfer,
+        timing: policy.timing().map(super::Amount::number),
     }
 }
 

@@ -9,6 +9,10 @@ use rust_decimal::Decimal;
 use super::LogTime;
 use super::Revision;
 use super::amount::Amount;
+use super::billing::Costing;
+use super::booking::BookingEnd;
+use super::booking::BookingId;
+use super::calendar::Window;
 use super::epoch::EpochCause;
 use super::hold::HoldId;
 use super::hold::HoldState;
@@ -22,6 +26,8 @@ use super::outcome::Details;
 use super::outcome::Grant;
 use super::outcome::Granted;
 use super::outcome::Verdict;
+use super::price::PriceKey;
+use super::price::PriceStep;
 use super::quota::ClockKind;
 use super::quota::Clocks;
 use super::quota::Limit;
@@ -29,6 +35,7 @@ use super::quota::Lock;
 use super::quota::Policy;
 use super::quota::Scheduled;
 use super::rejection::Blocking;
+use super::rejection::QuotaName;
 use super::rejection::Rejection;
 use super::request::Fingerprint;
 use super::request::RequestId;
@@ -426,6 +433,8 @@ pub enum Body {
         reopened_from_ms: Option<u64>,
         /// Of a new ledger: the built-in resources that it counts more finely.
         raised: Vec<Raised>,
+        /// Of a new ledger: the cost of the shipped tiers became monthly.
+        monthly_tiers: bool,
     },
     /// Cluster settings were changed.
     ClusterSettingsUpdated {
@@ -458,6 +467,137 @@ pub enum Body {
         /// The version of the quota; 0 when it is about no single one.
         version: u64,
     },
+    /// Budgets were spent, and no hold is left.
+    Consumed(Box<Spend>),
+    /// A spend was taken back.
+    Refunded {
+        /// What is no longer used.
+        spend: Box<Spend>,
+        /// When it had been spent.
+        spent_at: LogTime,
+    },
+    /// A budget was made whole by hand.
+    QuotaReset {
+        /// Where.
+        scope: ScopeId,
+        /// Of what.
+        resource: ResourceId,
+        /// What was used in its period.
+        used: Amount,
+        /// The version now.
+        version: u64,
+    },
+    /// Denials without events of their own were added to their quotas.
+    DenialsCounted {
+        /// In the order of what was touched.
+        counts: Vec<(QuotaName, u64)>,
+    },
+    /// A price was set.
+    PriceSet {
+        /// Of what, and where.
+        key: PriceKey,
+        /// How much, and from when.
+        step: PriceStep,
+        /// Some quotas under which nothing priced is admitted.
+        zero_limits: Vec<QuotaName>,
+    },
+    /// What a hold has accrued was charged.
+    Accrued {
+        /// Which.
+        hold: HoldId,
+        /// Where it comes from.
+        origin: Origin,
+        /// Up to when.
+        through: LogTime,
+    },
+    /// Holds without a time to live have run a budget dry.
+    BudgetExhausted {
+        /// Where.
+        scope: ScopeId,
+        /// Of what.
+        resource: ResourceId,
+        /// When.
+        at: LogTime,
+    },
+    /// Capacity was promised.
+    BookingCreated {
+        /// Its name.
+        id: BookingId,
+        /// What is promised, as held.
+        lines: Vec<EventLine>,
+        /// When.
+        windows: Vec<Window>,
+        /// What it is for.
+        purpose: Arc<str>,
+        /// An unclaimed window lapses so long after its start.
+        lapse_after_ms: Option<u64>,
+    },
+    /// A booking was cancelled, or its first window is over.
+    BookingEnded {
+        /// Which.
+        id: BookingId,
+        /// Why.
+        cause: BookingEnd,
+        /// What was promised, as held.
+        lines: Vec<EventLine>,
+        /// How many windows are still to come.
+        windows_left: u32,
+    },
+    /// Another body, with what prices and bookings add to it.
+    Annotated(Box<Annotated>),
+}
+
+/// A body with what prices and bookings add to it: at least one of these.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Annotated {
+    /// Never annotated itself.
+    pub body: Body,
+    /// What it cost.
+    pub cost: Option<Costing>,
+    /// The booking that a new hold draws on.
+    pub booking: Option<BookingId>,
+    /// The bookings that a forced change of a limit breaks.
+    pub broken: Vec<BookingId>,
+}
+
+impl Annotated {
+    /// The body alone when there is nothing to add.
+    #[inline]
+    pub(crate) fn into_body(self) -> Body {
+        let is_plain = self.cost.is_none() && self.booking.is_none() && self.broken.is_empty();
+        if is_plain { self.body } else { Body::Annotated(Box::new(self)) }
+    }
+}
+
+impl Body {
+    /// Without what prices and bookings add.
+    #[inline]
+    pub fn plain(&self) -> &Self {
+        match self {
+            Self::Annotated(annotated) => &annotated.body,
+            body => body,
+        }
+    }
+
+    #[inline]
+    pub(super) fn with_cost(self, cost: Option<Costing>) -> Self {
+        Annotated { body: self, cost, booking: None, broken: Vec::new() }.into_body()
+    }
+}
+
+/// What was spent or refunded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Spend {
+    /// The hold that was closed by it.
+    pub hold: Option<HoldId>,
+    /// Whose it is.
+    pub origin: Origin,
+    /// How much, as used.
+    pub lines: Vec<EventLine>,
+    /// Those of the request or the hold.
+    pub labels: Labels,
+    /// Limits it went over for which it was not denied.
+    pub overruns: Vec<Overrun>,
 }
 
 /// A hold as it was made.
@@ -550,7 +690,10 @@ impl Event {
     /// What the client is told of this event: it follows from the event alone. Of several events
     /// of one request, each says its part.
     pub fn verdict(&self) -> Verdict {
-        let what = match &self.body {
+        let what = match self.body.plain() {
+            Body::BookingCreated { id, .. } => Granted::Booking(*id),
+            Body::QuotaReset { version, .. } => Granted::Version(*version),
+            Body::Annotated(_) => unreachable!("it is never annotated twice"),
             Body::Reserved(Reserved { hold, expires_at, .. }) => {
                 Granted::Hold { hold: *hold, expires_at: *expires_at }
             }
@@ -591,6 +734,13 @@ impl Event {
             | Body::ClusterUpgraded { .. }
             | Body::ClusterSettingsUpdated { .. }
             | Body::EpochStarted { .. }
+            | Body::Consumed(_)
+            | Body::Refunded { .. }
+            | Body::DenialsCounted { .. }
+            | Body::PriceSet { .. }
+            | Body::Accrued { .. }
+            | Body::BudgetExhausted { .. }
+            | Body::BookingEnded { .. }
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),
         };
@@ -602,7 +752,18 @@ impl Event {
 
     /// What most events have nothing of to tell.
     fn details(&self) -> Option<Details> {
-        let (overruns, granted) = match &self.body {
+        if let Body::Annotated(annotated) = &self.body
+            && !annotated.broken.is_empty()
+        {
+            let parts = annotated.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
+            return Some(Details { parts, ..Details::default() });
+        }
+        let (overruns, granted) = match self.body.plain() {
+            Body::Consumed(spend) => (&spend.overruns, None),
+            Body::PriceSet { zero_limits, .. } => {
+                let warnings = zero_limits.iter().cloned().map(Blocking::zero_limit).collect();
+                return Some(Details { warnings, ..Details::default() });
+            }
             Body::Reserved(reserved) => (&reserved.overruns, reserved.granted.clone()),
             Body::Committed { overruns, .. }
             | Body::Resized { overruns, .. }
@@ -619,7 +780,8 @@ impl Event {
 
     /// The state that a hold was closed in by this event.
     pub fn closed(&self) -> Option<(HoldId, HoldState)> {
-        match &self.body {
+        match self.body.plain() {
+            Body::Consumed(spend) => Some((spend.hold?, HoldState::Committed)),
             Body::Released { hold, after: None, .. } => Some((*hold, HoldState::Released)),
             Body::Expired { hold, after: None, .. } => Some((*hold, HoldState::Expired)),
             _ => None,

@@ -22,6 +22,7 @@ use super::event::OverrunReason;
 use super::event::Reserved;
 use super::event::Touched;
 use super::event::TransferSide;
+use super::evolve_time::Settled;
 use super::floors::Floors;
 use super::hold::Closing;
 use super::hold::Hold;
@@ -30,6 +31,7 @@ use super::hold::HoldLine;
 use super::hold::HoldLines;
 use super::hold::HoldState;
 use super::labels::Labels;
+use super::meter::Metering;
 use super::name::Name;
 use super::name::Path;
 use super::outcome::Details;
@@ -102,10 +104,13 @@ impl State {
         // As they were for the decision: a move raises them.
         let floors = self.floors();
         // The policy first: the clocks of what was touched are those of the new policy.
+        let settled = self.settled_by(event);
         self.fold_body(event);
+        let metering = event.metering();
         for touched in &event.touched {
-            self.touch(touched, floors);
+            self.touch(touched, floors, metering, &settled);
         }
+        self.fold_exhaustion(event, metering);
         self.note_minute();
     }
 
@@ -126,7 +131,7 @@ impl State {
         }
     }
 
-    fn touch(&mut self, touched: &Touched, floors: Floors) {
+    fn touch(&mut self, touched: &Touched, floors: Floors, metering: Metering, settled: &Settled) {
         let (scope, resource) = (touched.scope, touched.resource);
         let count = |account: &mut Account| {
             assert_eq!(touched.sequence, floors.next_sequence(account.sequence), "a sequence is the next");
@@ -137,7 +142,10 @@ impl State {
         self.keep(RowKey::Account(scope, resource));
         // Clocks are all else that changes here, and deadlines follow from them.
         if let Some(account) = self.scope_mut(scope).known_account_mut(resource)
-            && account.quota.as_ref().is_none_or(|quota| quota.clocks() == touched.clocks)
+            && account
+                .quota
+                .as_ref()
+                .is_none_or(|quota| quota.clocks() == touched.clocks && !quota.is_metered())
         {
             count(account);
             let count = Count::of(scope, account);
@@ -145,8 +153,12 @@ impl State {
         }
         self.changed.note(RowKey::Account(scope, resource));
         self.change_marked_account(scope, resource, |account| {
+            let used = touched.used.units() - account.used.units();
+            let accrued = settled.get(&(scope, resource)).copied().unwrap_or_default();
+            let growth = used + touched.held.units() - account.held.units() - accrued;
             count(account);
             if let Some(quota) = account.quota.as_mut() {
+                quota.count(metering, used, growth);
                 quota.live_mut().clocks = touched.clocks;
                 quota.tidy();
             }
@@ -154,7 +166,12 @@ impl State {
     }
 
     /// Changes more of an account than what is counted there.
-    fn change_account(&mut self, scope: ScopeId, resource: ResourceId, change: impl FnOnce(&mut Account)) {
+    pub(super) fn change_account(
+        &mut self,
+        scope: ScopeId,
+        resource: ResourceId,
+        change: impl FnOnce(&mut Account),
+    ) {
         self.mark(RowKey::Account(scope, resource));
         self.change_marked_account(scope, resource, change);
     }
@@ -172,6 +189,7 @@ impl State {
         change(account);
         let after = deadline_of(account);
         self.move_policy_deadline(Due::Quota(scope, resource), before, after);
+        self.watch_exhaustion(scope, resource);
     }
 
     /// As [`State::change_account`], for what may change a policy: keeps what is promised above.
@@ -182,7 +200,12 @@ impl State {
         change: impl FnOnce(&mut Account),
     ) {
         let before = self.promise(scope, resource);
-        self.change_account(scope, resource, change);
+        let now = self.time;
+        self.change_account(scope, resource, |account| {
+            // The periods that have ended did so under the policy as it was.
+            account.quota.iter_mut().for_each(|quota| quota.turn(now));
+            change(account);
+        });
         let after = self.promise(scope, resource);
         let parent = self.scope(scope).parent;
         self.promise_more(parent, resource, after - before);
@@ -201,7 +224,14 @@ impl State {
     }
 
     fn fold_body(&mut self, event: &Event) {
-        match &event.body {
+        self.fold_plain(event);
+        if let Body::Annotated(annotated) = &event.body {
+            self.fold_annotations(annotated);
+        }
+    }
+
+    fn fold_plain(&mut self, event: &Event) {
+        match event.body.plain() {
             Body::ScopeCreated { scope, path, kind, labels, rules } => {
                 self.create_scope(*scope, path, kind, labels, rules.as_ref());
             }
@@ -213,7 +243,11 @@ impl State {
             }
             Body::ScopeMoved { scope, to, overruns, .. } => {
                 self.mark(RowKey::Scope(*scope));
+                let parent = self.scope(*scope).parent;
                 self.place_scope(*scope, to);
+                if self.scope(*scope).parent != parent {
+                    self.reprice_moved(*scope);
+                }
                 self.renumber_subtree(*scope);
                 self.count_overruns(overruns);
             }
@@ -256,7 +290,10 @@ impl State {
                 self.count_overruns(overruns);
             }
             Body::EventsCompacted { through, .. } => self.compacted_at = *through,
-            Body::ClusterUpgraded { version, reopened_from_ms, raised, .. } => {
+            Body::ClusterUpgraded { version, reopened_from_ms, raised, monthly_tiers, .. } => {
+                if *monthly_tiers {
+                    self.make_tiers_monthly();
+                }
                 raised.iter().for_each(|raised| self.rescale(raised));
                 self.mark(RowKey::Globals);
                 self.upgrade_request_floor(*reopened_from_ms);
@@ -283,14 +320,16 @@ impl State {
     }
 
     fn fold_policy(&mut self, event: &Event) {
-        match &event.body {
+        match event.body.plain() {
             Body::QuotaSet { scope, resource, policy, version, scheduled, .. } => {
                 self.change_policy(*scope, *resource, |account| {
                     account.version = *version;
-                    match account.quota.as_mut() {
-                        Some(quota) => quota.policy = policy.clone(),
-                        None => account.quota = Some(Quota::new(policy.clone())),
-                    }
+                    let zero = account.used.clamped(0);
+                    account.quota.get_or_insert_with(Quota::inheriting).set_policy(
+                        policy.clone(),
+                        event.time,
+                        zero,
+                    );
                     if let Some(id) = scheduled {
                         drop_scheduled(account, *id);
                     }
@@ -350,7 +389,7 @@ impl State {
             }
             // That the clock has ended stands in what was touched.
             Body::ClockEnded { .. } => {}
-            body => unreachable!("{body:?} is no change of policy"),
+            _ => self.fold_timed(event),
         }
     }
 
@@ -388,6 +427,8 @@ impl State {
         let (name, parent) = (scope.path.name().to_owned(), scope.parent);
         let above = path.parent().map(|above| self.scope_at(&above).expect("the new parent is there").id);
         assert_eq!(parent.is_some(), above.is_some(), "a root stays a root, and nothing else becomes one");
+        let moved = if parent == above { Vec::new() } else { self.timed_holds_within(id) };
+        self.add_timed_holds(&moved, -1);
         self.promise_all(id, parent, -1);
         self.children_mut(parent).remove(name.as_str());
         self.children_mut(above).insert(path.name().into(), id);
@@ -396,6 +437,7 @@ impl State {
             self.hold_index.scope_moved(&self.scopes, id, from, to);
         }
         self.promise_all(id, above, 1);
+        self.add_timed_holds(&moved, 1);
         self.change_path(id, path.clone());
         let below: Vec<ScopeId> = self.subtree(id).skip(1).map(|scope| scope.id).collect();
         // Parents come before their children.
@@ -430,6 +472,7 @@ impl State {
             self.retire_numbers(id, resource);
             self.mark(RowKey::Account(id, resource));
         }
+        self.drop_prices_at(id);
         self.mark(RowKey::Scope(id));
         self.drop_scope(id);
     }
@@ -469,7 +512,7 @@ impl State {
         }
     }
 
-    fn change_quota(
+    pub(super) fn change_quota(
         &mut self,
         scope: ScopeId,
         resource: ResourceId,
@@ -504,9 +547,14 @@ impl State {
         }
     }
 
-    fn count_overruns(&mut self, overruns: &[Overrun]) {
+    pub(super) fn count_overruns(&mut self, overruns: &[Overrun]) {
+        let mut last = None;
         for overrun in overruns {
-            if matches!(overrun.reason, OverrunReason::Warn | OverrunReason::Shadow) {
+            // A request over both the limit and the rate of a quota counts once.
+            let place = (overrun.scope, overrun.resource);
+            if matches!(overrun.reason, OverrunReason::Warn | OverrunReason::Shadow)
+                && last.replace(place) != Some(place)
+            {
                 self.change_account(overrun.scope, overrun.resource, |account| {
                     let quota = account.quota.as_mut().expect("a limit that was overrun is there");
                     quota.live_mut().would_deny += 1;
@@ -547,10 +595,11 @@ impl State {
     }
 
     /// A hold becomes what an event says, or is closed when nothing is left.
-    fn settle(&mut self, event: &Event, id: HoldId, after: Option<&HoldAfter>, closed: HoldState) {
+    pub(super) fn settle(&mut self, event: &Event, id: HoldId, after: Option<&HoldAfter>, closed: HoldState) {
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
+        self.end_draw(id);
         self.mark(RowKey::Hold(id));
         if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
             self.drop_hold(id);
@@ -568,6 +617,7 @@ impl State {
         if !planted(Bug::ChangedRowNotSaved) {
             self.mark(RowKey::Hold(id));
         }
+        self.add_to_timelines(id, -1);
         let hold = self.holds.get_mut(id).expect("a changed hold is live");
         let before = hold.expires_at;
         let indexed = self.hold_index.before_change(hold);
@@ -577,6 +627,7 @@ impl State {
             self.hold_index.changed(&self.scopes, &indexed, hold);
         }
         let after = hold.expires_at;
+        self.add_to_timelines(id, 1);
         if before != after {
             if let Some(before) = before {
                 self.hold_deadlines.remove((before.get(), id));
@@ -592,10 +643,13 @@ impl State {
             self.hold_deadlines.insert((end.get(), hold.id), ());
         }
         self.hold_index.set(&self.scopes, &hold, true);
-        self.holds.insert(hold.id, Box::new(hold));
+        let id = hold.id;
+        self.holds.insert(id, Box::new(hold));
+        self.add_to_timelines(id, 1);
     }
 
     pub(super) fn drop_hold(&mut self, id: HoldId) {
+        self.add_to_timelines(id, -1);
         let hold = self.holds.remove(id).expect("a closed hold was live");
         self.hold_index.set(&self.scopes, &hold, false);
         if let Some(end) = hold.expires_at {
@@ -628,8 +682,7 @@ fn become_after(hold: &mut Hold, after: &HoldAfter) {
 fn schedule(account: &mut Account, item: &Scheduled, version: u64) {
     account.version = version;
     // A change may be scheduled where there is no quota yet: until then it inherits.
-    let inherit = || Quota::new(super::Policy::new(Limit::Inherit, Default::default()));
-    let quota = account.quota.get_or_insert_with(inherit);
+    let quota = account.quota.get_or_insert_with(Quota::inheriting);
     quota.live_mut().schedule.push(item.clone());
 }
 

@@ -96,7 +96,10 @@ impl Loading {
                     state.count_promises(*next);
                     *next += 1;
                 }
-                Rest::Promises { .. } => return Ok(Some(std::mem::replace(state, State::empty()))),
+                Rest::Promises { .. } => {
+                    state.index_billings_and_bookings()?;
+                    return Ok(Some(std::mem::replace(state, State::empty())));
+                }
             }
         }
         Ok(None)
@@ -140,6 +143,9 @@ impl State {
                 scope.accounts.push(account);
             }
             Row::Transfer(transfer) => self.put_transfer(transfer),
+            Row::Price(key, steps) => drop(self.prices.insert(key, steps)),
+            Row::Billing(hold, billing) => drop(self.billings.insert(hold, billing)),
+            Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
             Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
                 self.holds.insert(hold.id, Box::new(hold));
             }
@@ -223,6 +229,26 @@ impl State {
             let scope = self.scope_mut(*child);
             scope.path = path.child(scope.path.name());
         }
+    }
+
+    /// Last, since it follows the paths of scopes and the lines of holds.
+    fn index_billings_and_bookings(&mut self) -> Result<(), BadRows> {
+        let (billings, bookings) = (std::mem::take(&mut self.billings), std::mem::take(&mut self.bookings));
+        let billed = billings.values().flat_map(|billing| &billing.lines).map(|line| line.key.scope);
+        let booked = bookings.values().flat_map(|booking| &booking.lines).map(|line| line.scope);
+        let priced = self.prices.keys().filter_map(|key| key.scope);
+        let mut scopes: Vec<ScopeId> = billed.chain(booked).chain(priced).collect();
+        if !bookings.is_empty() {
+            scopes.extend(self.holds_from(0).flat_map(|hold| &hold.lines).map(|line| line.scope));
+        }
+        scopes.into_iter().try_for_each(|scope| self.loaded_scope(scope).map(drop))?;
+        let mut holds = billings.keys().chain(bookings.values().flat_map(|booking| &booking.holds));
+        if let Some(hold) = holds.find(|hold| self.hold(**hold).is_none()) {
+            return Err(BadRows(format!("hold {hold} is billed or draws on a booking, and is not live")));
+        }
+        billings.into_iter().for_each(|(hold, billing)| self.set_billing(hold, Some(billing)));
+        bookings.into_iter().for_each(|(id, booking)| self.set_booking(id, Some(booking)));
+        Ok(())
     }
 
     /// Counts above a scope what it promises.

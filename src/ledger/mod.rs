@@ -26,7 +26,10 @@
 //! | `prune`, `rollout/` | what a plan deletes; a large plan as ordered parts |
 //! | `cost` | how much work a command is |
 //! | `warm` | memory is slow |
-//! | `evolve` | the one place that changes state |
+//! | `calendar`, `timing`, `meter` | periods and rates: their boundaries, their policy, what they count |
+//! | `price`, `billing` | prices; what live holds cost |
+//! | `booking/` | capacity that is promised |
+//! | `evolve`, `evolve_time` | the one place that changes state |
 //!
 //! Knows nothing of time but the log time it is given, nothing of disks, threads, protobuf or
 //! other nodes. Everything here is deterministic: same state and same requests, same result, on
@@ -34,7 +37,10 @@
 
 pub mod amount;
 pub mod apply;
+pub mod billing;
+pub mod booking;
 mod bulk;
+pub mod calendar;
 mod changed;
 pub mod command;
 mod cost;
@@ -43,6 +49,7 @@ pub mod drift;
 pub mod epoch;
 pub mod event;
 mod evolve;
+mod evolve_time;
 pub mod export;
 pub mod floors;
 pub mod hold;
@@ -52,9 +59,11 @@ mod index;
 pub mod key;
 pub mod labels;
 pub mod loading;
+pub mod meter;
 pub mod name;
 mod non_growing;
 pub mod outcome;
+pub mod price;
 mod promise;
 mod prune;
 pub mod quota;
@@ -70,6 +79,7 @@ pub mod settings;
 pub mod state;
 pub mod template;
 pub(crate) mod text;
+pub mod timing;
 pub mod transfer;
 pub mod tree;
 pub mod version;

@@ -48,6 +48,8 @@ pub enum Granted {
     Version(u64),
     /// Done, with nothing more to tell.
     Done,
+    /// A booking was made. As a part of a forced change of a limit: it no longer fits.
+    Booking(super::booking::BookingId),
 }
 
 /// What most answers have nothing of.

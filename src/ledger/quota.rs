@@ -7,6 +7,9 @@ use rust_decimal::Decimal;
 use super::LogTime;
 use super::Revision;
 use super::amount::Amount;
+use super::meter::Bucket;
+use super::meter::Meter;
+use super::timing::Timing;
 use crate::planted::Bug;
 use crate::planted::planted;
 
@@ -65,8 +68,16 @@ pub struct Policy {
     /// The hard limit.
     pub limit: Limit,
     /// Everything else; most quotas say nothing else, and then there is no box.
-    terms: Option<Box<Terms>>,
+    terms: Option<Box<AllTerms>>,
 }
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct AllTerms {
+    terms: Terms,
+    timing: Timing<Amount>,
+}
+
+static NO_TIMING: Timing<Amount> = Timing::NONE;
 
 /// What a policy may say besides its limit. The default says nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -109,13 +120,25 @@ const NO_TERMS: &Terms = &Terms {
 impl Policy {
     /// A policy. The combination has been checked, or is that of a stored policy.
     pub fn new(limit: Limit, terms: Terms) -> Self {
-        Self { limit, terms: (terms != *NO_TERMS).then(|| Box::new(terms)) }
+        Self::with_timing(limit, terms, Timing::NONE)
+    }
+
+    /// As [`Policy::new`], with a period or a rate.
+    pub fn with_timing(limit: Limit, terms: Terms, timing: Timing<Amount>) -> Self {
+        let says_more = terms != *NO_TERMS || timing != NO_TIMING;
+        Self { limit, terms: says_more.then(|| Box::new(AllTerms { terms, timing })) }
+    }
+
+    /// Its period and its rate.
+    #[inline]
+    pub fn timing(&self) -> &Timing<Amount> {
+        self.terms.as_deref().map_or(&NO_TIMING, |all| &all.timing)
     }
 
     /// What it says besides its limit.
     #[inline]
     pub fn terms(&self) -> &Terms {
-        self.terms.as_deref().unwrap_or(NO_TERMS)
+        self.terms.as_deref().map_or(NO_TERMS, |all| &all.terms)
     }
 
     /// Whether it says anything besides its limit.
@@ -134,6 +157,7 @@ impl Policy {
         let Some(fields) = fields else { return new.clone() };
         let mut limit = self.limit;
         let mut terms = self.terms().clone();
+        let mut timing = self.timing().clone();
         let from = new.terms();
         for field in fields {
             match field {
@@ -148,9 +172,10 @@ impl Policy {
                 PolicyField::DefaultTtl => terms.default_ttl_ms = from.default_ttl_ms,
                 PolicyField::MaxTtl => terms.max_ttl_ms = from.max_ttl_ms,
                 PolicyField::AllowTransfer => terms.allow_transfer = from.allow_transfer,
+                _ => timing.take(*field, new.timing()),
             }
         }
-        Self::new(limit, terms)
+        Self::with_timing(limit, terms, timing)
     }
 
     /// The hard limit times the overcommit ratio; `None` when it is no amount.
@@ -163,16 +188,13 @@ impl Policy {
         let Limit::Amount(hard) = limit else {
             return None;
         };
-        Some(match self.terms.as_deref() {
-            Some(Terms { overcommit: Some(ratio), .. }) => hard.times(*ratio),
-            _ => hard,
-        })
+        Some(self.terms().overcommit.map_or(hard, |ratio| hard.times(ratio)))
     }
 }
 
 /// A part of a policy that can be changed by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "each is the field of Terms with its name, or the limit")]
+#[allow(missing_docs, reason = "each is the field of Terms or Timing with its name, or the limit")]
 pub enum PolicyField {
     Limit,
     Soft,
@@ -185,11 +207,19 @@ pub enum PolicyField {
     DefaultTtl,
     MaxTtl,
     AllowTransfer,
+    Period,
+    Anchor,
+    Zone,
+    Rollover,
+    CarryOverage,
+    Rate,
+    RateBurst,
+    CountDenials,
 }
 
 impl PolicyField {
     /// All of them, with their names in the protocol.
-    pub const ALL: [(Self, &str); 11] = [
+    pub const ALL: [(Self, &str); 19] = [
         (Self::Limit, "limit"),
         (Self::Soft, "soft"),
         (Self::Grace, "grace_ms"),
@@ -201,6 +231,14 @@ impl PolicyField {
         (Self::DefaultTtl, "default_ttl_ms"),
         (Self::MaxTtl, "max_ttl_ms"),
         (Self::AllowTransfer, "allow_transfer"),
+        (Self::Period, "period"),
+        (Self::Anchor, "anchor"),
+        (Self::Zone, "tz"),
+        (Self::Rollover, "rollover"),
+        (Self::CarryOverage, "carry_overage"),
+        (Self::Rate, "rate"),
+        (Self::RateBurst, "rate_burst"),
+        (Self::CountDenials, "count_denials"),
     ];
 }
 
@@ -296,8 +334,17 @@ pub struct Quota {
     pub policy: Policy,
     /// Present while locked.
     pub lock: Option<Box<Lock>>,
-    pub(super) live: Option<Box<Live>>,
+    running: Option<Box<Running>>,
 }
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+struct Running {
+    live: Live,
+    meter: Meter,
+}
+
+const NO_METER: &Meter =
+    &Meter { period: None, bucket: Bucket { deficit: 0, at: 0 }, denials: 0, exhausted: false };
 
 /// The ceiling at one time, and the rule it comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -311,12 +358,47 @@ pub struct Ceiling {
 impl Quota {
     /// A quota on which nothing runs.
     pub fn new(policy: Policy) -> Self {
-        Self { policy, lock: None, live: None }
+        Self { policy, lock: None, running: None }
+    }
+
+    /// What stands in for none.
+    pub(super) fn inheriting() -> Self {
+        Self::new(Policy::new(Limit::Inherit, Terms::default()))
     }
 
     /// A quota as it was stored.
     pub fn restore(policy: Policy, lock: Option<Lock>, live: Live) -> Self {
-        Self { policy, lock: lock.map(Box::new), live: (live != Live::default()).then(|| Box::new(live)) }
+        Self::restore_metered(policy, lock, live, Meter::default())
+    }
+
+    pub(crate) fn restore_metered(policy: Policy, lock: Option<Lock>, live: Live, meter: Meter) -> Self {
+        let running = Running { live, meter };
+        Self {
+            policy,
+            lock: lock.map(Box::new),
+            running: (running != Running::default()).then(|| Box::new(running)),
+        }
+    }
+
+    #[inline]
+    fn live(&self) -> Option<&Live> {
+        self.running.as_deref().map(|running| &running.live)
+    }
+
+    /// What it counts over time, as of its last change.
+    #[inline]
+    pub fn meter(&self) -> &Meter {
+        self.running.as_deref().map_or(NO_METER, |running| &running.meter)
+    }
+
+    pub(super) fn meter_mut(&mut self) -> &mut Meter {
+        &mut self.running.get_or_insert_default().meter
+    }
+
+    /// The clocks at a time: none runs on into another period.
+    #[inline]
+    pub fn clocks_now(&self, now: LogTime) -> Clocks {
+        if self.has_turned(now) { Clocks::default() } else { self.clocks() }
     }
 
     /// Whether what goes over it is denied.
@@ -334,17 +416,17 @@ impl Quota {
     /// The clocks.
     #[inline]
     pub fn clocks(&self) -> Clocks {
-        self.live.as_deref().map_or_else(Clocks::default, |live| live.clocks)
+        self.live().map_or_else(Clocks::default, |live| live.clocks)
     }
 
     /// How many requests it would have denied, under WARN or SHADOW.
     pub fn would_deny(&self) -> u64 {
-        self.live.as_deref().map_or(0, |live| live.would_deny)
+        self.live().map_or(0, |live| live.would_deny)
     }
 
     /// What is going to happen to it, by id.
     pub fn schedule(&self) -> &[Scheduled] {
-        self.live.as_deref().map_or(&[], |live| &live.schedule)
+        self.live().map_or(&[], |live| &live.schedule)
     }
 
     /// The override that replaces the limit now.
@@ -370,13 +452,22 @@ impl Quota {
     #[inline]
     pub fn ceiling(&self, now: LogTime) -> Option<Ceiling> {
         use super::rejection::Rule;
-        if self.policy.terms.is_none() && self.live.is_none() {
+        if self.policy.terms.is_none() && self.running.is_none() {
             // Most quotas: nothing but a limit.
             return match self.policy.limit {
                 Limit::Amount(amount) => Some(Ceiling { amount, rule: Rule::HardLimit }),
                 Limit::Unlimited | Limit::Inherit => None,
             };
         }
+        let ceiling = self.ceiling_by_terms(now)?;
+        let Some(period) = self.period_at(now) else { return Some(ceiling) };
+        let turns = ceiling.rule == Rule::HardLimit && self.policy.timing().period.is_some();
+        let rule = if turns { Rule::PeriodLimit } else { ceiling.rule };
+        Some(Ceiling { amount: ceiling.amount.saturating_add(period.rolled_over), rule })
+    }
+
+    fn ceiling_by_terms(&self, now: LogTime) -> Option<Ceiling> {
+        use super::rejection::Rule;
         let hard = self.effective().map(|amount| Ceiling { amount, rule: Rule::HardLimit });
         if self.active_override().is_some() {
             // It says what holds meanwhile, whatever the policy says of bursts and soft limits.
@@ -419,7 +510,8 @@ impl Quota {
             ClockKind::Grace => clocks.grace,
             ClockKind::Burst => clocks.burst,
         };
-        clock.is_some_and(|clock| clock.ended) || self.ends(kind).is_some_and(|end| now >= end)
+        !self.has_turned(now)
+            && (clock.is_some_and(|clock| clock.ended) || self.ends(kind).is_some_and(|end| now >= end))
     }
 
     /// Notes that the time of a clock is up.
@@ -435,7 +527,8 @@ impl Quota {
     /// The clocks after use has become `taken` at a time.
     pub fn clocks_at(&self, taken: Amount, now: LogTime) -> Clocks {
         let terms = self.policy.terms();
-        let before = self.clocks();
+        let before = self.clocks_now(now);
+        let taken = self.period_at(now).map_or(taken, |period| taken.saturating_sub(period.rolled_over));
         let run = |line: Option<Amount>, length: Option<u64>, clock: Option<Clock>| {
             let (line, length) = (line?, length?);
             if taken <= line {
@@ -458,7 +551,7 @@ impl Quota {
 
     /// As it will be at a time by its overrides and its clocks, when so much is taken then.
     pub(super) fn go_on(&mut self, taken: Amount, time: LogTime) {
-        if self.live.is_none() && !self.policy.has_terms() {
+        if self.running.is_none() && !self.policy.has_terms() {
             return;
         }
         let schedule = &mut self.live_mut().schedule;
@@ -474,10 +567,14 @@ impl Quota {
     /// When something next happens to it by itself.
     #[inline]
     pub fn next_deadline(&self) -> Option<LogTime> {
-        self.live.as_deref()?;
+        self.live()?;
         let clocks = self.clocks();
-        let running =
-            |clock: Option<Clock>, kind| clock.filter(|clock| !clock.ended).and_then(|_| self.ends(kind));
+        let running = |clock: Option<Clock>, kind| {
+            clock
+                .filter(|clock| !clock.ended)
+                .and_then(|_| self.ends(kind))
+                .filter(|end| !self.has_turned(*end))
+        };
         let scheduled = self.schedule().iter().map(|item| match item.plan {
             Planned::Override { active: true, .. } if planted(Bug::OverrideForEver) => LogTime::MAX,
             Planned::Override { end, active: true, .. } => end,
@@ -490,13 +587,13 @@ impl Quota {
     }
 
     pub(super) fn live_mut(&mut self) -> &mut Live {
-        self.live.get_or_insert_default()
+        &mut self.running.get_or_insert_default().live
     }
 
     /// Drops the box when nothing runs any more.
     pub(super) fn tidy(&mut self) {
-        if self.live.as_deref().is_some_and(|live| *live == Live::default()) {
-            self.live = None;
+        if self.running.as_deref().is_some_and(|running| *running == Running::default()) {
+            self.running = None;
         }
     }
 }

@@ -13,7 +13,7 @@
 //! | 6 | `VersionMismatch`, `TemplateVersionMismatch`, `SequenceMismatch` | the client knows an older state |
 //! | 7 | `SchemaConflict`, `ScheduleConflict`, `TransferNotAllowed`, `TtlTooLong` | a rule of the policy |
 //! | 8 | `LimitConflict`, then `BelowUse` | limits among themselves, then against use |
-//! | 9 | `Uncountable`, then `Denied` | no room |
+//! | 9 | `Uncountable`, then `Denied` or `Unbookable` | no room |
 //!
 //! What depends on the state is looked at when that part of the state is known: whether a policy
 //! of which only some fields are named makes sense (2) after its version (6), whether a line has a
@@ -30,6 +30,8 @@ use rust_decimal::Decimal;
 
 use super::LogTime;
 use super::Revision;
+use super::booking::BookingId;
+use super::calendar::Window;
 use super::hold::HoldId;
 use super::hold::HoldState;
 use super::name::Name;
@@ -172,6 +174,13 @@ pub enum Rejection {
         /// Why.
         rejection: Box<Rejection>,
     },
+    /// A booking does not fit.
+    Unbookable {
+        /// For each quota without room, the first time at which it has none.
+        conflicts: Vec<BookingConflict>,
+        /// The earliest window of the same length that fits, if one is known.
+        earliest: Option<Window>,
+    },
 }
 
 impl Rejection {
@@ -195,6 +204,7 @@ impl Rejection {
             Self::PartFailed { rejection, .. } => 1 + rejection.items(),
             Self::SequenceMismatch(items) => items.len(),
             Self::Denied(items) => items.len(),
+            Self::Unbookable { conflicts, .. } => 4 * conflicts.len(),
             Self::PreconditionFailed { violations, .. } => violations.len(),
             Self::Malformed(_)
             | Self::UnknownHold(_)
@@ -321,6 +331,12 @@ pub enum Rule {
     BurstEnded,
     /// The soft limit: a warning, or a denial because its grace is up.
     SoftLimit,
+    /// The effective limit of the current period, with what rolled over.
+    PeriodLimit,
+    /// A token bucket.
+    Rate,
+    /// What bookings leave of the limit.
+    Booked,
 }
 
 /// One (scope, resource) without room for what is asked of it.
@@ -345,6 +361,45 @@ pub struct Blocking {
     /// The earliest log time at which it fits if nothing else happens, as far as it is known from
     /// holds that expire, overrides, scheduled changes, transfers, bursts and graces.
     pub fits_at: Option<LogTime>,
+}
+
+/// What stands against a booking at one quota.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BookingConflict {
+    /// Where, and of what.
+    pub quota: QuotaName,
+    /// When.
+    pub at: LogTime,
+    /// The effective limit then.
+    pub limit: Decimal,
+    /// What other bookings have then.
+    pub booked: Decimal,
+    /// What holds that may still be alive then take besides.
+    pub holds: Decimal,
+    /// What is asked for.
+    pub requested: Decimal,
+    /// Some of those bookings.
+    pub bookings: Vec<BookingId>,
+    /// The largest of those holds.
+    pub hold_ids: Vec<HoldId>,
+}
+
+impl Blocking {
+    /// The warning that a quota admits nothing.
+    pub(super) fn zero_limit(quota: QuotaName) -> Self {
+        let [limit, used, held, requested, shortfall] = [Decimal::ZERO; 5];
+        Self {
+            quota,
+            rule: Rule::HardLimit,
+            limit,
+            used,
+            held,
+            requested,
+            shortfall,
+            waiting_can_help: false,
+            fits_at: None,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use super::amount::Amount;
+use super::billing::HOUR;
+use super::billing::MAX_HOURLY;
+use super::meter::MAX_DEFICIT;
 use super::quota::Limit;
 use super::quota::Planned;
 use super::quota::Policy;
@@ -14,8 +17,19 @@ use super::state::State;
 use super::template::Template;
 
 impl State {
-    pub(super) fn rescale(&mut self, &Raised { id: resource, decimals, .. }: &Raised) {
+    pub(super) fn rescale(&mut self, &Raised { id: resource, decimals, previous, .. }: &Raised) {
         let to = Scale(decimals);
+        let factor = 10i128.pow((decimals - previous).into());
+        // Taken out first and put back last, so that their timelines are built at one scale.
+        let booked = self
+            .bookings
+            .values()
+            .filter(|booking| booking.lines.iter().any(|line| line.resource == resource));
+        let bookings: Vec<_> = booked.cloned().collect();
+        for booking in &bookings {
+            self.mark(RowKey::Booking(booking.id));
+            self.set_booking(booking.id, None);
+        }
         self.mark(RowKey::Resource(resource));
         self.resources[resource.0 as usize].decimals = decimals;
 
@@ -30,7 +44,7 @@ impl State {
         let scopes = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in scopes.map(|scope| scope.id).collect::<Vec<_>>() {
             // As a change of policy, so that the sums of limits above follow.
-            self.change_policy(scope, resource, |account| to.account(account));
+            self.change_policy(scope, resource, |account| to.account(account, factor));
         }
 
         let loans = self.transfers.values().filter(|loan| loan.resource == resource);
@@ -48,6 +62,32 @@ impl State {
                 (line.held, line.used) = (to.amount(line.held), to.amount(line.used));
             }
         }
+        for mut booking in bookings {
+            booking
+                .lines
+                .iter_mut()
+                .filter(|line| line.resource == resource)
+                .for_each(|line| line.amount = to.nearest(line.amount));
+            self.set_booking(booking.id, Some(booking));
+        }
+        let billed = self
+            .billings
+            .iter()
+            .filter(|(_, billing)| billing.lines.iter().any(|line| line.key.budget == resource));
+        for (hold, mut billing) in billed.map(|(hold, billing)| (*hold, billing.clone())).collect::<Vec<_>>()
+        {
+            for line in billing.lines.iter_mut().filter(|line| line.key.budget == resource) {
+                let hourly = to.nearest(line.hourly);
+                (line.held, line.hourly) =
+                    (to.amount(line.held), hourly.clamped(hourly.units().min(MAX_HOURLY)));
+                line.remainder = (i128::from(line.remainder) * factor)
+                    .min(HOUR - 1)
+                    .try_into()
+                    .expect("it is less than an hour");
+            }
+            self.mark(RowKey::Billing(hold));
+            self.set_billing(hold, Some(billing));
+        }
     }
 }
 
@@ -57,6 +97,11 @@ struct Scale(u8);
 impl Scale {
     fn amount(self, amount: Amount) -> Amount {
         amount.with_decimals(self.0).expect("the decision saw that every amount fits")
+    }
+
+    /// For what no account bounds.
+    fn nearest(self, amount: Amount) -> Amount {
+        amount.with_decimals(self.0).unwrap_or(Amount::zero(self.0).clamped(i128::MAX))
     }
 
     fn limit(self, limit: Limit) -> Limit {
@@ -69,18 +114,25 @@ impl Scale {
     fn policy(self, policy: &Policy) -> Policy {
         let terms = policy.terms();
         let [soft, burst] = [terms.soft, terms.burst].map(|line| line.map(|amount| self.amount(amount)));
-        Policy::new(self.limit(policy.limit), Terms { soft, burst, ..terms.clone() })
+        let timing = policy.timing().map(|amount| self.amount(amount));
+        Policy::with_timing(self.limit(policy.limit), Terms { soft, burst, ..terms.clone() }, timing)
     }
 
-    fn account(self, account: &mut Account) {
+    fn account(self, account: &mut Account, factor: i128) {
         (account.used, account.held) = (self.amount(account.used), self.amount(account.held));
         let Some(quota) = &mut account.quota else { return };
         quota.policy = self.policy(&quota.policy);
-        for item in quota.live.iter_mut().flat_map(|live| &mut live.schedule) {
+        let meter = quota.meter_mut();
+        meter.bucket.deficit = meter.bucket.deficit.saturating_mul(factor).min(MAX_DEFICIT);
+        if let Some(period) = &mut meter.period {
+            (period.used, period.rolled_over) = (self.nearest(period.used), self.nearest(period.rolled_over));
+        }
+        for item in &mut quota.live_mut().schedule {
             match &mut item.plan {
                 Planned::Change { policy, .. } => *policy = self.policy(policy),
                 Planned::Override { limit, .. } => *limit = self.limit(*limit),
             }
         }
+        quota.tidy();
     }
 }

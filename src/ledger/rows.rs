@@ -8,6 +8,9 @@ use std::sync::Arc;
 
 use super::LogTime;
 use super::Revision;
+use super::billing::Billing;
+use super::booking::Booking;
+use super::booking::BookingId;
 pub use super::changed::Changes;
 pub use super::changed::Count;
 use super::evolve::deadline_of;
@@ -21,6 +24,8 @@ use super::labels::Labels;
 use super::loading::Loading;
 use super::name::Name;
 use super::name::Path;
+use super::price::PriceKey;
+use super::price::PriceStep;
 use super::request::Decided;
 use super::request::RequestId;
 use super::resource::Resource;
@@ -59,6 +64,12 @@ pub enum RowKey {
     Account(ScopeId, ResourceId),
     /// A transfer that will go back.
     Transfer(Revision),
+    /// The prices of a resource at a scope.
+    Price(PriceKey),
+    /// What a live hold costs.
+    Billing(HoldId),
+    /// A booking.
+    Booking(BookingId),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -123,6 +134,12 @@ pub enum Row {
     Account(ScopeId, Account),
     /// Of [`RowKey::Transfer`].
     Transfer(Transfer),
+    /// Of [`RowKey::Price`].
+    Price(PriceKey, Vec<PriceStep>),
+    /// Of [`RowKey::Billing`].
+    Billing(HoldId, Billing),
+    /// Of [`RowKey::Booking`].
+    Booking(Booking),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -146,6 +163,9 @@ impl Row {
             Self::Scope { id, .. } => RowKey::Scope(*id),
             Self::Account(scope, account) => RowKey::Account(*scope, account.resource),
             Self::Transfer(transfer) => RowKey::Transfer(transfer.id),
+            Self::Price(key, _) => RowKey::Price(*key),
+            Self::Billing(hold, _) => RowKey::Billing(*hold),
+            Self::Booking(booking) => RowKey::Booking(booking.id),
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Closed(closing) => RowKey::Closed(closing.revision),
             Self::Request(id, _) => RowKey::Request(*id),
@@ -197,6 +217,9 @@ impl State {
                 self.account(id, resource).map(|account| Row::Account(id, account.clone()))
             }
             RowKey::Transfer(id) => self.transfers.get(&id).copied().map(Row::Transfer),
+            RowKey::Price(key) => self.prices.get(&key).map(|steps| Row::Price(key, steps.clone())),
+            RowKey::Billing(id) => self.billing(id).map(|billing| Row::Billing(id, billing.clone())),
+            RowKey::Booking(id) => self.bookings.get(&id).cloned().map(Row::Booking),
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
@@ -219,6 +242,9 @@ impl State {
                 scope.accounts.iter().map(|account| Row::Account(scope.id, account.clone()))
             }))
             .chain(self.transfers.values().copied().map(Row::Transfer))
+            .chain(self.prices.iter().map(|(key, steps)| Row::Price(*key, steps.clone())))
+            .chain(self.billings.iter().map(|(id, billing)| Row::Billing(*id, billing.clone())))
+            .chain(self.bookings.values().cloned().map(Row::Booking))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().copied().map(Row::Closed))
@@ -282,6 +308,12 @@ impl State {
                     self.put_hold(hold);
                 }
             }
+            (RowKey::Price(key), None) => drop(self.prices.remove(&key)),
+            (RowKey::Price(key), Some(Row::Price(_, steps))) => drop(self.prices.insert(key, steps)),
+            (RowKey::Billing(id), None) => self.set_billing(id, None),
+            (RowKey::Billing(id), Some(Row::Billing(_, billing))) => self.set_billing(id, Some(billing)),
+            (RowKey::Booking(id), None) => self.set_booking(id, None),
+            (RowKey::Booking(id), Some(Row::Booking(booking))) => self.set_booking(id, Some(booking)),
             (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),
             (RowKey::HoldKey(id), Some(Row::HoldKey(_, key))) => self.hold_keys.insert(id, key),
             (RowKey::Closed(revision), None) => self.closed.remove(revision),
@@ -342,6 +374,7 @@ impl State {
             (Ok(_), Some(row)) => unreachable!("{row:?} is no account"),
         }
         self.move_policy_deadline(Due::Quota(id, resource), before, after);
+        self.watch_exhaustion(id, resource);
         let promised = self.promise(id, resource);
         let parent = self.scope(id).parent;
         self.promise_more(parent, resource, promised - promised_before);

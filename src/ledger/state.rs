@@ -11,6 +11,12 @@ use std::sync::Arc;
 
 use super::LogTime;
 use super::Revision;
+use super::billing::Billing;
+use super::billing::Burn;
+use super::booking::Booking;
+use super::booking::BookingId;
+use super::booking::timeline::Place;
+use super::booking::timeline::Timeline;
 use super::changed::Changed;
 use super::epoch::Epoch;
 use super::floors::Floors;
@@ -25,6 +31,8 @@ use super::key::KeyTable;
 use super::name::Name;
 use super::name::Path;
 use super::outcome::Grant;
+use super::price::PriceKey;
+use super::price::PriceStep;
 use super::request::Decided;
 use super::request::RequestId;
 use super::request::RequestTable;
@@ -75,6 +83,16 @@ pub struct State {
     pub(super) requests: RequestTable,
     pub(super) keys: KeyTable,
     pub(super) hold_keys: HoldKeys,
+    pub(super) prices: BTreeMap<PriceKey, Vec<PriceStep>>,
+    pub(super) billings: BTreeMap<HoldId, Billing>,
+    /// Follows from the billings.
+    pub(super) burns: BTreeMap<Place, Burn>,
+    pub(super) bookings: BTreeMap<BookingId, Booking>,
+    /// Both follow from the bookings and the holds.
+    pub(super) draws: BTreeMap<HoldId, BookingId>,
+    pub(super) timelines: BTreeMap<Place, Timeline>,
+    /// Denials that no event has counted yet. It has no rows and decides nothing; a restart forgets it.
+    pub(super) unrecorded_denials: BTreeMap<Place, u64>,
     /// What is promised directly below a scope: the sum of the first limits on every way down, in
     /// units; follows from the rows of quotas. Nothing is not kept.
     pub(super) promised: BTreeMap<(ScopeId, ResourceId), i128>,
@@ -128,6 +146,12 @@ pub enum Due {
     Quota(ScopeId, ResourceId),
     /// A transfer goes back.
     Transfer(Revision),
+    /// What a hold has accrued is charged. Before an exhaustion of the same time, which it may move.
+    Billing(HoldId),
+    /// A window of a booking ends.
+    Booking(BookingId),
+    /// A budget runs dry.
+    Exhaustion(ScopeId, ResourceId),
 }
 
 impl Default for State {
@@ -175,6 +199,13 @@ impl State {
             requests: RequestTable::default(),
             keys: KeyTable::default(),
             hold_keys: HoldKeys::default(),
+            prices: BTreeMap::new(),
+            billings: BTreeMap::new(),
+            burns: BTreeMap::new(),
+            bookings: BTreeMap::new(),
+            draws: BTreeMap::new(),
+            timelines: BTreeMap::new(),
+            unrecorded_denials: BTreeMap::new(),
             promised: BTreeMap::new(),
             policy_deadlines: BTreeSet::new(),
             hold_deadlines: Rising::default(),

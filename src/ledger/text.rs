@@ -110,7 +110,8 @@ impl Command {
 #[inline]
 fn subject(subject: Subject<'_>) -> Option<String> {
     match subject {
-        Subject::Ledger | Subject::Hold(_) | Subject::HoldKey(_) => None,
+        Subject::Ledger | Subject::Hold(_) | Subject::HoldKey(_) | Subject::Booking(_) => None,
+        Subject::Amounts(lines) => lines.iter().find_map(|line| quota(&line.scope, &line.resource)),
         Subject::Scope(scope) => path(scope),
         Subject::Quota(scope, resource) => quota(scope, resource),
         Subject::Resource(named) | Subject::Template(named) => name(named),

@@ -11,6 +11,7 @@ use std::hint::black_box;
 
 use super::LogTime;
 use super::command::Command;
+use super::command::HoldAmount;
 use super::hold::Hold;
 use super::request::Request;
 use super::rows::RowKey;
@@ -26,9 +27,11 @@ pub const TOGETHER: usize = 32;
 pub(super) fn warm(state: &State, requests: &[Request]) {
     let mut lines = Vec::with_capacity(TOGETHER);
     let mut holds: Vec<&Hold> = Vec::with_capacity(TOGETHER);
+    let mut spent: Vec<&HoldAmount> = Vec::new();
     for request in requests {
         match request.command.unkeyed() {
             Command::Reserve(reserve) => lines.extend(reserve.lines()),
+            Command::Consume(consume) => spent.extend(&consume.lines),
             Command::Commit(commit) => holds.extend(state.hold(commit.hold)),
             Command::Release(release) => holds.extend(state.hold(release.hold)),
             _ => {}
@@ -41,6 +44,7 @@ pub(super) fn warm(state: &State, requests: &[Request]) {
     }
     let mut ids = Vec::with_capacity(TOGETHER);
     ids.extend(lines.iter().filter_map(|line| state.paths.guess(line.scope.hash)));
+    ids.extend(spent.iter().filter_map(|line| state.paths.guess(line.scope.hash)));
     warm_scopes(state, ids, &holds);
 }
 

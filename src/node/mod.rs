@@ -49,6 +49,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::background::Background;
+use self::background::denial_counts::DenialRecorder;
 use self::background::disk_monitor::DiskMonitor;
 use self::background::election_delay::ElectionDelay;
 use self::background::joint_consensus::JointConsensus;
@@ -212,6 +213,11 @@ impl Node {
         let background = Background {
             tree_check: Arc::new(TreeCheck::new(context.clone(), tree.clone())),
             scrubber: Arc::new(Scrubber::new(context.clone(), projections.clone())),
+            denial_recorder: Arc::new(DenialRecorder {
+                context: Arc::clone(&context),
+                clock: Arc::clone(&clock),
+                writes: Arc::clone(&writes),
+            }),
             compactor: Arc::new(Compactor::new(
                 context.clone(),
                 parts.retention,
@@ -249,6 +255,7 @@ impl Node {
         tasks.spawn(background::joint_consensus::run(Arc::downgrade(&background.joint_consensus)));
         tasks.spawn(membership::addresses::greet::run(Arc::downgrade(&membership.addresses)));
         tasks.spawn(background::member_keys::run(Arc::downgrade(&background.member_keys)));
+        tasks.spawn(background::denial_counts::run(Arc::downgrade(&background.denial_recorder)));
         tasks.spawn(background::hold_index::run(Arc::downgrade(&context.replica)));
         Ok(Arc::new(Self {
             context,

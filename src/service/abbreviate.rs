@@ -66,6 +66,9 @@ fn texts(rejection: &mut v1::Rejection) -> Vec<&mut String> {
             each.collect()
         }
         Reason::Denied(it) => it.blocking.iter_mut().map(|blocking| &mut blocking.scope).collect(),
+        Reason::Unbookable(it) => {
+            it.conflicts.iter_mut().flat_map(|conflict| path(&mut conflict.quota)).collect()
+        }
         Reason::PreconditionFailed(it) => it.violations.iter_mut().collect(),
         Reason::PartFailed(it) => it.rejection.as_deref_mut().map(texts).unwrap_or_default(),
         Reason::UnknownResources(_)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::failure::Explanation;
 use super::identity;
 use super::lookalike::NameWarnings;
 use crate::codec::batch::Prepared;
@@ -22,9 +23,12 @@ use crate::ledger::Rejection;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::command::LEADER_ONLY;
 use crate::ledger::command::NO_UPGRADE_IN_BATCH;
 use crate::ledger::command::Subject;
 use crate::ledger::holders::Holder;
+use crate::ledger::rejection::Blocking;
+use crate::ledger::rejection::Rule;
 use crate::long_work::aside;
 use crate::proto::v1;
 
@@ -127,13 +131,19 @@ impl Service {
         Ok(done)
     }
 
-    /// Adds to a denial who takes most, as this node knows it now: so many per blocking quota.
+    /// Adds to a denial what this node knows now: so many largest holders per blocking quota, the end of a period, and
+    /// the bookings in the way.
     pub(super) fn explained(&self, failure: Failure, holders: usize) -> Failure {
-        if holders == 0 {
+        let is_timed = |blocking: &Blocking| matches!(blocking.rule, Rule::PeriodLimit | Rule::Booked);
+        let Failure::Rejected { rejection, .. } = &failure else { return failure };
+        if holders == 0
+            && !matches!(&**rejection, Rejection::Denied(blocking) if blocking.iter().any(is_timed))
+        {
             return failure;
         }
         // Holds that are not indexed yet are scanned.
-        aside(|| with_holders(&self.node.state(), failure, holders))
+        let now = self.node.log_time();
+        aside(|| explain(&self.node.state(), failure, holders, now))
     }
 
     /// What a command would do now; nothing is done.
@@ -240,6 +250,9 @@ pub(super) fn request(caller: &Caller, mut message: Message) -> Result<Prepared,
     if let Message::UpgradeCluster(_) = message {
         return Err(Malformed::new("version", NO_UPGRADE_IN_BATCH));
     }
+    if let Message::CountDenials(_) = message {
+        return Err(Malformed::new("counts", LEADER_ONLY));
+    }
     let id = identity::request_id(&command::take_request_id(&mut message))?;
     let command = command::decode(message)?;
     Ok(identified(caller, id, command))
@@ -258,25 +271,45 @@ pub(super) fn holders_asked(message: &Message) -> usize {
     }
 }
 
-fn with_holders(state: &State, failure: Failure, count: usize) -> Failure {
+fn explain(state: &State, failure: Failure, count: usize, now: ledger::LogTime) -> Failure {
     let Failure::Rejected { rejection, revision, replayed, .. } = failure else {
         return failure;
     };
     let holders = match &*rejection {
-        Rejection::Denied(blocking) if count > 0 => {
-            let quotas: Vec<_> = blocking
-                .iter()
-                .take(MAX_EXPLAINED)
-                .map_while(|blocking| {
-                    let scope = state.scope_at(&blocking.quota.scope)?;
-                    Some((scope.id, state.resource_id(&blocking.quota.resource)?))
-                })
-                .collect();
-            let view =
-                |holders: Vec<Holder>| holders.iter().map(|holder| view::holder(state, holder)).collect();
-            state.largest_holders(&quotas, count).into_iter().map(view).collect()
+        Rejection::Denied(blocking) => {
+            let explanation = |(position, blocking)| {
+                explanation(state, blocking, if position < MAX_EXPLAINED { count } else { 0 }, now)
+            };
+            blocking.iter().enumerate().map_while(explanation).collect()
         }
         _ => Vec::new(),
     };
     Failure::Rejected { rejection, holders, revision, replayed }
+}
+
+/// `None` when the quota is gone since.
+fn explanation(
+    state: &State,
+    blocking: &Blocking,
+    holders: usize,
+    now: ledger::LogTime,
+) -> Option<Explanation> {
+    let (scope, resource) =
+        (state.scope_at(&blocking.quota.scope)?, state.resource_id(&blocking.quota.resource)?);
+    let mut explanation = Explanation::default();
+    if holders > 0 {
+        let largest: Vec<Holder> = state.largest_holders(&[(scope.id, resource)], holders).concat();
+        explanation.holders = largest.iter().map(|holder| view::holder(state, holder)).collect();
+    }
+    match blocking.rule {
+        Rule::PeriodLimit => explanation.period_ends_at_ms = scope.quota(resource)?.period_at(now)?.end,
+        Rule::Booked => {
+            let units =
+                ledger::Amount::new(blocking.requested, state.resource(resource).decimals).ok()?.units();
+            explanation.booked =
+                state.bookings_in_the_way(scope.id, resource, units, now).unwrap_or_default();
+        }
+        _ => {}
+    }
+    Some(explanation)
 }

@@ -9,6 +9,7 @@ use crate::describe;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::Revision;
+use crate::ledger::booking;
 use crate::ledger::key;
 use crate::node;
 use crate::node::ErrorKind;
@@ -25,7 +26,7 @@ pub(crate) enum Failure {
     Rejected {
         rejection: Box<Rejection>,
         /// Of a denial, when they were asked for: per blocking quota.
-        holders: Vec<Vec<v1::Holder>>,
+        holders: Vec<Explanation>,
         revision: Revision,
         replayed: bool,
     },
@@ -39,6 +40,15 @@ pub(crate) enum Failure {
     Undecodable(prost::DecodeError),
     /// A stream of commands ends because one of them has no outcome.
     Interrupted,
+}
+
+/// What the state adds to one quota of a denial; no event has it.
+#[derive(Debug, Default)]
+pub(crate) struct Explanation {
+    pub holders: Vec<v1::Holder>,
+    pub period_ends_at_ms: u64,
+    /// When bookings are in the way, and which.
+    pub booked: (u64, Vec<u64>),
 }
 
 impl From<Malformed> for Failure {
@@ -122,7 +132,9 @@ impl Failure {
         let mut message = rejection::encode(rejection);
         if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
             for (blocking, holders) in denied.blocking.iter_mut().zip(holders) {
-                blocking.largest_holders.clone_from(holders);
+                blocking.largest_holders.clone_from(&holders.holders);
+                blocking.period_ends_at_ms = holders.period_ends_at_ms;
+                (blocking.booked_at_ms, blocking.booking_ids) = holders.booked.clone();
             }
         }
         Some(message)
@@ -187,7 +199,11 @@ fn failure_reason(kind: ErrorKind) -> &'static str {
 fn code(rejection: &Rejection) -> Code {
     match rejection {
         Rejection::Malformed(_) => Code::InvalidArgument,
-        Rejection::PreconditionFailed { reason, .. } if &**reason == key::UNKNOWN_HOLD_KEY => Code::NotFound,
+        Rejection::PreconditionFailed { reason, .. }
+            if matches!(&**reason, key::UNKNOWN_HOLD_KEY | booking::UNKNOWN_BOOKING) =>
+        {
+            Code::NotFound
+        }
         Rejection::PreconditionFailed { reason, .. } if &**reason == key::KEY_TABLE_FULL => {
             Code::ResourceExhausted
         }
@@ -216,7 +232,7 @@ fn code(rejection: &Rejection) -> Code {
         Rejection::VersionMismatch(_)
         | Rejection::TemplateVersionMismatch { .. }
         | Rejection::SequenceMismatch(_) => Code::Aborted,
-        Rejection::Denied(_) => Code::ResourceExhausted,
+        Rejection::Denied(_) | Rejection::Unbookable { .. } => Code::ResourceExhausted,
         Rejection::Uncountable(_) => Code::OutOfRange,
         Rejection::PartFailed { rejection, .. } => code(rejection),
     }
@@ -249,6 +265,7 @@ fn reason(rejection: &Rejection) -> &str {
         Rejection::LimitConflict { .. } => "LIMIT_CONFLICT",
         Rejection::BelowUse(_) => "BELOW_USE",
         Rejection::Denied(_) => "DENIED",
+        Rejection::Unbookable { .. } => "UNBOOKABLE",
         Rejection::Uncountable(_) => "UNCOUNTABLE",
         Rejection::RequestIdReused { .. } => "REQUEST_ID_REUSED",
         Rejection::RequestIdExpired { .. } => "REQUEST_ID_EXPIRED",

@@ -30,7 +30,7 @@ impl CommandResult {
     fn version(&self) -> u64 {
         match self.grant.what {
             Granted::Version(version) => version,
-            Granted::Hold { .. } | Granted::Done => 0,
+            Granted::Hold { .. } | Granted::Booking(_) | Granted::Done => 0,
         }
     }
 
@@ -46,7 +46,7 @@ impl CommandResult {
     fn expires_at_ms(&self) -> u64 {
         match self.grant.what {
             Granted::Hold { expires_at, .. } => expires_at.map_or(0, NonZeroU64::get),
-            Granted::Version(_) | Granted::Done => 0,
+            Granted::Version(_) | Granted::Booking(_) | Granted::Done => 0,
         }
     }
 
@@ -191,8 +191,47 @@ impl From<CommandResult> for v1::QuotaChangeResponse {
             replayed: done.replayed,
             would_write,
             would_write_omitted,
+            broken_booking_ids: done.grant.details().parts.iter().filter_map(booking).collect(),
             quota: done.preview.and_then(|preview| preview.quota),
         }
+    }
+}
+
+fn booking(grant: &crate::ledger::Grant) -> Option<u64> {
+    if let Granted::Booking(id) = grant.what { Some(id) } else { None }
+}
+
+impl From<CommandResult> for v1::ConsumeResponse {
+    fn from(done: CommandResult) -> Self {
+        let v1::CommitResponse {
+            revision,
+            replayed,
+            warnings,
+            warnings_omitted,
+            would_write,
+            would_write_omitted,
+        } = done.into();
+        Self { revision, replayed, would_write, would_write_omitted, warnings, warnings_omitted }
+    }
+}
+
+impl From<CommandResult> for v1::SetPriceResponse {
+    fn from(done: CommandResult) -> Self {
+        let v1::CommitResponse { revision, replayed, warnings, would_write, would_write_omitted, .. } =
+            done.into();
+        let zero_limits = warnings
+            .into_iter()
+            .map(|v1::Blocking { scope, resource, .. }| v1::QuotaName { scope, resource })
+            .collect();
+        Self { revision, replayed, would_write, would_write_omitted, zero_limits }
+    }
+}
+
+impl From<CommandResult> for v1::CreateBookingResponse {
+    fn from(done: CommandResult) -> Self {
+        let booking_id = booking(&done.grant).filter(|_| done.preview.is_none()).unwrap_or_default();
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted } = done.into();
+        Self { revision, replayed, would_write, would_write_omitted, booking_id }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::ledger::command::ReserveBooked;
 use super::encode_labels;
 use super::labels;
 use crate::codec::number;
@@ -46,7 +47,8 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     let lines = lines.collect::<Result<Vec<_>, Malformed>>()?;
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
-    Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags).map(Command::Reserve)
+    let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?;
+Ok(match message.booking_id { 0 => Command::Reserve(reserve), booking => Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking })) })
 }
 
 pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
@@ -94,7 +96,8 @@ pub(super) fn mode(message: i32) -> Result<Mode, Malformed> {
 }
 
 pub(super) fn commit(message: &v1::CommitRequest) -> Result<Command, Malformed> {
-    Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true)).map(Command::Commit)
+    let commit = Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true))?;
+match message.close { true if !commit.is_final => Err(Malformed::new("close", "ends the hold, so the rest cannot stay held")), true => Ok(Command::CommitAndClose(commit)), false => Ok(Command::Commit(commit)) }
 }
 
 pub(super) fn encode_commit(command: &Commit) -> v1::CommitRequest {
@@ -131,7 +134,7 @@ pub(super) fn encode_resize(command: &Resize) -> v1::ResizeRequest {
     v1::ResizeRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
 }
 
-fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {
+pub(super) fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {
     let line = |(position, line): (usize, &v1::HoldAmount)| {
         let field = |name: &str| format!("lines[{position}].{name}");
         Ok(HoldAmount {
@@ -144,7 +147,7 @@ fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {
     messages.iter().enumerate().map(line).collect()
 }
 
-fn encode_lines(lines: &[HoldAmount]) -> Vec<v1::HoldAmount> {
+pub(super) fn encode_lines(lines: &[HoldAmount]) -> Vec<v1::HoldAmount> {
     let line = |line: &HoldAmount| v1::HoldAmount {
         scope: line.scope.as_str().to_owned(),
         resource: line.resource.as_str().to_owned(),

@@ -9,6 +9,7 @@
 //! | `tree` | scopes and resources |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold` | reservations and what becomes of them |
+//! | `timed` | spends, prices and bookings |
 //! | `plain` | reservations in the log, as most are |
 //! | `sent` | the same as clients send them |
 //! | `template` | templates, and whole plans |
@@ -18,8 +19,10 @@ mod plain;
 mod policy;
 pub mod sent;
 mod template;
+mod timed;
 pub(super) mod tree;
 
+use crate::ledger::command::Forced;
 use super::idempotency;
 use super::idempotency::Keys;
 use super::settings;
@@ -43,6 +46,8 @@ pub(super) use plain::read_plain_reserve;
 pub(super) use plain::write_plain_reserve;
 pub(super) use template::encode_planned_template;
 pub(super) use template::planned_template;
+pub(super) use timed::decode_counts;
+pub(super) use timed::encode_counts;
 pub(super) use tree::decode_child_policy;
 pub(super) use tree::decode_resource;
 pub(super) use tree::encode_child_policy;
@@ -152,8 +157,12 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         ));
     }
     let keys = Keys::take(&mut message)?;
-    keys.wrap(decode_without_keys(message)?)
-}
+    let is_forced = force_mut(&mut message).is_some_and(std::mem::take);
+let command = decode_without_keys(message)?;
+keys.wrap(if is_forced { Command::Forced(Box::new(Forced::new(command)?)) } else { command }) }
+
+/// Of the commands that [`Forced`] wraps.
+fn force_mut(message: &mut Message) -> Option<&mut bool> { match message { Message::Commit(message) => Some(&mut message.force), Message::SetQuota(message) => Some(&mut message.force), Message::AdjustQuota(message) => Some(&mut message.force), Message::OverrideQuota(message) => Some(&mut message.force), Message::CancelSchedule(message) => Some(&mut message.force), Message::TransferQuota(message) => Some(&mut message.force), _ => None, } }
 
 fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
     match message {
@@ -162,7 +171,8 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Release(message) => hold::release(&message),
         Message::Renew(message) => hold::renew(&message),
         Message::Resize(message) => hold::resize(&message),
-        Message::CreateScope(message) => tree::create_scope(message),
+        Message::Consume(message) => timed::consume(message), Message::Refund(message) => timed::refund(message), Message::ResetQuota(message) => timed::reset_quota(&message), Message::SetPrice(message) => timed::set_price(&message), Message::CreateBooking(message) => timed::create_booking(&message), Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)), Message::CountDenials(message) => timed::count_denials(&message),
+Message::CreateScope(message) => tree::create_scope(message),
         Message::UpdateScope(message) => tree::update_scope(message),
         Message::MoveScope(message) => tree::move_scope(&message),
         Message::DeleteScope(message) => tree::delete_scope(&message),
@@ -270,7 +280,13 @@ pub fn encode(command: &Command) -> Message {
         Command::ClaimKey(digest) => {
             Message::ClaimKey(v1::ClaimKeyRequest { digest: digest.to_string(), ..Default::default() })
         }
-        Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
+        Command::Consume(command) => Message::Consume(timed::encode_consume(command)), Command::Refund(command) => Message::Refund(timed::encode_refund(command)), Command::ResetQuota(command) => Message::ResetQuota(timed::encode_reset_quota(command)), Command::SetPrice(command) => Message::SetPrice(timed::encode_set_price(command)), Command::CreateBooking(command) => Message::CreateBooking(timed::encode_create_booking(command)),
+Command::CancelBooking(id) => Message::CancelBooking(v1::CancelBookingRequest { booking_id: *id, ..Default::default() }),
+Command::CountDenials(command) => Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) }),
+Command::CommitAndClose(command) => Message::Commit(v1::CommitRequest { close: true, ..hold::encode_commit(command) }),
+Command::ReserveBooked(command) => Message::Reserve(v1::ReserveRequest { booking_id: command.booking, ..hold::encode_reserve(&command.reserve) }),
+Command::Forced(forced) => { let mut message = encode(forced.command()); *force_mut(&mut message).expect("only these are forced") = true; message }
+Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
         Command::ByHoldKey(by_key) => idempotency::encode_by_hold_key(by_key),
         Command::Batch(_) => unreachable!("a batch is no part of a batch"),
     }

@@ -133,7 +133,7 @@ fn decode_reserved(
     })
 }
 
-fn encode_origin(Origin { actor, consumer, job }: &Origin) -> v1::HoldOrigin {
+pub(super) fn encode_origin(Origin { actor, consumer, job }: &Origin) -> v1::HoldOrigin {
     v1::HoldOrigin {
         actor: actor.to_string(),
         consumer: consumer.as_deref().unwrap_or_default().to_owned(),
@@ -141,13 +141,13 @@ fn encode_origin(Origin { actor, consumer, job }: &Origin) -> v1::HoldOrigin {
     }
 }
 
-fn decode_origin(message: Option<v1::HoldOrigin>) -> Result<Origin, Corrupt> {
+pub(super) fn decode_origin(message: Option<v1::HoldOrigin>) -> Result<Origin, Corrupt> {
     let v1::HoldOrigin { actor, consumer, job } = required(message, WHAT, "origin")?;
     let text = |text: String| Some(text).filter(|text| !text.is_empty()).map(Into::into);
     Ok(Origin { actor: actor.into(), consumer: text(consumer), job: text(job) })
 }
 
-fn encode_line(line: &EventLine) -> v1::EventLine {
+pub(super) fn encode_line(line: &EventLine) -> v1::EventLine {
     v1::EventLine {
         scope_id: line.scope.0,
         scope: line.path.as_str().to_owned(),
@@ -158,7 +158,7 @@ fn encode_line(line: &EventLine) -> v1::EventLine {
     }
 }
 
-fn decode_line(message: &v1::EventLine, decimals: Decimals<'_>) -> Result<EventLine, Corrupt> {
+pub(super) fn decode_line(message: &v1::EventLine, decimals: Decimals<'_>) -> Result<EventLine, Corrupt> {
     let malformed = Corrupt::from_malformed(WHAT);
     let resource = ResourceId(message.resource_id);
     Ok(EventLine {

@@ -5,6 +5,7 @@
 //! | `tree` | what happened to scopes, resources and templates |
 //! | `policy` | what happened to quotas |
 //! | `hold` | what happened to holds |
+//! | `timed` | what was spent, priced and booked |
 //! | `write` | the events of one log entry, with what was asked, in full: what is proven |
 //! | `abridged` | the same as a node keeps them |
 //! | `stored` | events in full, looked into |
@@ -19,6 +20,7 @@ mod kinds;
 mod names;
 mod policy;
 pub mod stored;
+mod timed;
 mod tree;
 mod write;
 
@@ -26,6 +28,8 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
+use super::cost;
+use crate::ledger::event::Annotated;
 use super::Corrupt;
 use super::array;
 use super::command::name;
@@ -102,8 +106,7 @@ pub fn encode(event: &Event, position: Position) -> v1::Event {
         actor,
         touched: event.touched.iter().map(encode_touched).collect(),
         part: event.part.map(|part| v1::Part { index: part.index, of: part.of }),
-        body: Some(encode_body(event)),
-        ..Default::default()
+        body: Some(encode_body(event)), ..timed::encode_annotations(&event.body)
     }
 }
 
@@ -124,7 +127,7 @@ pub fn without_commands(event: &v1::Event) -> v1::Event {
         key_fingerprint: event.key_fingerprint.clone(),
         command: None,
         batch: None,
-        body: event.body.clone(),
+        body: event.body.clone(), cost: event.cost.clone(), booking_id: event.booking_id, broken_booking_ids: event.broken_booking_ids.clone(),
     }
 }
 
@@ -145,26 +148,27 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
             Cause::Keyed(Arc::new(KeyedCause { id, fingerprint, actor, key, key_fingerprint }))
         }
     };
-    let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
+    let annotated = Annotated { body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?, cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?, booking: Some(message.booking_id).filter(|id| *id > 0), broken: message.broken_booking_ids };
+let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
     Ok(Event {
         revision: message.revision,
         time: message.log_time_ms,
         cause,
         part: message.part.map(|part| Part { index: part.index, of: part.of }),
         touched: touched.collect::<Result<_, _>>()?,
-        body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?,
+        body: annotated.into_body(),
     })
 }
 
-fn encode_body(event: &Event) -> Message {
-    match &event.body {
+fn encode_body(event: &Event) -> Message { let body = event.body.plain(); match body { Body::Annotated(_) => unreachable!("it is never annotated twice"),
+Body::Consumed(_) | Body::Refunded { .. } | Body::QuotaReset { .. } | Body::DenialsCounted { .. } | Body::PriceSet { .. } | Body::Accrued { .. } | Body::BudgetExhausted { .. } | Body::BookingCreated { .. } | Body::BookingEnded { .. } => timed::encode(body),
         Body::ScopeCreated { .. }
         | Body::ScopeUpdated { .. }
         | Body::ScopeMoved { .. }
         | Body::ScopeDeleted { .. }
         | Body::ResourceRegistered { .. }
         | Body::TemplatePut { .. }
-        | Body::TemplateApplied { .. } => tree::encode(&event.body),
+        | Body::TemplateApplied { .. } => tree::encode(body),
         Body::QuotaSet { .. }
         | Body::QuotaDeleted { .. }
         | Body::QuotaLocked { .. }
@@ -175,13 +179,13 @@ fn encode_body(event: &Event) -> Message {
         | Body::OverrideSwitched { .. }
         | Body::ClockEnded { .. }
         | Body::QuotaTransferred { .. }
-        | Body::TransferReturned { .. } => policy::encode(&event.body),
+        | Body::TransferReturned { .. } => policy::encode(body),
         Body::Reserved(_)
         | Body::Committed { .. }
         | Body::Released { .. }
         | Body::Expired { .. }
         | Body::Renewed { .. }
-        | Body::Resized { .. } => hold::encode(&event.body),
+        | Body::Resized { .. } => hold::encode(body),
         Body::ResourceUpdated(raised) => Message::ResourceUpdated(tree::encode_raised(raised)),
         Body::ResourceDeleted { id, name } => {
             Message::ResourceDeleted(v1::ResourceDeleted { resource_id: id.0, resource: name.to_string() })
@@ -192,12 +196,12 @@ fn encode_body(event: &Event) -> Message {
         Body::EventsCompacted { through, previous } => {
             Message::EventsCompacted(v1::EventsCompacted { through_revision: *through, previous: *previous })
         }
-        Body::ClusterUpgraded { version, previous, reopened_from_ms, raised } => {
+        Body::ClusterUpgraded { version, previous, reopened_from_ms, raised, monthly_tiers } => {
             Message::ClusterUpgraded(v1::ClusterUpgraded {
                 version: *version,
                 previous: *previous,
                 reopened_from_ms: reopened_from_ms.unwrap_or(0),
-                updated_resources: raised.iter().map(tree::encode_raised).collect(),
+                updated_resources: raised.iter().map(tree::encode_raised).collect(), monthly_tiers: *monthly_tiers,
             })
         }
         Body::ClusterSettingsUpdated { settings, previous } => {
@@ -244,7 +248,8 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Expired(_)
         | Message::Renewed(_)
         | Message::Resized(_) => hold::decode(message, revision, decimals),
-        Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body::ResourceUpdated),
+        Message::Consumed(_) | Message::Refunded(_) | Message::QuotaReset(_) | Message::DenialsCounted(_) | Message::PriceSet(_) | Message::Accrued(_) | Message::BudgetExhausted(_) | Message::BookingCreated(_) | Message::BookingEnded(_) => timed::decode(message, decimals),
+Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body::ResourceUpdated),
         Message::ResourceDeleted(body) => Ok(Body::ResourceDeleted {
             id: ResourceId(body.resource_id),
             name: name("resource", &body.resource).map_err(Corrupt::from_malformed(WHAT))?,
@@ -258,7 +263,7 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
             let reopened_from_ms = Some(body.reopened_from_ms).filter(|ms| *ms > 0);
             let raised = body.updated_resources.iter().map(|raised| tree::decode_raised(raised, decimals));
             let raised = raised.collect::<Result<_, _>>()?;
-            Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms, raised })
+            Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms, raised, monthly_tiers: body.monthly_tiers })
         }
         Message::ClusterSettingsUpdated(body) => {
             let decode = |message| settings::decode(message).map_err(Corrupt::from_malformed(WHAT));

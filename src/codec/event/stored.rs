@@ -158,10 +158,12 @@ impl<'a> Gist<'a> {
         let message = |error: prost::DecodeError| Corrupt::new(WHAT, error);
         Ok(match field {
             Body::SCOPE_MOVED => Happened::ScopeMoved(Box::decode(body).map_err(message)?),
+            Body::SCOPE_DELETED => Happened::ScopeDeleted(Box::decode(body).map_err(message)?),
             Body::RESOURCE_REGISTERED => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
             Body::RESERVED => Happened::Reserved(self.reserved(body)?),
-            Body::COMMITTED | Body::RENEWED | Body::RESIZED => changed(body, false)?,
+            Body::COMMITTED | Body::RENEWED | Body::RESIZED | Body::ACCRUED => changed(body, false)?,
             Body::RELEASED | Body::EXPIRED => changed(body, true)?,
+            Body::CONSUMED | Body::REFUNDED => spent(body)?,
             Body::TIME_REFUSED => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),
             Body::REJECTED => Happened::Rejected(Box::decode(body).map_err(message)?),
             _ => Happened::Other,
@@ -198,6 +200,20 @@ fn changed(body: &[u8], gives_back: bool) -> Result<Happened<'_>, Corrupt> {
     Ok(if closes { Happened::Closed(hold, origin) } else { Happened::Changed(hold, origin) })
 }
 
+/// A spend or a refund, which closes its hold if it has one.
+fn spent(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
+    let (mut hold, mut origin) = (0, Origin::default());
+    let mut fields = Fields::new(WHAT, body);
+    while let Some(field) = fields.next()? {
+        match field {
+            1 => hold = fields.number()?,
+            4 => origin = Origin::new(fields.bytes()?)?,
+            _ => {}
+        }
+    }
+    Ok(if hold == 0 { Happened::Spent(origin) } else { Happened::Closed(hold, origin) })
+}
+
 /// What was decided, as far as a fold asks for it.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Happened<'a> {
@@ -207,7 +223,7 @@ pub enum Happened<'a> {
     ResourceRegistered(Box<v1::ResourceRegistered>),
     /// A hold was made.
     Reserved(Origin<'a>),
-    /// Something became of a hold: it was committed, renewed, resized, or given back in part.
+    /// Something became of a hold: it was committed, renewed, resized, charged, or given back in part.
     Changed(HoldId, Origin<'a>),
     /// Nothing is left of a hold: this is its last event.
     Closed(HoldId, Origin<'a>),
@@ -217,6 +233,10 @@ pub enum Happened<'a> {
     Rejected(Box<v1::Rejected>),
     /// Anything else.
     Other,
+    /// Budgets were spent or refunded without a hold.
+    Spent(Origin<'a>),
+    /// A scope was deleted with everything below it.
+    ScopeDeleted(Box<v1::ScopeDeleted>),
 }
 
 /// Where a hold comes from.

@@ -9,6 +9,10 @@ use std::sync::Arc;
 
 pub use self::abridged::count;
 pub use self::abridged::in_full;
+use super::booking;
+use super::cost;
+use super::timing;
+use crate::ledger::meter::Meter;
 use super::Corrupt;
 use super::array;
 use super::command::decode_resource;
@@ -210,7 +214,8 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             amount: transfer.amount.to_string(),
             until_ms: transfer.until,
         }),
-        Row::Closed(closing) => Message::ClosedHold(storage::ClosedHoldRow {
+        Row::Price(key, steps) => Message::Price(cost::encode_prices(*key, steps)), Row::Billing(hold, billing) => Message::Billing(storage::BillingRow { hold_id: *hold, billing: Some(cost::encode_billing(billing)) }), Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
+Row::Closed(closing) => Message::ClosedHold(storage::ClosedHoldRow {
             revision: closing.revision,
             hold_id: closing.hold,
             state: hold::encode_state(closing.state).into(),
@@ -292,7 +297,8 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
                 until: row.until_ms,
             })
         }
-        Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
+        Message::Price(row) => cost::decode_prices(&row, decimals).map(|(key, steps)| Row::Price(key, steps))?, Message::Billing(row) => Row::Billing(row.hold_id, cost::decode_billing(&required(row.billing, WHAT, "billing")?, decimals)?), Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
+Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::ClosedHold(row) => Row::Closed(Closing {
             hold: row.hold_id,
             state: hold::decode_state(row.state)?,
@@ -372,7 +378,7 @@ fn write_quota(bytes: &mut Writer<'_>, quota: &Quota) {
         }
     }
     bytes.number(5, quota.would_deny());
-    quota.schedule().iter().for_each(|item| bytes.of(6, &policy::encode_scheduled(item)));
+    quota.schedule().iter().for_each(|item| bytes.of(6, &policy::encode_scheduled(item))); if *quota.meter() != Meter::default() { bytes.of(7, &timing::encode_meter(quota.meter())); }
 }
 
 fn decode_quota(
@@ -390,7 +396,8 @@ fn decode_quota(
         schedule: schedule.collect::<Result<_, _>>()?,
     };
     let policy = policy::decode(&required(row.policy, WHAT, "policy")?, resource, decimals)?;
-    Ok(Quota::restore(policy, row.lock.map(policy::decode_lock), live))
+    let meter = row.meter.map(|meter| timing::decode_meter(meter, resource, decimals)).transpose()?;
+Ok(Quota::restore_metered(policy, row.lock.map(policy::decode_lock), live, meter.unwrap_or_default()))
 }
 
 fn write_request(bytes: &mut Writer<'_>, id: RequestId, decided: &Decided) {

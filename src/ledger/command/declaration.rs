@@ -7,9 +7,14 @@ use super::Batch;
 use super::ByHoldKey;
 use super::CancelSchedule;
 use super::Commit;
+use super::Consume;
+use super::CountDenials;
+use super::CreateBooking;
 use super::CreateScope;
 use super::DeleteQuota;
 use super::DeleteScope;
+use super::Forced;
+use super::HoldAmount;
 use super::Keyed;
 use super::Line;
 use super::LockQuota;
@@ -17,10 +22,14 @@ use super::MoveScope;
 use super::OverrideQuota;
 use super::Plan;
 use super::PutTemplate;
+use super::Refund;
 use super::Release;
 use super::Renew;
 use super::Reserve;
+use super::ReserveBooked;
+use super::ResetQuota;
 use super::Resize;
+use super::SetPrice;
 use super::SetQuota;
 use super::TransferQuota;
 use super::UnlockQuota;
@@ -31,6 +40,7 @@ use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::Resource;
 use crate::ledger::Revision;
+use crate::ledger::booking::BookingId;
 use crate::ledger::cost::Cost;
 use crate::ledger::decide;
 use crate::ledger::decide::Context;
@@ -63,6 +73,10 @@ pub enum Subject<'a> {
     Lines(&'a [Line]),
     /// The subjects of these commands.
     Each(&'a [Command]),
+    /// The quotas of these amounts.
+    Amounts(&'a [HoldAmount]),
+    /// A booking.
+    Booking(BookingId),
 }
 
 macro_rules! commands {
@@ -179,7 +193,7 @@ commands! {
     }
     /// Makes a quota or changes its policy.
     SetQuota(command: Box<SetQuota>) {
-        since: 12,
+        since: command.since(),
         subject: Subject::Quota(&command.scope, &command.resource),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Always,
@@ -247,7 +261,7 @@ commands! {
     }
     /// Makes a template or its next version.
     PutTemplate(command: PutTemplate) {
-        since: 12,
+        since: super::policy::since(command.quotas.iter().map(|quota| &quota.policy)),
         subject: Subject::Template(&command.name),
         cost: Cost::Small,
         grows: Grows::Always,
@@ -263,7 +277,7 @@ commands! {
     }
     /// Makes everything as a document says.
     ApplyPlan(command: Plan) {
-        since: 12,
+        since: command.since(),
         subject: Subject::Ledger,
         cost: Cost::Plan(command),
         grows: Grows::Always,
@@ -316,6 +330,86 @@ commands! {
         cost: Cost::Small,
         grows: Grows::BeyondLive(command.hold, &command.lines),
         decide: decide::settle::resize,
+    }
+    /// Spends budgets and leaves no hold.
+    Consume(command: Consume) {
+        since: 13,
+        subject: Subject::Amounts(&command.lines),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::spend::consume,
+    }
+    /// Takes a spend back.
+    Refund(command: Refund) {
+        since: 13,
+        subject: Subject::Amounts(&command.lines),
+        cost: Cost::Limits(&command.lines[0].scope, &command.lines[0].resource),
+        grows: Grows::Never,
+        decide: decide::spend::refund,
+    }
+    /// Commits, and closes the hold.
+    CommitAndClose(command: Commit) {
+        since: 13,
+        subject: Subject::Hold(command.hold),
+        cost: Cost::Small,
+        grows: Grows::BeyondHeld(command.hold, &command.lines),
+        decide: decide::settle::commit_and_close,
+    }
+    /// Makes a budget whole.
+    ResetQuota(command: ResetQuota) {
+        since: 13,
+        subject: Subject::Quota(&command.scope, &command.resource),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::spend::reset,
+    }
+    /// Records denials that have no events of their own.
+    CountDenials(command: CountDenials) {
+        since: 13,
+        subject: Subject::Ledger,
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::spend::count_denials,
+    }
+    /// Sets a price.
+    SetPrice(command: Box<SetPrice>) {
+        since: 13,
+        subject: Subject::Resource(&command.resource),
+        cost: Cost::Ledger,
+        grows: Grows::Always,
+        decide: decide::price::set,
+    }
+    /// Promises capacity.
+    CreateBooking(command: Box<CreateBooking>) {
+        since: 13,
+        subject: Subject::Amounts(&command.lines),
+        cost: Cost::Ledger,
+        grows: Grows::Always,
+        decide: decide::booking::create,
+    }
+    /// Ends a booking.
+    CancelBooking(id: BookingId) {
+        since: 13,
+        subject: Subject::Booking(*id),
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::booking::cancel,
+    }
+    /// Reserves from a booking.
+    ReserveBooked(command: Box<ReserveBooked>) {
+        since: 13,
+        subject: Subject::Lines(command.reserve.lines()),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::reserve::reserve_booked,
+    }
+    /// A command that limits and bookings do not stop.
+    Forced(forced: Box<Forced>) {
+        since: 13,
+        subject: forced.command().subject(),
+        cost: forced.command().cost(),
+        grows: forced.command().grows(),
+        decide: decide::forced,
     }
     /// Removes the oldest events: up to this one.
     CompactEvents(command: Revision) {

@@ -285,3 +285,14 @@ pub(super) fn check_amount(amount: Decimal) -> Result<(), &'static str> {
         Ok(())
     }
 }
+
+/// At least one line, and all of one tree.
+pub(super) fn check_lines_of_tree(lines: Vec<HoldAmount>) -> Result<Vec<HoldAmount>, Malformed> {
+    check_count(lines.len())?;
+    let tree = lines[0].scope.tree();
+    if let Some(position) = lines.iter().position(|line| line.scope.tree() != tree) {
+        let problem = format!("is in tree {:?}; all lines must be in {tree:?}", lines[position].scope.tree());
+        return Err(Malformed::new(format!("lines[{position}].scope"), problem));
+    }
+    check_lines(lines)
+}

@@ -67,7 +67,8 @@ impl ByHoldKey {
 
 fn hold_of(command: &mut Command) -> Option<&mut HoldId> {
     match command {
-        Command::Commit(command) => Some(&mut command.hold),
+        Command::Commit(command) | Command::CommitAndClose(command) => Some(&mut command.hold),
+        Command::Forced(forced) => hold_of(&mut forced.0),
         Command::Release(command) => Some(&mut command.hold),
         Command::Renew(command) => Some(&mut command.hold),
         Command::Resize(command) => Some(&mut command.hold),
@@ -88,7 +89,10 @@ impl Command {
     /// The name of what is asked, whatever keys it carries.
     pub(crate) fn verb(&self) -> &'static str {
         match self.unkeyed() {
-            Self::ByHoldKey(by_key) => by_key.command.name(),
+            Self::ByHoldKey(by_key) => by_key.command.verb(),
+            Self::Forced(forced) => forced.0.verb(),
+            Self::CommitAndClose(_) => "Commit",
+            Self::ReserveBooked(_) => "Reserve",
             command => command.name(),
         }
     }

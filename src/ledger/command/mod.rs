@@ -7,20 +7,27 @@
 //! | `tree` | scopes, their labels, and what holds for a tree |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold` | reservations and what becomes of them |
+//! | `spend`, `booking` | spends and prices; bookings |
 //! | `keyed` | commands that carry a key of the caller |
 //! | `template` | policies by the dozen |
 //! | `plan` | a whole tree as one document |
 
+mod booking;
 mod declaration;
 pub mod hold;
 mod keyed;
 pub mod plan;
 pub mod policy;
 mod resource;
+mod spend;
 pub mod template;
 pub mod tree;
 
 use super::rejection::Malformed;
+pub use booking::CreateBooking;
+pub use booking::Forced;
+pub use booking::Repeat;
+pub use booking::ReserveBooked;
 pub use declaration::Command;
 pub use declaration::Subject;
 pub use hold::Commit;
@@ -49,6 +56,12 @@ pub use policy::SetQuota;
 pub use policy::TransferQuota;
 pub use policy::UnlockQuota;
 pub use resource::UpdateResource;
+pub use spend::Consume;
+pub use spend::CountDenials;
+pub use spend::MAX_COUNTED;
+pub use spend::Refund;
+pub use spend::ResetQuota;
+pub use spend::SetPrice;
 pub use template::ApplyTemplate;
 pub use template::PutTemplate;
 pub use template::TemplateQuota;
@@ -66,6 +79,8 @@ pub const MAX_BATCH: usize = 8192;
 /// Only the call of its own asks the members whether they support a version.
 pub(crate) const NO_UPGRADE_IN_BATCH: &str =
     "cannot raise the cluster version in a batch or a stream; use: quorate cluster upgrade";
+
+pub(crate) const LEADER_ONLY: &str = "is sent by the leader alone";
 
 /// Commands that take effect together or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,6 +121,11 @@ impl Batch {
             commands.iter().position(|command| matches!(command, Command::UpgradeCluster(_)))
         {
             return Err(Malformed::new(format!("commands[{position}]"), NO_UPGRADE_IN_BATCH));
+        }
+        if let Some(position) =
+            commands.iter().position(|command| matches!(command, Command::CountDenials(_)))
+        {
+            return Err(Malformed::new(format!("commands[{position}]"), LEADER_ONLY));
         }
         Ok(Self { commands })
     }

@@ -121,3 +121,12 @@ impl Plan {
         Ok(self)
     }
 }
+
+impl Plan {
+    pub(super) fn since(&self) -> crate::ledger::version::Version {
+        let of_templates =
+            self.templates.iter().flat_map(|template| &template.quotas).map(|quota| &quota.policy);
+        let of_scopes = self.scopes.iter().flat_map(|scope| &scope.quotas).map(|quota| &quota.policy);
+        super::policy::since(of_templates.chain(of_scopes))
+    }
+}

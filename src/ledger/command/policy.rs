@@ -17,6 +17,10 @@ use crate::ledger::quota::OVERCOMMIT_DECIMALS;
 use crate::ledger::quota::OnReduce;
 use crate::ledger::quota::PolicyField;
 use crate::ledger::rejection::Malformed;
+use crate::ledger::timing;
+use crate::ledger::timing::Timing;
+use crate::ledger::version;
+use crate::ledger::version::Version;
 
 /// A limit as a client names it, not yet at the scale of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -38,7 +42,7 @@ impl NewLimit {
 }
 
 /// Checks a number that is to be a limit of some kind.
-fn check_limit(field: &str, number: Decimal) -> Result<Decimal, Malformed> {
+pub(super) fn check_limit(field: &str, number: Decimal) -> Result<Decimal, Malformed> {
     if number.is_sign_negative() && !number.is_zero() {
         return Err(Malformed::new(field, "is negative; a limit is 0 or more"));
     }
@@ -74,6 +78,8 @@ pub struct NewPolicy {
     pub max_ttl_ms: Option<u64>,
     /// Whether children may pass limits to each other.
     pub allow_transfer: bool,
+    /// Its period and its rate.
+    pub timing: Timing<Decimal>,
 }
 
 impl NewPolicy {
@@ -93,7 +99,14 @@ impl NewPolicy {
             // A ratio of 1 says nothing.
             self.overcommit = (ratio != Decimal::ONE).then_some(ratio);
         }
+        self.timing = self.timing.try_map(|name, number| match check_limit(&field(name), number)? {
+            zero if zero.is_zero() && name != "rollover" => {
+                Err(Malformed::new(field(name), "is 0; to admit nothing, set the limit to 0"))
+            }
+            number => Ok(number),
+        })?;
         let durations = [
+            ("rate", self.timing.rate.map(|rate| rate.per_ms)),
             ("grace_ms", self.grace_ms),
             ("max_burst_ms", self.max_burst_ms),
             ("default_ttl_ms", self.default_ttl_ms),
@@ -309,5 +322,17 @@ impl TransferQuota {
             ));
         }
         Ok(Self { resource, from, to, amount: amount.normalize(), until, if_from_version, if_to_version })
+    }
+}
+
+/// The first cluster version that has all of these policies.
+pub(super) fn since<'a>(mut policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
+    if policies.any(|policy| policy.timing != Timing::NONE) { timing::SINCE } else { version::OLDEST }
+}
+
+impl SetQuota {
+    pub(super) fn since(&self) -> Version {
+        let names_timing = self.fields.iter().flatten().any(|field| *field >= PolicyField::Period);
+        if names_timing { timing::SINCE } else { since([&self.policy].into_iter()) }
     }
 }

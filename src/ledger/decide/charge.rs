@@ -6,12 +6,14 @@ use super::Context;
 use super::State;
 use super::explain;
 use super::quota_name;
+use crate::ledger::LogTime;
 use crate::ledger::amount::Amount;
 use crate::ledger::amount::number_of;
 use crate::ledger::event::Overrun;
 use crate::ledger::event::OverrunReason;
 use crate::ledger::event::Touched;
 use crate::ledger::hold::HoldId;
+use crate::ledger::meter::Metering;
 use crate::ledger::quota::Clocks;
 use crate::ledger::quota::Enforcement;
 use crate::ledger::quota::Quota;
@@ -30,16 +32,25 @@ use crate::planted::planted;
 pub(super) struct Change {
     pub(super) used: i128,
     pub(super) held: i128,
+    /// The part of `used` that was counted as accruing already.
+    pub(super) settled: i128,
+    /// Whether more begins to accrue without an end, which needs a budget that is not dry.
+    pub(super) accrues: bool,
 }
 
 impl Change {
     pub(super) fn held(amount: Amount) -> Self {
-        Self { used: 0, held: amount.units() }
+        Self::of(0, amount.units())
+    }
+
+    #[inline]
+    pub(super) fn of(used: i128, held: i128) -> Self {
+        Self { used, held, settled: 0, accrues: false }
     }
 
     /// By how much more is taken.
     pub(super) fn growth(self) -> i128 {
-        self.used + self.held
+        self.used + self.held - self.settled
     }
 
     fn is_zero(self) -> bool {
@@ -77,6 +88,26 @@ impl<'a> Charge<'a> {
         }
     }
 
+    /// What limits see as used and as held before: of the current period, and with what is accruing.
+    #[inline]
+    pub(super) fn taken(&self, cx: Context<'_>) -> (Amount, Amount) {
+        let (used, held) = self.counters(cx.state);
+        let period = self.quota().and_then(|quota| quota.period_at(cx.now));
+        let accruing = cx.state.accruing(self.scope.id, self.resource, cx.now);
+        (period.map_or(used, |period| period.used), held.clamped(held.units() + accruing))
+    }
+
+    /// The units that it needs room for.
+    #[inline]
+    pub(super) fn asked(&self, admission: Admission) -> i128 {
+        if admission.metering.spent_at.is_none()
+            && self.quota().is_some_and(|quota| quota.meter().period.is_some())
+        {
+            return self.change.held;
+        }
+        if self.change.accrues { self.change.growth().max(1) } else { self.change.growth() }
+    }
+
     /// So many units of what is counted here.
     pub(super) fn amount(&self, state: &State, units: i128) -> Amount {
         let (used, _) = self.counters(state);
@@ -84,14 +115,17 @@ impl<'a> Charge<'a> {
     }
 
     /// The account after the change; `None` when it cannot be counted exactly.
-    fn touched(&self, cx: Context<'_>) -> Option<Touched> {
+    fn touched(&self, cx: Context<'_>, metering: Metering) -> Option<Touched> {
         let (used, held) = self.counters(cx.state);
-        let Change { used: more_used, held: more_held } = self.change;
+        let Change { used: more_used, held: more_held, .. } = self.change;
         let used_after = used.of_units(used.units() + more_used)?;
         let held_after = held.of_units(held.units() + more_held)?;
         let taken = used_after.checked_add(held_after)?;
         let clocks = match self.quota() {
-            Some(quota) if quota.policy.has_terms() => quota.clocks_at(taken, cx.now),
+            Some(quota) if quota.policy.has_terms() => {
+                let in_period = quota.period_at(metering.at).map(|period| metering.used(&period, more_used));
+                quota.clocks_at(in_period.map_or(taken, |used| used.saturating_add(held_after)), metering.at)
+            }
             _ => Clocks::default(),
         };
         Some(Touched {
@@ -130,7 +164,10 @@ pub(super) fn touched_by_policy(
         sequence: cx.state.floors().next_sequence(account.sequence),
         used_change: Decimal::ZERO,
         held_change: Decimal::ZERO,
-        clocks: quota.map_or_else(Clocks::default, |quota| quota.clocks_at(account.taken(), cx.now)),
+        clocks: quota.map_or_else(Clocks::default, |quota| {
+            let used = quota.period_at(cx.now).map_or(account.used, |period| period.used);
+            quota.clocks_at(used.saturating_add(account.held), cx.now)
+        }),
     }
 }
 
@@ -164,6 +201,8 @@ fn merge(charges: &mut Vec<Charge<'_>>) {
         if same {
             kept.change.used += next.change.used;
             kept.change.held += next.change.held;
+            kept.change.settled += next.change.settled;
+            kept.change.accrues |= next.change.accrues;
         }
         same
     });
@@ -182,6 +221,32 @@ pub(super) struct Admission {
     pub(super) force: bool,
     /// The hold that is changed: that it expires gives it no room.
     pub(super) hold: Option<HoldId>,
+    pub(super) metering: Metering,
+    /// Whether limits are looked at. What gives back is not refused for its cost.
+    pub(super) is_checked: bool,
+    /// Whether it draws on a booking, which an ended grace does not take away.
+    pub(super) is_drawn: bool,
+    /// Whether a denial says when there will be room, which takes long.
+    pub(super) explains: bool,
+}
+
+impl Admission {
+    #[inline]
+    pub(super) fn new(now: LogTime, force: bool) -> Self {
+        Self {
+            force,
+            hold: None,
+            metering: Metering::taking(now),
+            is_checked: true,
+            is_drawn: false,
+            explains: true,
+        }
+    }
+
+    /// Of what nothing can stand against.
+    pub(super) fn unchecked(metering: Metering) -> Self {
+        Self { metering, is_checked: false, ..Self::new(metering.at, false) }
+    }
 }
 
 /// Every account after its charge, if there is room for all that grows. Locks have been checked.
@@ -194,7 +259,7 @@ pub(super) fn admit(
     let mut denied = Vec::new();
     let mut uncountable = Vec::new();
     for charge in charges {
-        let Some(touched) = charge.touched(cx) else {
+        let Some(touched) = charge.touched(cx, admission.metering) else {
             // What is over a limit anyway is told so, as long as it can be said by how much.
             match over(cx, charge, admission) {
                 Some(Over::Denied(blocking)) => denied.push((charge, blocking)),
@@ -203,19 +268,29 @@ pub(super) fn admit(
             continue;
         };
         let is_asked = charge.depth > 0 || !planted(Bug::AncestorUnchecked);
-        if charge.change.growth() > 0 && charge.quota().is_some() && is_asked {
-            match over(cx, charge, admission) {
+        if admission.is_checked
+            && is_asked
+            && let Some(quota) = charge.quota()
+            && charge.asked(admission) > 0
+        {
+            let mut note = |over| match over {
                 Some(Over::Denied(blocking)) => denied.push((charge, blocking)),
                 Some(Over::Granted(overrun)) => admitted.overruns.push(overrun),
                 None => {}
+            };
+            note(over(cx, charge, admission));
+            if quota.policy.has_terms() && admission.metering.takes_tokens {
+                note(over_rate(cx, charge, quota, admission));
             }
         }
-        admitted.touched.push(touched);
+        if charge.change.used != 0 || charge.change.held != 0 {
+            admitted.touched.push(touched);
+        }
     }
     if !uncountable.is_empty() {
         Err(Rejection::Uncountable(uncountable))
     } else if !denied.is_empty() {
-        Err(Rejection::Denied(explain::with_times(cx, denied, admission.hold)))
+        Err(Rejection::Denied(explain::with_times(cx, denied, admission)))
     } else {
         Ok(admitted)
     }
@@ -230,30 +305,63 @@ enum Over {
 /// What a charge goes over. `None` also when it cannot be said by how much.
 fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Over> {
     let quota = charge.quota()?;
-    let (used, held) = charge.counters(cx.state);
-    let taken = used.units() + held.units() + charge.change.growth();
+    let (used, held) = charge.taken(cx);
+    let taken = used.units() + held.units() + charge.asked(admission);
     let terms = quota.policy.terms();
     if terms.enforcement == Enforcement::Off {
         return None;
     }
-    let blocking = |rule, limit| explain::blocking(cx, charge, rule, limit, admission.hold);
-    let granted = |reason, blocking| {
-        Over::Granted(Overrun { scope: charge.scope.id, resource: charge.resource, blocking, reason })
-    };
+    let blocking = |rule, limit| explain::blocking(cx, charge, rule, limit, admission);
+
     if let Some(ceiling) = quota.ceiling(cx.now).filter(|ceiling| taken > ceiling.amount.units()) {
-        let blocking = blocking(ceiling.rule, ceiling.amount)?;
-        return Some(match terms.enforcement {
-            Enforcement::Shadow => granted(OverrunReason::Shadow, blocking),
-            Enforcement::Warn | Enforcement::Off => granted(OverrunReason::Warn, blocking),
-            Enforcement::Enforce if admission.force => granted(OverrunReason::Forced, blocking),
-            Enforcement::Enforce => Over::Denied(blocking),
-        });
+        let is_promised = admission.is_drawn
+            && cx.state.timelines.contains_key(&(charge.scope.id, charge.resource))
+            && quota.effective().is_none_or(|limit| taken <= limit.units());
+        if !is_promised {
+            return Some(enforced(charge, quota, admission, blocking(ceiling.rule, ceiling.amount)?));
+        }
     }
-    let soft = terms.soft.filter(|soft| taken > soft.units())?;
-    if terms.enforcement == Enforcement::Shadow {
+    let soft = terms.soft?;
+    let soft = quota.period_at(cx.now).map_or(soft, |period| soft.saturating_add(period.rolled_over));
+    if taken <= soft.units() || terms.enforcement == Enforcement::Shadow {
         return None;
     }
-    Some(granted(OverrunReason::Soft, blocking(Rule::SoftLimit, soft)?))
+    Some(granted(charge, OverrunReason::Soft, blocking(Rule::SoftLimit, soft)?))
+}
+
+/// Whether a charge lacks tokens.
+fn over_rate(cx: Context<'_>, charge: &Charge<'_>, quota: &Quota, admission: Admission) -> Option<Over> {
+    let (tokens, units) = (quota.tokens_at(cx.now)?, charge.change.growth());
+    if units <= 0 || tokens.has(units) || quota.policy.terms().enforcement == Enforcement::Off {
+        return None;
+    }
+    let (requested, available, fits_at) =
+        (tokens.burst.clamped(units), tokens.available(), tokens.fits_at(units));
+    let blocking = Blocking {
+        quota: quota_name(cx.state, charge.scope, charge.resource),
+        rule: Rule::Rate,
+        limit: tokens.burst.number(),
+        used: tokens.burst.saturating_sub(available).number(),
+        held: Decimal::ZERO,
+        requested: requested.number(),
+        shortfall: requested.saturating_sub(available).number(),
+        waiting_can_help: fits_at.is_some(),
+        fits_at,
+    };
+    Some(enforced(charge, quota, admission, blocking))
+}
+
+fn enforced(charge: &Charge<'_>, quota: &Quota, admission: Admission, blocking: Blocking) -> Over {
+    match quota.policy.terms().enforcement {
+        Enforcement::Shadow => granted(charge, OverrunReason::Shadow, blocking),
+        Enforcement::Warn | Enforcement::Off => granted(charge, OverrunReason::Warn, blocking),
+        Enforcement::Enforce if admission.force => granted(charge, OverrunReason::Forced, blocking),
+        Enforcement::Enforce => Over::Denied(blocking),
+    }
+}
+
+fn granted(charge: &Charge<'_>, reason: OverrunReason, blocking: Blocking) -> Over {
+    Over::Granted(Overrun { scope: charge.scope.id, resource: charge.resource, blocking, reason })
 }
 
 /// What grows must not do so under a lock.
@@ -261,7 +369,7 @@ pub(super) fn check_locks(state: &State, charges: &[Charge<'_>]) -> Result<(), R
     let mut locks = Vec::new();
     for charge in charges {
         if let Some(lock) = charge.quota().and_then(|quota| quota.lock.as_deref())
-            && charge.change.growth() > 0
+            && (charge.change.growth() > 0 || charge.change.accrues)
         {
             locks.push((quota_name(state, charge.scope, charge.resource), lock.clone()));
         }

@@ -103,7 +103,9 @@ impl Finer<'_> {
 
     fn policy_problem(&self, policy: &Policy) -> Option<String> {
         let terms = policy.terms();
-        self.too_large([policy.effective(), terms.soft, terms.burst].into_iter().flatten()).or_else(|| {
+        let amounts = [policy.effective(), terms.soft, terms.burst].into_iter().flatten();
+        self.too_large(amounts.chain(policy.timing().amounts())).or_else(|| {
+if !policy.timing().map(|amount| self.amount(amount)).is_countable() { return Some(format!("has a rate that is too large for {} decimals: choose fewer", self.decimals)); }
             let (burst, (before, after)) = (self.amount(terms.burst?), self.effective(policy)?);
             (before <= burst && burst < after).then(|| {
                 format!("would have an effective limit of {after}, over its burst of {burst}: raise the burst first")

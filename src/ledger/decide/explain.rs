@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 
 use super::Context;
 use super::State;
+use super::charge::Admission;
 use super::charge::Charge;
 use super::quota_name;
 use crate::ledger::LogTime;
+use crate::ledger::Revision;
 use crate::ledger::amount::Amount;
 use crate::ledger::amount::number_of;
 use crate::ledger::hold::HoldId;
@@ -29,6 +31,9 @@ const DEADLINES: usize = 256;
 /// How many of their lines, of what was denied.
 const LINES: usize = 1024;
 
+/// How many periods ahead are looked at, for rollover to gather or overage to be paid off.
+const PERIODS: usize = 32;
+
 /// What a charge over a limit is told; `None` when its numbers have too many digits. When there will
 /// be room is said by [`with_times`].
 pub(super) fn blocking(
@@ -36,10 +41,10 @@ pub(super) fn blocking(
     charge: &Charge<'_>,
     rule: Rule,
     limit: Amount,
-    hold: Option<HoldId>,
+    admission: Admission,
 ) -> Option<Blocking> {
-    let (used, held) = charge.counters(cx.state);
-    let growth = charge.change.growth();
+    let (used, held) = charge.taken(cx);
+    let (growth, hold) = (charge.asked(admission), admission.hold);
     let number = |units: i128| number_of(units, limit.scale()).map(|number| number.normalize());
     Some(Blocking {
         quota: quota_name(cx.state, charge.scope, charge.resource),
@@ -59,11 +64,19 @@ pub(super) fn blocking(
 pub(super) fn with_times(
     cx: Context<'_>,
     denied: Vec<(&Charge<'_>, Blocking)>,
-    hold: Option<HoldId>,
+    admission: Admission,
 ) -> Vec<Blocking> {
+    if !admission.explains || denied.iter().all(|(_, blocking)| blocking.rule == Rule::Rate) {
+        return denied.into_iter().map(|(_, blocking)| blocking).collect();
+    }
+    let hold = admission.hold;
     let expiries = Expiries::of(cx, &denied, hold);
     let told = denied.into_iter().map(|(charge, blocking)| {
-        let fits_at = fits_at(cx, charge, &expiries);
+        if blocking.rule == Rule::Rate {
+            return blocking;
+        }
+        let asked = charge.asked(admission);
+        let fits_at = fits_at(cx, charge, asked, &expiries);
         let for_good = for_good(cx, charge, hold);
         let most = charge.quota().and_then(|quota| {
             // Clocks stop when so little is taken.
@@ -71,7 +84,7 @@ pub(super) fn with_times(
             free.go_on(cx.now, 0, charge.amount(cx.state, for_good));
             free.most(cx.now)
         });
-        let has_room = most.is_none_or(|most| for_good + charge.change.growth() <= most);
+        let has_room = most.is_none_or(|most| for_good + asked <= most);
         Blocking { fits_at, waiting_can_help: has_room || fits_at.is_some(), ..blocking }
     });
     told.collect()
@@ -82,7 +95,12 @@ pub(super) fn with_times(
 fn for_good(cx: Context<'_>, charge: &Charge<'_>, hold: Option<HoldId>) -> i128 {
     let committed = match cx.state.resource(charge.resource).kind {
         ResourceKind::Capacity => 0,
-        ResourceKind::Budget => charge.counters(cx.state).0.units(),
+        ResourceKind::Budget
+            if charge.quota().is_some_and(|quota| quota.policy.timing().period.is_some()) =>
+        {
+            0
+        }
+        ResourceKind::Budget => charge.taken(cx).0.units(),
     };
     committed + hold.map_or(0, |hold| kept(cx, charge, hold))
 }
@@ -112,29 +130,73 @@ struct Moment {
 }
 
 /// The earliest time at which a charge fits if nothing else happens, as far as it is known.
-fn fits_at(cx: Context<'_>, charge: &Charge<'_>, expiries: &Expiries) -> Option<LogTime> {
+fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expiries) -> Option<LogTime> {
     let quota = charge.quota()?;
     let mut moments: BTreeMap<LogTime, Moment> = BTreeMap::new();
     for (time, freed) in expiries.at(charge) {
         moments.entry(*time).or_default().freed += freed;
     }
-    for (time, change) in returns(cx.state, charge.scope.id, charge.resource) {
-        moments.entry(time.max(cx.now)).or_default().limit += change;
-    }
-    for item in quota.schedule() {
-        moments.entry(item.start.max(cx.now)).or_default();
-        if let Planned::Override { end, .. } = item.plan {
-            moments.entry(end.max(cx.now)).or_default();
+    add_changes(
+        &mut moments,
+        cx.now,
+        quota,
+        returns(cx.state, charge.scope.id, charge.resource).map(|(_, back)| back),
+    );
+    let (used, held) = charge.taken(cx);
+    let (mut held, mut periods) = (held.units(), 0..PERIODS);
+    let mut coming = Coming::of(quota);
+    let mut time = cx.now;
+    loop {
+        let turn = coming.quota.period_at(time).map(|period| period.end).filter(|end| *end < LogTime::MAX);
+        if let Some(turn) = turn.filter(|turn| moments.keys().next().is_none_or(|next| turn < next))
+            && periods.next().is_some()
+        {
+            moments.insert(turn, Moment::default());
+        }
+        let moment;
+        (time, moment) = moments.pop_first()?;
+        held -= moment.freed;
+        let taken = |quota: &Quota| quota.period_at(time).map_or(used, |period| period.used).units() + held;
+        coming.go_on(time, moment.limit, used.clamped(taken(&coming.quota)));
+        if coming.most(time).is_none_or(|most| taken(&coming.quota) + asked <= most) {
+            return Some(time);
         }
     }
-    let (used, held) = charge.counters(cx.state);
-    let mut taken = used.units() + held.units();
+}
+
+/// Adds the times at which loans return and the schedule of a quota does something.
+fn add_changes(
+    moments: &mut BTreeMap<LogTime, Moment>,
+    now: LogTime,
+    quota: &Quota,
+    returns: impl Iterator<Item = (LogTime, i128)>,
+) {
+    for (time, change) in returns {
+        moments.entry(time.max(now)).or_default().limit += change;
+    }
+    for item in quota.schedule() {
+        moments.entry(item.start.max(now)).or_default();
+        if let Planned::Override { end, .. } = item.plan {
+            moments.entry(end.max(now)).or_default();
+        }
+    }
+}
+
+/// The enforced effective limit of a quota from now on, in units, from each time at which it is known to change.
+pub(super) fn coming_limits(
+    now: LogTime,
+    quota: &Quota,
+    zero: Amount,
+    returns: impl Iterator<Item = (LogTime, i128)>,
+) -> Vec<(LogTime, Option<i128>)> {
+    let mut moments = BTreeMap::from([(now, Moment::default())]);
+    add_changes(&mut moments, now, quota, returns);
     let mut coming = Coming::of(quota);
-    moments.into_iter().find_map(|(time, moment)| {
-        taken -= moment.freed;
-        coming.go_on(time, moment.limit, charge.amount(cx.state, taken));
-        coming.most(time).is_none_or(|most| taken + charge.change.growth() <= most).then_some(time)
-    })
+    let limit = |(time, moment): (LogTime, Moment)| {
+        coming.go_on(time, moment.limit, zero);
+        (time, coming.quota.effective().filter(|_| coming.quota.is_enforced()).map(Amount::units))
+    };
+    moments.into_iter().map(limit).collect()
 }
 
 /// What a quota becomes, from moment to moment: by its schedule, by transfers, and since less is taken of it.
@@ -157,9 +219,11 @@ impl<'a> Coming<'a> {
     fn go_on(&mut self, time: LogTime, moved: i128, taken: Amount) {
         while let Some(item) = self.changes.pop_if(|item| item.start <= time) {
             if let Planned::Change { policy, fields } = &item.plan {
-                self.quota.policy = self.quota.policy.changed(policy, fields.as_deref());
+                let changed = self.quota.policy.changed(policy, fields.as_deref());
+                self.quota.set_policy(changed, item.start, taken.clamped(0));
             }
         }
+        self.quota.turn(time);
         if let Limit::Amount(limit) = self.quota.policy.limit {
             let limit = limit.of_units((limit.units() + moved).max(0)).unwrap_or(limit);
             self.quota.policy.limit = Limit::Amount(limit);
@@ -212,7 +276,11 @@ impl Expiries {
 }
 
 /// By how much transfers that go back change the limit of one quota, by time.
-fn returns(state: &State, scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = (LogTime, i128)> {
+pub(super) fn returns(
+    state: &State,
+    scope: ScopeId,
+    resource: ResourceId,
+) -> impl Iterator<Item = (Revision, (LogTime, i128))> {
     state.loans(scope, resource).map(move |transfer| {
         let has = match state.scope(transfer.to).quota(resource).map(|quota| quota.policy.limit) {
             Some(Limit::Amount(limit)) => transfer.amount.units().min(limit.units()),
@@ -220,6 +288,6 @@ fn returns(state: &State, scope: ScopeId, resource: ResourceId) -> impl Iterator
             _ if transfer.from == scope => transfer.amount.units(),
             _ => 0,
         };
-        (transfer.until, if transfer.from == scope { has } else { -has })
+        (transfer.id, (transfer.until, if transfer.from == scope { has } else { -has }))
     })
 }

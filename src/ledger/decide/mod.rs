@@ -14,21 +14,31 @@
 //! | `charge` | what lines cost at every scope of their paths, and whether there is room |
 //! | `explain` | why there is none, and when there will be |
 //! | `decimals` | raising the decimals of a resource |
+//! | `spend` | spends, refunds, resets and counted denials |
+//! | `price`, `bill` | prices; what a change costs |
+//! | `booking`, `booked` | bookings; what they keep out |
+//! | `joint` | limits, rates, cost and bookings in one step |
 //! | `reserve`, `settle` | holds, and what becomes of them |
 //!
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
+mod bill;
+mod booked;
+pub(super) mod booking;
 mod charge;
 pub(super) mod decimals;
 mod explain;
+mod joint;
 mod lasting;
 mod place;
 mod policy;
+pub(super) mod price;
 pub(super) mod quota;
 pub(super) mod reserve;
 pub(super) mod schedule;
 pub(super) mod settings;
 pub(super) mod settle;
+pub(super) mod spend;
 pub(super) mod template;
 pub(super) mod transfer;
 pub(super) mod tree;
@@ -38,6 +48,8 @@ use std::sync::Arc;
 use super::LogTime;
 use super::Revision;
 use super::command::ByHoldKey;
+use super::command::Command;
+use super::command::Forced;
 use super::command::Keyed;
 use super::event::Body;
 use super::event::Touched;
@@ -66,6 +78,8 @@ pub(super) struct Context<'a> {
     pub(super) actor: &'a Arc<str>,
     /// Whether how limits nest is looked at later, when several have been changed.
     pub(super) places_later: bool,
+    /// Whether limits and bookings give way.
+    pub(super) force: bool,
 }
 
 /// What is going to happen.
@@ -82,6 +96,19 @@ impl Decision {
 }
 
 pub(super) type Decided = Result<Decision, Rejection>;
+
+/// Decides a command. Bookings are guarded here, so that no way to lower a limit can forget them.
+#[inline]
+pub(super) fn command(cx: Context<'_>, command: &Command) -> Decided {
+    if cx.state.timelines.is_empty() {
+        return command.decide(cx);
+    }
+    booked::guard(cx, command.decide(cx)?)
+}
+
+pub(super) fn forced(cx: Context<'_>, forced: &Forced) -> Decided {
+    command(Context { force: true, ..cx }, forced.command())
+}
 
 /// Stands for the rule of a command that consists of others.
 pub(super) fn in_parts<T>(_: Context<'_>, _: &T) -> Decided {
@@ -120,13 +147,22 @@ pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
     }
     let is_new = command.is_of_new_ledger() && version > previous;
     let raised = if is_new { decimals::of_new_ledger(cx.state) } else { Vec::new() };
-    Ok(Decision::plain(Body::ClusterUpgraded { version, previous, reopened_from_ms, raised }))
+    Ok(Decision::plain(Body::ClusterUpgraded {
+        version,
+        previous,
+        reopened_from_ms,
+        raised,
+        monthly_tiers: is_new,
+    }))
 }
 
 /// What happens on a quota or a transfer, since its time has come.
 pub(super) fn due(cx: Context<'_>, due: Due) -> Decision {
     match due {
         Due::Quota(scope, resource) => schedule::due(cx, scope, resource),
+        Due::Billing(hold) => bill::accrue(cx, hold),
+        Due::Booking(id) => booking::due(cx, id),
+        Due::Exhaustion(scope, budget) => bill::exhaust(cx, scope, budget),
         Due::Transfer(id) => transfer::back(cx, id, None).expect("time is not refused anything"),
     }
 }
@@ -149,6 +185,10 @@ pub(super) fn unchanged(command: &'static str, version: u64) -> Decision {
 /// The key is remembered as that of any command.
 pub(super) fn claim_key(_: Context<'_>, _digest: &str) -> Decided {
     Ok(unchanged("ClaimKey", 0))
+}
+
+fn precondition_failed(reason: &str, violations: Vec<String>) -> Rejection {
+    Rejection::PreconditionFailed { reason: reason.into(), violations }
 }
 
 /// The scope and resource a policy command names.

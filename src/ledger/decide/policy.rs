@@ -12,6 +12,7 @@ use crate::ledger::quota::Policy;
 use crate::ledger::quota::Terms;
 use crate::ledger::rejection::Malformed;
 use crate::ledger::resource::ResourceId;
+use crate::ledger::resource::ResourceKind;
 
 /// The numbers of a policy at the scale of a resource; their combination is not looked at.
 pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {
@@ -30,7 +31,17 @@ pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> 
         max_ttl_ms: new.max_ttl_ms,
         allow_transfer: new.allow_transfer,
     };
-    Ok(Policy::new(limit_at_scale(state, resource, "policy.limit.amount", new.limit)?, terms))
+    let limit = limit_at_scale(state, resource, "policy.limit.amount", new.limit)?;
+    let timing =
+        new.timing.try_map(|name, number| at_scale_of(state, resource, &format!("policy.{name}"), number))?;
+    let counted = state.resource(resource);
+    if timing.period.is_some() && counted.kind == ResourceKind::Capacity {
+        return Err(Malformed::new(
+            "policy.period",
+            format!("is for budgets, and {} is a capacity", counted.name),
+        ));
+    }
+    Ok(Policy::with_timing(limit, terms, timing))
 }
 
 /// A limit at the scale of a resource.
@@ -99,6 +110,7 @@ pub(super) fn check(policy: &Policy) -> Result<(), Malformed> {
     if terms.overcommit.is_some() && effective.is_none() {
         return wrong("overcommit", "is for a limit that is an amount".into());
     }
+    policy.timing().check()?;
     match (terms.default_ttl_ms, terms.max_ttl_ms) {
         (Some(default), Some(maximum)) if default > maximum => {
             wrong("default_ttl_ms", format!("is {default}, over max_ttl_ms of {maximum}"))

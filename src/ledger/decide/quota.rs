@@ -162,9 +162,9 @@ pub(super) fn policy_set(
     drain: Option<Amount>,
     scheduled: Option<Revision>,
 ) -> Decision {
-    let mut quota = scope.quota(resource).cloned().unwrap_or_else(|| Quota::new(new.clone()));
+    let mut quota = scope.quota(resource).cloned().unwrap_or_else(Quota::inheriting);
     let previous = scope.quota(resource).map(|quota| quota.policy.clone());
-    quota.policy = new.clone();
+    quota.set_policy(new.clone(), cx.now, Amount::zero(cx.state.resource(resource).decimals));
     let touched = touched_by_policy(cx, scope, resource, Some(&quota));
     let body = Body::QuotaSet {
         scope: scope.id,
@@ -186,13 +186,21 @@ fn reduce(
     resource: ResourceId,
     new: &Policy,
 ) -> Result<Option<Amount>, Rejection> {
-    check_keeps(cx.state, scope, resource, new)?;
-    reduced(cx.state, scope, resource, effective_under(scope, resource, new), new.terms().on_reduce)
+    // The first period begins with nothing used.
+    let is_first_period = new.timing().period.is_some()
+        && scope.quota(resource).is_none_or(|quota| quota.policy.timing().period.is_none());
+    if is_first_period
+        && scope.account(resource).zip(new.effective()).is_none_or(|(account, limit)| account.held <= limit)
+    {
+        return Ok(None);
+    }
+    check_keeps(cx, scope, resource, new)?;
+    reduced(cx, scope, resource, effective_under(scope, resource, new), new.terms().on_reduce)
 }
 
 /// Under REFUSE nobody lowers the limit of a policy below what is taken, whatever an override says meanwhile.
 pub(super) fn check_keeps(
-    state: &State,
+    cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,
     new: &Policy,
@@ -202,8 +210,11 @@ pub(super) fn check_keeps(
     };
     let before = scope.quota(resource).and_then(|quota| quota.policy.effective());
     let is_lowered = before.is_none_or(|before| after < before);
-    if new.terms().on_reduce == OnReduce::Refuse && is_lowered && account.taken() > after {
-        return Err(below_use(state, scope, account, after));
+    if new.terms().on_reduce == OnReduce::Refuse
+        && is_lowered
+        && cx.state.standing(scope.id, account, cx.now).load() > after
+    {
+        return Err(below_use(cx, scope, account, after));
     }
     Ok(())
 }
@@ -217,7 +228,7 @@ pub(super) fn effective_under(scope: &Scope, resource: ResourceId, new: &Policy)
 /// What happens to what is over when the limit that holds now changes in any way: refused, or how much is to be
 /// given back.
 pub(super) fn reduced(
-    state: &State,
+    cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,
     after: Option<Amount>,
@@ -227,37 +238,39 @@ pub(super) fn reduced(
         return Ok(None);
     };
     let lowered = account.limit().is_none_or(|before| after < before);
-    if !lowered || account.taken() <= after {
+    let load = cx.state.standing(scope.id, account, cx.now).load();
+    if !lowered || load <= after {
         return Ok(None);
     }
     match on_reduce {
-        OnReduce::Refuse => Err(below_use(state, scope, account, after)),
+        OnReduce::Refuse => Err(below_use(cx, scope, account, after)),
         OnReduce::Freeze => Ok(None),
-        OnReduce::Drain => Ok(Some(account.taken().saturating_sub(after))),
+        OnReduce::Drain => Ok(Some(load.saturating_sub(after))),
     }
 }
 
 /// How much is to be given back when time changes a limit: time is not refused.
 pub(super) fn drained(
-    state: &State,
+    cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,
     after: Option<Amount>,
     on_reduce: OnReduce,
 ) -> Option<Amount> {
     let on_reduce = if on_reduce == OnReduce::Refuse { OnReduce::Freeze } else { on_reduce };
-    reduced(state, scope, resource, after, on_reduce).expect("only REFUSE refuses")
+    reduced(cx, scope, resource, after, on_reduce).expect("only REFUSE refuses")
 }
 
-pub(super) fn below_use(state: &State, scope: &Scope, account: &Account, limit: Amount) -> Rejection {
+pub(super) fn below_use(cx: Context<'_>, scope: &Scope, account: &Account, limit: Amount) -> Rejection {
+    let standing = cx.state.standing(scope.id, account, cx.now);
     Rejection::BelowUse(BelowUse {
         taken: Taken {
-            quota: quota_name(state, scope, account.resource),
-            used: account.used.number(),
+            quota: quota_name(cx.state, scope, account.resource),
+            used: standing.used.number(),
             held: account.held.number(),
         },
         limit: limit.number(),
-        over_by: account.taken().saturating_sub(limit).number(),
+        over_by: standing.load().saturating_sub(limit).number(),
     })
 }
 

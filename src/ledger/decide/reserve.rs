@@ -8,20 +8,28 @@ use super::Decided;
 use super::Decision;
 use super::Rejection;
 use super::State;
+use super::booking;
 use super::charge::Admission;
 use super::charge::Change;
 use super::charge::Charge;
 use super::charge::admit;
 use super::charge::charges;
 use super::charge::check_locks;
+use super::joint;
+use super::joint::Step;
 use super::quota_name;
+use super::transfer::most;
 use crate::ledger::amount::Amount;
+use crate::ledger::booking::Booking;
 use crate::ledger::command::Line;
 use crate::ledger::command::Mode;
 use crate::ledger::command::Reserve;
+use crate::ledger::command::ReserveBooked;
+use crate::ledger::event::Annotated;
 use crate::ledger::event::Body;
 use crate::ledger::event::EventLine;
 use crate::ledger::event::Reserved;
+use crate::ledger::hold::HoldLine;
 use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Malformed;
 use crate::ledger::rejection::Mismatch;
@@ -30,6 +38,7 @@ use crate::ledger::scope::Scope;
 use crate::ledger::scope::ScopeId;
 
 /// A line whose names were found.
+#[derive(Clone, Copy)]
 struct Found<'a> {
     line: &'a Line,
     scope: &'a Scope,
@@ -40,7 +49,17 @@ struct Found<'a> {
 }
 
 pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
+    reserve_from(cx, command, None)
+}
+
+pub(in crate::ledger) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {
+    reserve_from(cx, &command.reserve, Some(command.booking))
+}
+
+#[inline]
+fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>) -> Decided {
     let mut lines = find_lines(cx.state, command.lines())?;
+    let booking = booking.map(|id| booking::open(cx, id, &hold_lines(&lines, command.commit))).transpose()?;
     let mut charged = charges_of(cx.state, &lines, command.commit);
     // Of a single line the charges are its path.
     if lines.len() > 1 || !charged.iter().filter_map(Charge::quota).any(Quota::governs) {
@@ -52,13 +71,16 @@ pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided 
         true => None,
         false => expiry(cx, charged.iter().filter_map(quota_of), command.ttl_ms)?,
     };
+    if cx.state.has_prices_or_bookings() {
+        return reserve_jointly(cx, command, lines, expires_at, booking);
+    }
     let mut granted = None;
     if command.mode == Mode::Partial && cut(cx, &mut lines) {
         charged = charges_of(cx.state, &lines, command.commit);
         granted = Some(lines.iter().map(|found| found.amount.number()).collect());
     }
     let force = command.mode == Mode::Force;
-    let admitted = admit(cx, &charged, Admission { force, hold: None })?;
+    let admitted = admit(cx, &charged, Admission::new(cx.now, force))?;
     let reserved = Reserved {
         hold: cx.state.next_hold(),
         lines: event_lines(lines, command.commit),
@@ -72,9 +94,91 @@ pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided 
     Ok(Decision { body: Body::Reserved(reserved), touched: admitted.touched })
 }
 
+/// The rest of a reservation where something is priced or booked.
+fn reserve_jointly(
+    cx: Context<'_>,
+    command: &Reserve,
+    mut lines: Vec<Found<'_>>,
+    expires_at: Option<NonZeroU64>,
+    booking: Option<&Booking>,
+) -> Decided {
+    let window_end =
+        booking.filter(|_| !command.commit).and_then(|booking| NonZeroU64::new(booking.windows[0].end));
+    let expires_at = expires_at.into_iter().chain(window_end).min();
+    let forced = command.mode == Mode::Force;
+    let attempt = |lines: &[Found<'_>], explains: bool| {
+        let after = hold_lines(lines, command.commit);
+        let changes = after
+            .iter()
+            .map(|line| (line.scope, line.resource, Change::of(line.used.units(), line.held.units())));
+        let step = Step {
+            after: &after,
+            expires_at,
+            booking,
+            tags: command.tags.as_ref(),
+            ..Step::new(changes.collect())
+        };
+        joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })
+    };
+    let mut granted = None;
+    if command.mode == Mode::Partial && attempt(&lines, false).is_err() {
+        // Cost and bookings have no closed form for what fits.
+        for position in 0..lines.len() {
+            let Found { amount, minimum, .. } = lines[position];
+            let fits = |more: i128| {
+                let mut tried = lines[..=position].to_vec();
+                tried[position].amount = minimum.clamped(minimum.units() + more);
+                attempt(&tried, false).is_ok()
+            };
+            let more = most(amount.units() - minimum.units(), 1, fits);
+            lines[position].amount = minimum.clamped(minimum.units() + more);
+        }
+        granted = Some(lines.iter().map(|found| found.amount.number()).collect());
+    }
+    let (admitted, cost) = attempt(&lines, true)?;
+    let reserved = Reserved {
+        hold: cx.state.next_hold(),
+        lines: event_lines(lines, command.commit),
+        committed: command.commit,
+        forced,
+        expires_at,
+        tags: command.tags.clone(),
+        granted,
+        overruns: admitted.overruns,
+    };
+    let annotated = Annotated {
+        body: Body::Reserved(reserved),
+        cost,
+        booking: booking.map(|booking| booking.id),
+        broken: Vec::new(),
+    };
+    Ok(Decision { body: annotated.into_body(), touched: admitted.touched })
+}
+
+/// As the hold would have them. A sum that cannot be counted is refused with the charges.
+fn hold_lines(lines: &[Found<'_>], commit: bool) -> Vec<HoldLine> {
+    let mut merged: Vec<HoldLine> = Vec::with_capacity(lines.len());
+    for found in lines {
+        let zero = found.amount.clamped(0);
+        let (held, used) = if commit { (zero, found.amount) } else { (found.amount, zero) };
+        let is_same = |line: &&mut HoldLine| {
+            line.scope == found.scope.id
+                && line.resource == found.resource
+                && line.live().checked_add(found.amount).is_some()
+        };
+        match merged.iter_mut().find(is_same) {
+            Some(line) => {
+                (line.held, line.used) = (line.held.saturating_add(held), line.used.saturating_add(used))
+            }
+            None => merged.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used }),
+        }
+    }
+    merged
+}
+
 fn charges_of<'a>(state: &'a State, lines: &[Found<'_>], commit: bool) -> Vec<Charge<'a>> {
     let change = |amount: Amount| match commit {
-        true => Change { used: amount.units(), held: 0 },
+        true => Change::of(amount.units(), 0),
         false => Change::held(amount),
     };
     charges(state, lines.iter().map(|found| (found.scope.id, found.resource, change(found.amount))))
@@ -90,9 +194,11 @@ fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
         let room = cx.state.path_up(found.scope.id).filter_map(|scope| {
             let account = scope.account(found.resource)?;
             let quota = account.quota.as_ref().filter(|quota| quota.is_enforced())?;
-            let ceiling = quota.ceiling(cx.now)?;
+            let taken = cx.state.standing(scope.id, account, cx.now).taken();
+            let room = quota.ceiling(cx.now).map(|ceiling| ceiling.amount.units() - taken.units());
+            let tokens = quota.tokens_at(cx.now).map(|tokens| tokens.available().units());
             let given = given.get(&(scope.id, found.resource)).copied().unwrap_or_default();
-            Some(ceiling.amount.units() - account.taken().units() - given)
+            Some(room.into_iter().chain(tokens).min()? - given)
         });
         let room = room.min().unwrap_or(i128::MAX);
         if room < found.amount.units() {

@@ -106,7 +106,7 @@ pub(in crate::ledger) fn replace(cx: Context<'_>, command: &OverrideQuota) -> De
     let mut after = quota.clone();
     after.live_mut().schedule.push(item.clone());
     let drain = match active {
-        true => reduced(cx.state, scope, resource, after.effective(), quota.policy.terms().on_reduce)?,
+        true => reduced(cx, scope, resource, after.effective(), quota.policy.terms().on_reduce)?,
         false => None,
     };
     let version = next_version(cx.state, scope, resource);
@@ -129,7 +129,7 @@ pub(in crate::ledger) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> De
     check_version(cx.state, scope, resource, command.if_version)?;
     let mut after = quota.clone();
     after.live_mut().schedule.retain(|item| item.id != command.id);
-    let drain = reduced(cx.state, scope, resource, after.effective(), quota.policy.terms().on_reduce)?;
+    let drain = reduced(cx, scope, resource, after.effective(), quota.policy.terms().on_reduce)?;
     let body = Body::ScheduleCancelled {
         scope: scope.id,
         resource,
@@ -215,7 +215,7 @@ fn change_due(
     }
     let mut after = quota.clone();
     after.policy = policy.clone();
-    let drain = drained(cx.state, scope, resource, after.effective(), policy.terms().on_reduce);
+    let drain = drained(cx, scope, resource, after.effective(), policy.terms().on_reduce);
     policy_set(cx, scope, resource, policy, drain, Some(item.id))
 }
 
@@ -248,7 +248,7 @@ fn switch(
         active: begins.is_some(),
         limit: after.hard(),
         version: next_version(cx.state, scope, resource),
-        drain: drained(cx.state, scope, resource, after.effective(), on_reduce),
+        drain: drained(cx, scope, resource, after.effective(), on_reduce),
     };
     Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] }
 }

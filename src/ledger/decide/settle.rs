@@ -11,16 +11,19 @@ use super::State;
 use super::charge::Admission;
 use super::charge::Admitted;
 use super::charge::Change;
-use super::charge::admit;
 use super::charge::charges;
 use super::charge::check_locks;
+use super::joint;
+use super::joint::Step;
 use super::quota_name;
 use super::reserve::check_governed;
 use super::reserve::check_known;
 use super::reserve::expiry;
 use super::reserve::push_once;
+use super::spend::own_spend;
 use super::unchanged;
 use crate::ledger::amount::Amount;
+use crate::ledger::billing::Costing;
 use crate::ledger::command::Commit;
 use crate::ledger::command::HoldAmount;
 use crate::ledger::command::Release;
@@ -29,6 +32,7 @@ use crate::ledger::command::Resize;
 use crate::ledger::event::Body;
 use crate::ledger::event::EventLine;
 use crate::ledger::event::HoldAfter;
+use crate::ledger::event::Spend;
 use crate::ledger::hold::Hold;
 use crate::ledger::hold::HoldId;
 use crate::ledger::hold::HoldLine;
@@ -53,6 +57,8 @@ enum Spent {
     Stays,
     /// It was never consumed.
     Corrected,
+    /// It stays used, and the hold ends.
+    Closed,
 }
 
 /// What a line of a hold is or is to become, in units.
@@ -74,7 +80,8 @@ impl Part {
     }
 }
 
-pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
+/// The hold of a commit, and what its lines become.
+fn committed<'a>(cx: Context<'a>, command: &Commit) -> Result<(&'a Hold, Vec<Part>), Rejection> {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     check_held(hold, &parts)?;
@@ -95,7 +102,35 @@ pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
             parts[position] = Part { held: rest, used: used + amount };
         }
     }
-    let admitted = check_growth(cx, hold, &parts, Spent::Stays)?;
+    Ok((hold, parts))
+}
+
+pub(in crate::ledger) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
+    let (hold, mut parts) = committed(cx, command)?;
+    for (line, part) in hold.lines.iter().zip(&mut parts) {
+        let is_budget = cx.state.resource(line.resource).kind == ResourceKind::Budget;
+        *part = Part { held: 0, used: if is_budget { part.used } else { 0 } };
+    }
+    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Closed)?;
+    let spent: Vec<Part> = hold
+        .lines
+        .iter()
+        .zip(parts)
+        .map(|(line, part)| Part { held: 0, used: (part.used - line.used.units()).max(0) })
+        .collect();
+    let spend = Spend {
+        hold: Some(hold.id),
+        origin: hold.origin(),
+        lines: hold_after(cx.state, hold, &spent).lines,
+        labels: Costing::labels_of(hold.tags.as_ref()),
+        overruns: admitted.overruns,
+    };
+    Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
+}
+
+pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
+    let (hold, mut parts) = committed(cx, command)?;
+    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Stays)?;
     if planted(Bug::PartialCommitLosesRest) {
         parts.iter_mut().for_each(|part| part.held = 0);
     }
@@ -104,7 +139,7 @@ pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
         all.clone().all(|(before, after)| *after == Part { held: 0, used: before.used + before.held });
     let after = if plain { None } else { Some(hold_after(cx.state, hold, &parts)) };
     let body = Body::Committed { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns };
-    Ok(Decision { body, touched: admitted.touched })
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
 pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided {
@@ -118,22 +153,37 @@ pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided 
             parts[position] = parts[position].less(named.amount.units());
         }
     }
-    let admitted = check_growth(cx, hold, &parts, Spent::Stays)?;
+    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Stays)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Released { hold: hold.id, origin: hold.origin(), after };
-    Ok(Decision { body, touched: admitted.touched })
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
 pub(in crate::ledger) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
     let (hold, parts) = alive(cx, command.hold)?;
     check_held(hold, &parts)?;
-    let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change { used: 0, held: 1 }));
+    let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change::of(0, 1)));
     let charges = charges(cx.state, all);
     let quotas = charges
         .iter()
         .filter_map(|charge| charge.quota().map(|quota| (charge.scope, charge.resource, quota)));
     let expires_at = expiry(cx, quotas, Some(command.ttl_ms))?.expect("a time to live has an end");
-    Ok(Decision::plain(Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at }))
+    let step = Step {
+        before: Some(hold),
+        after: &hold.lines,
+        expires_at: Some(expires_at),
+        booking: cx.state.booking_of(hold.id),
+        tags: hold.tags.as_ref(),
+        ..Step::new(Vec::new())
+    };
+    let is_checked = hold.expires_at.is_some_and(|end| expires_at > end);
+    let (admitted, cost) = joint::admit(
+        cx,
+        step,
+        Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) },
+    )?;
+    let body = Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at };
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
 pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
@@ -158,7 +208,7 @@ pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
         return Ok(unchanged("Resize", 0));
     }
     let spent = if cx.state.version() < CORRECTIONS_SINCE { Spent::Stays } else { Spent::Corrected };
-    let admitted = check_growth(cx, hold, &parts, spent)?;
+    let (admitted, cost) = check_growth(cx, hold, &parts, spent)?;
     let after = hold_after(cx.state, hold, &parts);
     let body = if after.lines.is_empty() {
         // Whoever follows the events knows this one as the end of a hold.
@@ -166,17 +216,18 @@ pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
     } else {
         Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns }
     };
-    Ok(Decision { body, touched: admitted.touched })
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
 /// What is held goes back, since its time is up.
 pub(super) fn expire(cx: Context<'_>, id: HoldId) -> Decision {
     let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, ..Part::of(line) }).collect();
-    let admitted = check_growth(cx, hold, &parts, Spent::Stays).expect("nothing stands against giving back");
+    let (admitted, cost) =
+        check_growth(cx, hold, &parts, Spent::Stays).expect("nothing stands against giving back");
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
-    Decision { body, touched: admitted.touched }
+    Decision { body: body.with_cost(cost), touched: admitted.touched }
 }
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
@@ -223,13 +274,13 @@ fn check_held(hold: &Hold, parts: &[Part]) -> Result<(), Rejection> {
 }
 
 /// A line that is meant, its names found.
-struct Named<'a> {
-    scope: &'a Scope,
-    resource: ResourceId,
-    amount: Amount,
+pub(super) struct Named<'a> {
+    pub(super) scope: &'a Scope,
+    pub(super) resource: ResourceId,
+    pub(super) amount: Amount,
 }
 
-fn find_lines<'a>(state: &'a State, lines: &[HoldAmount]) -> Result<Vec<Named<'a>>, Rejection> {
+pub(super) fn find_lines<'a>(state: &'a State, lines: &[HoldAmount]) -> Result<Vec<Named<'a>>, Rejection> {
     let mut found = Vec::with_capacity(lines.len());
     let mut unknown_scopes = Vec::new();
     let mut unknown_resources = Vec::new();
@@ -287,24 +338,67 @@ fn positions(
 
 /// The accounts after the lines of a hold have become these; what grows needs a quota, no lock and
 /// room.
-fn check_growth(cx: Context<'_>, hold: &Hold, parts: &[Part], spent: Spent) -> Result<Admitted, Rejection> {
+fn check_growth(
+    cx: Context<'_>,
+    hold: &Hold,
+    parts: &[Part],
+    spent: Spent,
+) -> Result<(Admitted, Option<Costing>), Rejection> {
     let change = |(line, part): (&HoldLine, &Part)| {
         let before = Part::of(line);
         let used = match cx.state.resource(line.resource).kind {
-            ResourceKind::Budget if spent == Spent::Stays => (part.used - before.used).max(0),
-            ResourceKind::Budget | ResourceKind::Capacity => part.used - before.used,
+            // Refunds may have taken it back already.
+            ResourceKind::Budget if spent == Spent::Corrected && part.used < before.used => {
+                (part.used - before.used).max(-own_spend(cx.state, line.scope, line.resource))
+            }
+            ResourceKind::Budget => (part.used - before.used).max(0),
+            ResourceKind::Capacity => part.used - before.used,
         };
-        (line.scope, line.resource, Change { used, held: part.held - before.held })
+        (line.scope, line.resource, Change::of(used, part.held - before.held))
     };
     let changes: Vec<_> = hold.lines.iter().zip(parts).map(change).collect();
     let growing: Vec<_> = changes.iter().copied().filter(|(.., change)| change.growth() > 0).collect();
-    if !growing.is_empty() {
+    let is_checked = !growing.is_empty();
+    if is_checked {
         let lines = growing.iter().map(|(scope, resource, _)| (cx.state.scope(*scope), *resource));
         check_governed(cx.state, lines)?;
         // Before all are added up: what another line gives back opens no lock above both.
         check_locks(cx.state, &charges(cx.state, growing.into_iter()))?;
     }
-    admit(cx, &charges(cx.state, changes.into_iter()), Admission { force: false, hold: Some(hold.id) })
+    let line_after = |(line, part): (&HoldLine, &Part)| HoldLine {
+        held: line.held.clamped(part.held),
+        used: line.used.clamped(part.used),
+        ..*line
+    };
+    let is_countable =
+        |(line, part): &(&HoldLine, &Part)| line.held.of_units(part.held + part.used).is_some();
+    let lines = || hold.lines.iter().zip(parts);
+    let stays = cx.state.has_prices_or_bookings() && spent != Spent::Closed;
+    let after: Vec<HoldLine> = lines()
+        .filter(|line| stays && is_countable(line))
+        .map(line_after)
+        .filter(|line| !line.is_empty())
+        .collect();
+    let step = Step {
+        before: Some(hold),
+        after: &after,
+        expires_at: hold.expires_at.filter(|_| has_held(parts)),
+        booking: cx.state.booking_of(hold.id),
+        tags: hold.tags.as_ref(),
+        ..Step::new(changes)
+    };
+    let admitted = joint::admit(
+        cx,
+        step,
+        Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, cx.force) },
+    )?;
+    // After refunds a line can be more than its account.
+    match lines().find(|line| !is_countable(line)) {
+        Some((line, _)) => {
+            Err(Rejection::Uncountable(vec![quota_name(cx.state, cx.state.scope(line.scope), line.resource)]))
+        }
+        None => Ok(admitted),
+    }
 }
 
 /// A hold with other lines. They are counted at their accounts, so that they can be counted.

@@ -79,8 +79,10 @@ pub(in crate::ledger) fn transfer(cx: Context<'_>, command: &TransferQuota) -> D
     }
     let account = from.account(resource).expect("a scope with a quota has an account");
     // Whatever an override says meanwhile: this is what is left when it ends.
-    if let Some(limit) = lowered.effective().filter(|limit| account.taken() > *limit) {
-        return Err(below_use(state, from, account, limit));
+    if let Some(limit) =
+        lowered.effective().filter(|limit| state.standing(from.id, account, cx.now).load() > *limit)
+    {
+        return Err(below_use(cx, from, account, limit));
     }
     let body = Body::QuotaTransferred {
         from: side(state, from, resource, &lowered, None),
@@ -197,10 +199,10 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
     let after = |moved: &(&Scope, Policy)| {
         let (scope, policy) = moved;
         if asked.is_some() {
-            check_keeps(state, scope, resource, policy)?;
+            check_keeps(cx, scope, resource, policy)?;
         }
         let effective = effective_under(scope, resource, policy);
-        let drain = drained(state, scope, resource, effective, policy.terms().on_reduce);
+        let drain = drained(cx, scope, resource, effective, policy.terms().on_reduce);
         Ok(side(state, scope, resource, policy, drain))
     };
     let body = Body::TransferReturned {

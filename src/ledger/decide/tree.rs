@@ -7,6 +7,7 @@ use super::Decided;
 use super::Decision;
 use super::Rejection;
 use super::State;
+use super::booked;
 use super::charge::Admission;
 use super::charge::Change;
 use super::charge::Charge;
@@ -14,6 +15,7 @@ use super::charge::admit;
 use super::charge::check_locks;
 use super::place::check_below_another;
 use super::place::check_tree;
+use super::precondition_failed;
 use super::quota_name;
 use super::unchanged;
 use crate::ledger::Revision;
@@ -22,6 +24,7 @@ use crate::ledger::command::DeleteScope;
 use crate::ledger::command::MoveScope;
 use crate::ledger::command::UpdateScope;
 use crate::ledger::event::Body;
+use crate::ledger::meter::Metering;
 use crate::ledger::name::MAX_DEPTH;
 use crate::ledger::name::Name;
 use crate::ledger::name::Path;
@@ -29,9 +32,11 @@ use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Taken;
 use crate::ledger::resource::Resource;
 use crate::ledger::resource::ResourceId;
+use crate::ledger::resource::ResourceKind;
 use crate::ledger::scope::Account;
 use crate::ledger::scope::Scope;
 use crate::ledger::scope::ScopeId;
+use crate::ledger::timing;
 use crate::ledger::transfer::MAX_LOANS;
 use crate::ledger::tree::Level;
 use crate::ledger::tree::Schema;
@@ -133,6 +138,9 @@ pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decid
     if state.scope_at(&command.to).is_some() {
         return Err(Rejection::ScopeExists(command.to.clone()));
     }
+    if scope.parent != Some(parent.id) {
+        check_unbooked(state, scope)?;
+    }
     let charges = moved_charges(state, scope, parent);
     // What grows under one scope and shrinks under another grows below those above both.
     if charges.iter().any(|charge| charge.change.growth() > 0) {
@@ -142,7 +150,14 @@ pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decid
     if !cx.places_later {
         check_below_another(state, scope, parent)?;
     }
-    let admitted = admit(cx, &charges, Admission { force: command.force, hold: None })?;
+    let admission = Admission { metering: Metering::moving(cx.now), ..Admission::new(cx.now, command.force) };
+    let arrivals =
+        charges.iter().map(|charge| ((charge.scope.id, charge.resource), 0, charge.change.growth()));
+    let admitted = booked::join(
+        admit(cx, &charges, admission),
+        booked::intrusions(cx, arrivals.collect()),
+        command.force,
+    )?;
     let body = Body::ScopeMoved {
         scope: scope.id,
         from: command.from.clone(),
@@ -239,7 +254,7 @@ fn charges_of<'a>(scope: &'a Scope, others: impl Iterator<Item = (&'a Scope, i12
     for (other, sign) in others {
         let depth = other.path.segments().count();
         let changes = scope.accounts().iter().map(|account| {
-            let change = Change { used: sign * account.used.units(), held: sign * account.held.units() };
+            let change = Change::of(sign * account.used.units(), sign * account.held.units());
             (account.resource, change)
         });
         let changes = changes.filter(|(_, change)| *change != Change::default());
@@ -260,7 +275,7 @@ pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decid
     let taken: Vec<Taken> = scope
         .accounts()
         .iter()
-        .filter(|account| !account.taken().is_zero())
+        .filter(|account| is_in_use(state, scope, account))
         .map(|account| Taken {
             quota: quota_name(state, scope, account.resource),
             used: account.used.number(),
@@ -279,11 +294,33 @@ pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decid
     if !loans.is_empty() {
         return Err(Rejection::OnLoan(loans.into_iter().take(MAX_LOANS).collect()));
     }
+    check_unbooked(state, scope)?;
     Ok(Decision::plain(Body::ScopeDeleted {
         scope: scope.id,
         path: scope.path.clone(),
         below: state.subtree(scope.id).skip(1).map(|scope| scope.id).collect(),
     }))
+}
+
+/// What was spent stays with the ancestors, unless a live hold could still correct it.
+fn is_in_use(state: &State, scope: &Scope, account: &Account) -> bool {
+    if state.version() < timing::SINCE || state.resource(account.resource).kind == ResourceKind::Capacity {
+        return !account.taken().is_zero();
+    }
+    !account.held.is_zero() || !state.largest_holders(&[(scope.id, account.resource)], 1)[0].is_empty()
+}
+
+fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
+    if !state.has_bookings(scope.id) {
+        return Ok(());
+    }
+    let here = state
+        .bookings_from(0)
+        .filter(|booking| booking.lines.iter().any(|line| state.is_within(line.scope, scope.id)));
+    let named = here
+        .take(MOST_REFERENCES)
+        .map(|booking| format!("booking {} is at or below {}: cancel it first", booking.id, scope.path));
+    Err(precondition_failed("HAS_BOOKINGS", named.collect()))
 }
 
 fn found<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Rejection> {
@@ -316,8 +353,12 @@ pub(in crate::ledger) fn delete_resource(cx: Context<'_>, name: &Name) -> Decide
     });
     let holds = state.holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
     let holds = holds.map(|hold| format!("hold {} has a line of {name}", hold.id));
+    let is_priced = state.prices.keys().any(|key| key.resource == id || key.budget == id);
+    let is_booked = state.timelines.keys().any(|(_, resource)| *resource == id);
+    let timed = [(is_priced, "a price"), (is_booked, "a booking")].into_iter().filter(|(refers, _)| *refers);
+    let timed = timed.map(|(_, what)| format!("{what} names {name}"));
     let violations: Vec<_> =
-        templates.chain(quotas).chain(taken).chain(holds).take(MOST_REFERENCES).collect();
+        templates.chain(quotas).chain(taken).chain(holds).chain(timed).take(MOST_REFERENCES).collect();
     if !violations.is_empty() {
         return Err(Rejection::PreconditionFailed { reason: "RESOURCE_IN_USE".into(), violations });
     }

@@ -154,7 +154,7 @@ fn blank() -> Request {
 }
 
 fn context<'a>(state: &'a State, time: LogTime, request: &'a Request) -> Context<'a> {
-    Context { state, now: time.max(state.time()), actor: &request.actor, places_later: true }
+    Context { state, now: time.max(state.time()), actor: &request.actor, places_later: true, force: false }
 }
 
 fn plan_of(command: &mut Command) -> &mut Plan {

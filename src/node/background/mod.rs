@@ -5,6 +5,7 @@
 //! | `tick` | an entry when something is due and nobody sends a command |
 //! | `clock_check` | asks the voters for their clocks again while the time is in doubt |
 //! | `retention` | compacts old events |
+//! | `denial_counts` | records the denials that have no events |
 //! | `scrub` | checks the stored events for damage |
 //! | `tree_check` | detects diverged replicas |
 //! | `disk_monitor` | checks free space, and moves leadership away from a full disk |
@@ -14,6 +15,7 @@
 //! | `hold_index` | indexes new holds |
 
 pub(super) mod clock_check;
+pub(super) mod denial_counts;
 pub(super) mod disk_monitor;
 pub(super) mod election_delay;
 pub(super) mod hold_index;
@@ -26,6 +28,7 @@ pub(super) mod tree_check;
 
 use std::sync::Arc;
 
+use self::denial_counts::DenialRecorder;
 use self::disk_monitor::DiskMonitor;
 use self::election_delay::ElectionDelay;
 use self::joint_consensus::JointConsensus;
@@ -40,6 +43,7 @@ pub(super) struct Background {
     pub tree_check: Arc<TreeCheck>,
     pub scrubber: Arc<Scrubber>,
     pub compactor: Arc<Compactor>,
+    pub denial_recorder: Arc<DenialRecorder>,
     pub ticker: Arc<Ticker>,
     pub election_delay: Arc<ElectionDelay>,
     pub disk_monitor: Arc<DiskMonitor>,

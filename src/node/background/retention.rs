@@ -43,7 +43,7 @@ const SOME: u64 = 16;
 const LONG: Duration = Duration::from_secs(3_600);
 
 /// Who is said to have asked for it.
-const ACTOR: &str = "quorate";
+pub(super) const ACTOR: &str = "quorate";
 
 /// How long events are kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

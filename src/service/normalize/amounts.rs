@@ -12,6 +12,7 @@ use crate::codec::command::Message;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::State;
+use crate::ledger::price::COST;
 use crate::node;
 use crate::node::ErrorKind;
 use crate::proto::v1;
@@ -28,9 +29,19 @@ struct Spelled<'a> {
     /// None for a ratio.
     resource: Option<&'a str>,
     field: String,
+    /// How many bytes of the text are the amount: a rate has its duration behind.
+    length: usize,
 }
 
 impl Spelled<'_> {
+    fn amount(&self) -> &str {
+        &self.text[..self.length]
+    }
+
+    fn replace(&mut self, amount: &str) {
+        self.text.replace_range(..self.length, amount);
+    }
+
     fn malformed(&self, problem: &str) -> Malformed {
         Malformed::new(&self.field, format!("{:?} {problem}", self.text))
     }
@@ -38,11 +49,12 @@ impl Spelled<'_> {
 
 /// Rewrites the amounts that have no suffix, and says whether any is left for [`Units::convert`].
 pub(in crate::service) fn spell_out(message: &mut Message) -> Result<bool, Malformed> {
+    super::timing::normalize(message)?;
     let mut has_suffixes = false;
-    for spelled in spelled(message) {
-        let quantity = Quantity::parse(spelled.text).map_err(|problem| spelled.malformed(&problem))?;
+    for mut spelled in spelled(message) {
+        let quantity = Quantity::parse(spelled.amount()).map_err(|problem| spelled.malformed(&problem))?;
         match (quantity.has_suffix(), spelled.resource) {
-            (false, _) => *spelled.text = quantity.number().map_err(|problem| spelled.malformed(&problem))?,
+            (false, _) => spelled.replace(&quantity.number().map_err(|problem| spelled.malformed(&problem))?),
             (true, Some(_)) => has_suffixes = true,
             (true, None) => return Err(spelled.malformed("is not a number like 1.5: a ratio has no unit")),
         }
@@ -98,11 +110,11 @@ impl Units {
         message: &mut Message,
     ) -> Result<(), Failure> {
         self.note(message);
-        for spelled in spelled(message) {
+        for mut spelled in spelled(message) {
             let Some(resource) = spelled.resource else { continue };
             let target = self.target(state, resource, &spelled)?;
-            let plain = Quantity::parse(spelled.text).and_then(|quantity| quantity.convert(target));
-            *spelled.text = plain.map_err(|problem| spelled.malformed(&problem))?;
+            let plain = Quantity::parse(spelled.amount()).and_then(|quantity| quantity.convert(target));
+            spelled.replace(&plain.map_err(|problem| spelled.malformed(&problem))?);
         }
         Ok(())
     }
@@ -215,6 +227,9 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
         }
         Message::Commit(v1::CommitRequest { lines, .. })
         | Message::Release(v1::ReleaseRequest { lines, .. })
+        | Message::Consume(v1::ConsumeRequest { lines, .. })
+        | Message::Refund(v1::RefundRequest { lines, .. })
+        | Message::CreateBooking(v1::CreateBookingRequest { lines, .. })
         | Message::Resize(v1::ResizeRequest { lines, .. }) => {
             for (at, v1::HoldAmount { resource, amount, .. }) in lines.iter_mut().enumerate() {
                 found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
@@ -232,6 +247,11 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
         }
         Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. }) => {
             found.amount(amount, Some(resource), || "amount".to_owned());
+        }
+        Message::SetPrice(v1::SetPriceRequest { amount, into, .. })
+            if !amount.eq_ignore_ascii_case("inherit") =>
+        {
+            found.amount(amount, Some(if into.is_empty() { COST } else { into }), || "amount".to_owned());
         }
         Message::PutTemplate(request) => found.quotas(&mut request.quotas, String::new),
         Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
@@ -253,8 +273,19 @@ struct Found<'a>(Vec<Spelled<'a>>);
 impl<'a> Found<'a> {
     fn amount(&mut self, text: &'a mut String, resource: Option<&'a str>, field: impl Fn() -> String) {
         // The codec says what is wrong with one that is missing or too long to be shown.
-        if (1..=quantity::MAX_TEXT).contains(&text.len()) && !quantity::is_plain(text) {
-            self.0.push(Spelled { text, resource, field: field() });
+        let length = text.len();
+        self.prefix(text, length, resource, field);
+    }
+
+    fn prefix(
+        &mut self,
+        text: &'a mut String,
+        length: usize,
+        resource: Option<&'a str>,
+        field: impl Fn() -> String,
+    ) {
+        if (1..=quantity::MAX_TEXT).contains(&length) && !quantity::is_plain(&text[..length]) {
+            self.0.push(Spelled { text, resource, field: field(), length });
         }
     }
 
@@ -265,7 +296,14 @@ impl<'a> Found<'a> {
     }
 
     fn policy(&mut self, policy: &'a mut Option<v1::Policy>, resource: &'a str, prefix: impl Fn() -> String) {
-        let Some(v1::Policy { limit, soft, burst, overcommit, .. }) = policy else { return };
+        let Some(v1::Policy { limit, soft, burst, overcommit, rollover, rate, rate_burst, .. }) = policy
+        else {
+            return;
+        };
+        self.amount(rollover, Some(resource), || format!("{}policy.rollover", prefix()));
+        self.amount(rate_burst, Some(resource), || format!("{}policy.rate_burst", prefix()));
+        let length = rate.rfind('/').unwrap_or(0);
+        self.prefix(rate, length, Some(resource), || format!("{}policy.rate", prefix()));
         self.limit(limit, resource, || format!("{}policy.", prefix()));
         self.amount(soft, Some(resource), || format!("{}policy.soft", prefix()));
         self.amount(burst, Some(resource), || format!("{}policy.burst", prefix()));

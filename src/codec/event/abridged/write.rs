@@ -211,7 +211,7 @@ fn is_usual(body: &Body) -> bool {
             | Released { .. }
             | Expired { .. }
             | Renewed { .. }
-            | Resized { .. }
+            | Resized { .. } | Body::Consumed(_)
             | Rejected { .. }
     )
 }

@@ -1,0 +1,122 @@
+//! Commands that spend, price and book.
+
+use super::hold::encode_lines;
+use super::hold::lines;
+use super::labels;
+use super::name;
+use super::path;
+use super::time;
+use crate::codec::hold::encode_tags;
+use crate::codec::number;
+use crate::codec::timing;
+use crate::ledger::Command;
+use crate::ledger::Malformed;
+use crate::ledger::command::Consume;
+use crate::ledger::command::CountDenials;
+use crate::ledger::command::CreateBooking;
+use crate::ledger::command::Refund;
+use crate::ledger::command::Repeat;
+use crate::ledger::command::ResetQuota;
+use crate::ledger::command::SetPrice;
+use crate::ledger::hold::Tags;
+use crate::ledger::rejection::QuotaName;
+use crate::proto::v1;
+
+const INHERIT: &str = "inherit";
+
+pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Command, Malformed> {
+    let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
+    Consume::new(lines(&message.lines)?, tags, message.force).map(Command::Consume)
+}
+
+pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
+    let (job, consumer, labels) = encode_tags(command.tags.as_deref());
+    v1::ConsumeRequest { lines: encode_lines(&command.lines), job, consumer, labels, force: command.force, ..Default::default() }
+}
+
+pub(super) fn refund(message: v1::RefundRequest) -> Result<Command, Malformed> {
+    let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
+    Refund::new(lines(&message.lines)?, tags, time(message.spent_at_ms)).map(Command::Refund)
+}
+
+pub(super) fn encode_refund(command: &Refund) -> v1::RefundRequest {
+    let (job, consumer, labels) = encode_tags(command.tags.as_deref());
+    v1::RefundRequest { lines: encode_lines(&command.lines), job, consumer, labels, spent_at_ms: command.spent_at.unwrap_or_default(), ..Default::default() }
+}
+
+pub(super) fn reset_quota(message: &v1::ResetQuotaRequest) -> Result<Command, Malformed> {
+    Ok(Command::ResetQuota(ResetQuota { scope: path("scope", &message.scope)?, resource: name("resource", &message.resource)?, if_version: message.if_version }))
+}
+
+pub(super) fn encode_reset_quota(command: &ResetQuota) -> v1::ResetQuotaRequest {
+    v1::ResetQuotaRequest { scope: command.scope.to_string(), resource: command.resource.to_string(), if_version: command.if_version, ..Default::default() }
+}
+
+pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Command, Malformed> {
+    let inherits = message.amount.eq_ignore_ascii_case(INHERIT);
+    let command = SetPrice::new(
+        name("resource", &message.resource)?,
+        (!message.scope.is_empty()).then(|| path("scope", &message.scope)).transpose()?,
+        (!message.into.is_empty()).then(|| name("into", &message.into)).transpose()?,
+        (!inherits).then(|| number::parse("amount", &message.amount)).transpose()?,
+        message.per_hour,
+        time(message.effective_at_ms),
+    );
+    command.map(Box::new).map(Command::SetPrice)
+}
+
+pub(super) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
+    v1::SetPriceRequest {
+        resource: command.resource.to_string(),
+        scope: command.scope.as_ref().map(ToString::to_string).unwrap_or_default(),
+        into: command.into.to_string(),
+        amount: command.amount.map_or_else(|| INHERIT.to_owned(), number::write),
+        per_hour: command.per_hour,
+        effective_at_ms: command.effective_at.unwrap_or_default(),
+        ..Default::default()
+    }
+}
+
+pub(super) fn create_booking(message: &v1::CreateBookingRequest) -> Result<Command, Malformed> {
+    let zone = timing::decode_zone(&message.tz, &message.tz_rule).map_err(|problem| Malformed::new("tz", problem))?;
+    let repeat = match v1::Recurrence::try_from(message.repeat) {
+        Ok(v1::Recurrence::Unspecified) if message.count > 0 || zone.is_some() => return Err(Malformed::new("repeat", "is missing; count and tz are for a booking that repeats")),
+        Ok(v1::Recurrence::Unspecified) => None,
+        Ok(every) => Some(Repeat { weekly: every == v1::Recurrence::Weekly, count: message.count, zone }),
+        Err(_) => return Err(Malformed::new("repeat", "is not one of those that are known")),
+    };
+    let command = CreateBooking::new(lines(&message.lines)?, time(message.start_ms), message.end_ms, &message.purpose, time(message.lapse_after_ms), repeat);
+    command.map(Box::new).map(Command::CreateBooking)
+}
+
+pub(super) fn encode_create_booking(command: &CreateBooking) -> v1::CreateBookingRequest {
+    let repeat = command.repeat.as_ref();
+    let (tz, tz_rule) = timing::encode_zone(repeat.and_then(|repeat| repeat.zone.as_ref()));
+    let every = |repeat: &Repeat| if repeat.weekly { v1::Recurrence::Weekly } else { v1::Recurrence::Daily };
+    v1::CreateBookingRequest {
+        lines: encode_lines(&command.lines),
+        start_ms: command.start.unwrap_or_default(),
+        end_ms: command.end,
+        purpose: command.purpose.to_string(),
+        lapse_after_ms: command.lapse_after_ms.unwrap_or_default(),
+        repeat: repeat.map(every).unwrap_or_default().into(),
+        count: repeat.map_or(0, |repeat| repeat.count),
+        tz,
+        tz_rule,
+        ..Default::default()
+    }
+}
+
+pub(super) fn count_denials(message: &v1::CountDenialsRequest) -> Result<Command, Malformed> {
+    CountDenials::new(decode_counts(&message.counts)?).map(Command::CountDenials)
+}
+
+pub(in crate::codec) fn decode_counts(counts: &[v1::CountedDenials]) -> Result<Vec<(QuotaName, u64)>, Malformed> {
+    let count = |counted: &v1::CountedDenials| Ok((QuotaName { scope: path("scope", &counted.scope)?, resource: name("resource", &counted.resource)? }, counted.count));
+    counts.iter().map(count).collect()
+}
+
+pub(in crate::codec) fn encode_counts(counts: &[(QuotaName, u64)]) -> Vec<v1::CountedDenials> {
+    let counted = |(quota, count): &(QuotaName, u64)| v1::CountedDenials { scope: quota.scope.to_string(), resource: quota.resource.to_string(), count: *count };
+    counts.iter().map(counted).collect()
+}

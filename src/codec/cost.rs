@@ -1,0 +1,86 @@
+//! What prices add to events and to the state.
+
+use rust_decimal::Decimal;
+
+use super::Corrupt;
+use super::command::encode_labels;
+use super::command::labels;
+use super::event::Decimals;
+use super::event::amount_at_scale;
+use super::event::decode_amount;
+use super::number;
+use crate::ledger::ResourceId;
+use crate::ledger::ScopeId;
+use crate::ledger::billing::Billing;
+use crate::ledger::billing::BillingLine;
+use crate::ledger::billing::Charged;
+use crate::ledger::billing::CostKey;
+use crate::ledger::billing::Costing;
+use crate::ledger::billing::HOUR;
+use crate::ledger::billing::MAX_HOURLY;
+use crate::ledger::price::PriceKey;
+use crate::ledger::price::PriceStep;
+use crate::proto::storage::v1 as storage;
+use crate::proto::v1;
+
+const WHAT: &str = "a cost";
+
+fn decode_number(text: &str) -> Result<Decimal, Corrupt> {
+    number::parse("amount", text).map_err(Corrupt::from_malformed(WHAT))
+}
+
+fn cost_key(scope: u32, priced: u32, budget: u32) -> CostKey {
+    CostKey { scope: ScopeId(scope), priced: ResourceId(priced), budget: ResourceId(budget) }
+}
+
+pub(super) fn encode(cost: &Costing) -> v1::Cost {
+    let charge = |Charged { key, amount }: &Charged| v1::Charge { scope_id: key.scope.0, priced_id: key.priced.0, budget_id: key.budget.0, amount: number::write(*amount) };
+    v1::Cost { charges: cost.charges.iter().map(charge).collect(), billing: cost.billing.as_ref().map(encode_billing), labels: encode_labels(&cost.labels) }
+}
+
+pub(super) fn decode(message: v1::Cost, decimals: Decimals<'_>) -> Result<Costing, Corrupt> {
+    let charge = |charge: &v1::Charge| Ok(Charged { key: cost_key(charge.scope_id, charge.priced_id, charge.budget_id), amount: decode_number(&charge.amount)? });
+    Ok(Costing {
+        charges: message.charges.iter().map(charge).collect::<Result<_, Corrupt>>()?,
+        billing: message.billing.map(|billing| decode_billing(&billing, decimals)).transpose()?,
+        labels: labels("labels", message.labels).map_err(Corrupt::from_malformed(WHAT))?,
+    })
+}
+
+pub(super) fn encode_billing(billing: &Billing) -> v1::Billing {
+    let line = |line: &BillingLine| v1::BillingLine { scope_id: line.key.scope.0, priced_id: line.key.priced.0, budget_id: line.key.budget.0, held: line.held.to_string(), hourly: line.hourly.to_string(), remainder: line.remainder };
+    v1::Billing { since_ms: billing.since, due_at_ms: billing.due.unwrap_or_default(), prepaid: billing.prepaid, lines: billing.lines.iter().map(line).collect() }
+}
+
+pub(super) fn decode_billing(message: &v1::Billing, decimals: Decimals<'_>) -> Result<Billing, Corrupt> {
+    let line = |line: &v1::BillingLine| {
+        let key = cost_key(line.scope_id, line.priced_id, line.budget_id);
+        let amount = |text| decode_amount(WHAT, text, key.budget, decimals);
+        let hourly = amount(&line.hourly)?;
+        if hourly.units() > MAX_HOURLY || i128::from(line.remainder) >= HOUR {
+            return Err(Corrupt::new(WHAT, "no hold accrues so much"));
+        }
+        Ok(BillingLine { key, held: amount(&line.held)?, hourly, remainder: line.remainder })
+    };
+    Ok(Billing { since: message.since_ms, due: Some(message.due_at_ms).filter(|due| *due > 0), prepaid: message.prepaid, lines: message.lines.iter().map(line).collect::<Result<_, _>>()? })
+}
+
+pub(super) fn decode_price_key(resource: u32, scope: Option<u32>, budget: u32, decimals: Decimals<'_>) -> Result<PriceKey, Corrupt> {
+    let key = PriceKey { resource: ResourceId(resource), scope: scope.map(ScopeId), budget: ResourceId(budget) };
+    [key.resource, key.budget].into_iter().try_for_each(|id| amount_at_scale(WHAT, Decimal::ZERO, id, decimals).map(drop))?;
+    Ok(key)
+}
+
+pub(super) fn decode_step(from: u64, amount: Option<&str>) -> Result<PriceStep, Corrupt> {
+    Ok(PriceStep { from, amount: amount.map(decode_number).transpose()? })
+}
+
+pub(super) fn encode_prices(key: PriceKey, steps: &[PriceStep]) -> storage::PriceRow {
+    let step = |step: &PriceStep| storage::PriceStep { from_ms: step.from, amount: step.amount.map(number::write) };
+    storage::PriceRow { resource_id: key.resource.0, scope_id: key.scope.map(|scope| scope.0), budget_id: key.budget.0, steps: steps.iter().map(step).collect() }
+}
+
+pub(super) fn decode_prices(row: &storage::PriceRow, decimals: Decimals<'_>) -> Result<(PriceKey, Vec<PriceStep>), Corrupt> {
+    let steps = row.steps.iter().map(|step| decode_step(step.from_ms, step.amount.as_deref()));
+    Ok((decode_price_key(row.resource_id, row.scope_id, row.budget_id, decimals)?, steps.collect::<Result<_, _>>()?))
+}

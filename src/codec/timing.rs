@@ -1,0 +1,96 @@
+//! The period and the rate of a policy, and what a quota counts of them.
+
+use rust_decimal::Decimal;
+
+use super::Corrupt;
+use super::event::Decimals;
+use super::event::decode_amount;
+use super::number;
+use crate::ledger::Malformed;
+use crate::ledger::ResourceId;
+use crate::ledger::calendar::Anchor;
+use crate::ledger::calendar::Every;
+use crate::ledger::calendar::Zone;
+use crate::ledger::calendar::parse_span;
+use crate::ledger::calendar::span_text;
+use crate::ledger::meter::Bucket;
+use crate::ledger::meter::MAX_DEFICIT;
+use crate::ledger::meter::Meter;
+use crate::ledger::meter::PeriodUse;
+use crate::ledger::timing::Rate;
+use crate::ledger::timing::Timing;
+use crate::proto::storage::v1 as storage;
+use crate::proto::v1;
+
+const WHAT: &str = "a meter";
+
+fn said(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
+/// Other spellings were normalised at the edge.
+pub(super) fn decode(field: &str, message: &v1::Policy) -> Result<Timing<Decimal>, Malformed> {
+    let of = |name: &'static str| move |problem: String| Malformed::new(format!("{field}.{name}"), problem);
+    let decimal = |name: &str, text: &str| number::parse_of(|| format!("{field}.{name}"), text);
+    let rate = |text: &str| {
+        let parts = text.split_once('/').and_then(|(amount, per)| Some((amount, parse_span(per)?)));
+        let (amount, per_ms) = parts.ok_or_else(|| of("rate")(format!("is {text:?}, not a rate like 100/1s")))?;
+        Ok(Rate { amount: decimal("rate", amount)?, per_ms })
+    };
+    Ok(Timing {
+        period: said(&message.period).map(Every::parse).transpose().map_err(of("period"))?,
+        anchor: said(&message.anchor).map(Anchor::parse).transpose().map_err(of("anchor"))?,
+        zone: decode_zone(&message.tz, &message.tz_rule).map_err(of("tz"))?,
+        rollover: said(&message.rollover).map(|text| decimal("rollover", text)).transpose()?,
+        carry_overage: message.carry_overage,
+        rate: said(&message.rate).map(rate).transpose()?,
+        rate_burst: said(&message.rate_burst).map(|text| decimal("rate_burst", text)).transpose()?,
+        count_denials: message.count_denials,
+    })
+}
+
+pub(super) fn decode_zone(name: &str, rule: &str) -> Result<Option<Zone>, String> {
+    said(name).map(|name| Zone::new(name, rule)).transpose()
+}
+
+/// Its name and its rule.
+pub(super) fn encode_zone(zone: Option<&Zone>) -> (String, String) {
+    zone.map(|zone| (zone.name().to_owned(), zone.rule().to_owned())).unwrap_or_default()
+}
+
+/// A policy with these fields alone.
+pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
+    let (tz, tz_rule) = encode_zone(timing.zone.as_ref());
+    let rate = |Rate { amount, per_ms }| format!("{}/{}", number::write(amount), span_text(per_ms));
+    v1::Policy {
+        period: timing.period.map(|every| every.to_string()).unwrap_or_default(),
+        anchor: timing.anchor.map(|anchor| anchor.to_string()).unwrap_or_default(),
+        tz,
+        tz_rule,
+        rollover: timing.rollover.map(number::write).unwrap_or_default(),
+        carry_overage: timing.carry_overage,
+        rate: timing.rate.map(rate).unwrap_or_default(),
+        rate_burst: timing.rate_burst.map(number::write).unwrap_or_default(),
+        count_denials: timing.count_denials,
+        ..Default::default()
+    }
+}
+
+pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
+    let Bucket { deficit, at } = meter.bucket;
+    storage::MeterRow {
+        period: meter.period.map(|period| storage::PeriodRow { start_ms: period.start, end_ms: period.end, used: period.used.to_string(), rolled_over: period.rolled_over.to_string() }),
+        deficit: if deficit == 0 { String::new() } else { deficit.to_string() },
+        deficit_at_ms: at,
+        denials: meter.denials,
+        exhausted: meter.exhausted,
+    }
+}
+
+pub(super) fn decode_meter(row: storage::MeterRow, resource: ResourceId, decimals: Decimals<'_>) -> Result<Meter, Corrupt> {
+    let amount = |text: &str| decode_amount(WHAT, text, resource, decimals);
+    let period = |row: storage::PeriodRow| Ok(PeriodUse { start: row.start_ms, end: row.end_ms, used: amount(&row.used)?, rolled_over: amount(&row.rolled_over)? });
+    let deficit = said(&row.deficit).map_or(Some(0), |text| text.parse().ok()).filter(|deficit| (0..=MAX_DEFICIT).contains(deficit));
+    let deficit = deficit.ok_or_else(|| Corrupt::new(WHAT, "no bucket lacks so much"))?;
+    Ok(Meter { period: row.period.map(period).transpose()?, bucket: Bucket { deficit, at: row.deficit_at_ms }, denials: row.denials, exhausted: row.exhausted })
+}

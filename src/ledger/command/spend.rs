@@ -1,0 +1,130 @@
+//! Commands that spend budgets, take spends back, and price them.
+
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use super::hold::HoldAmount;
+use super::hold::check_lines_of_tree;
+use super::policy::check_limit;
+use crate::ledger::LogTime;
+use crate::ledger::hold::Tags;
+use crate::ledger::name::Name;
+use crate::ledger::name::Path;
+use crate::ledger::price::COST;
+use crate::ledger::rejection::Malformed;
+use crate::ledger::rejection::QuotaName;
+
+/// Spends budgets and leaves no hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Consume {
+    /// 1 to 64, of one tree.
+    pub lines: Vec<HoldAmount>,
+    /// Whose spend it is.
+    pub tags: Option<Arc<Tags>>,
+    /// Over limits and rates if need be.
+    pub force: bool,
+}
+
+impl Consume {
+    /// Checks a spend.
+    pub fn new(lines: Vec<HoldAmount>, tags: Tags, force: bool) -> Result<Self, Malformed> {
+        Ok(Self { lines: check_lines_of_tree(lines)?, tags: shared(tags), force })
+    }
+}
+
+/// Takes a spend back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Refund {
+    /// 1 to 64, of one tree.
+    pub lines: Vec<HoldAmount>,
+    /// Whose spend it was.
+    pub tags: Option<Arc<Tags>>,
+    /// When it was spent; now when absent.
+    pub spent_at: Option<LogTime>,
+}
+
+impl Refund {
+    /// Checks a refund.
+    pub fn new(lines: Vec<HoldAmount>, tags: Tags, spent_at: Option<LogTime>) -> Result<Self, Malformed> {
+        Ok(Self { lines: check_lines_of_tree(lines)?, tags: shared(tags), spent_at })
+    }
+}
+
+fn shared(tags: Tags) -> Option<Arc<Tags>> {
+    (tags != Tags::default()).then(|| Arc::new(tags))
+}
+
+/// Makes a budget whole.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ResetQuota {
+    /// Where.
+    pub scope: Path,
+    /// Of what.
+    pub resource: Name,
+    /// The version it must have.
+    pub if_version: Option<u64>,
+}
+
+/// Sets the price of a resource from a time on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SetPrice {
+    /// What is priced.
+    pub resource: Name,
+    /// At and below this scope; in every tree when absent.
+    pub scope: Option<Path>,
+    /// The budget that is charged.
+    pub into: Name,
+    /// `None` inherits.
+    pub amount: Option<Decimal>,
+    /// Per unit and hour.
+    pub per_hour: bool,
+    /// Now when absent.
+    pub effective_at: Option<LogTime>,
+}
+
+impl SetPrice {
+    /// Checks a price. It charges `cost_usd` unless `into` names another budget.
+    pub fn new(
+        resource: Name,
+        scope: Option<Path>,
+        into: Option<Name>,
+        amount: Option<Decimal>,
+        per_hour: bool,
+        effective_at: Option<LogTime>,
+    ) -> Result<Self, Malformed> {
+        if resource.as_str() == COST {
+            return Err(Malformed::new("resource", format!("is {COST}, in which prices are stated")));
+        }
+        let into = into.unwrap_or_else(|| Name::parse(COST).expect("it is in the catalogue"));
+        let amount = amount.map(|amount| check_limit("amount", amount)).transpose();
+        let amount = amount.map_err(|_| Malformed::new("amount", "is not from 0 to 10^18"))?;
+        Ok(Self { resource, scope, into, amount, per_hour, effective_at })
+    }
+}
+
+/// Most quotas of one [`CountDenials`].
+pub const MAX_COUNTED: usize = 256;
+
+/// Records denials that have no events of their own. Only the leader sends it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CountDenials(Vec<(QuotaName, u64)>);
+
+impl CountDenials {
+    /// Checks that each quota is named once, and sorts them.
+    pub fn new(mut counts: Vec<(QuotaName, u64)>) -> Result<Self, Malformed> {
+        counts.sort();
+        if counts.len() > MAX_COUNTED || counts.windows(2).any(|pair| pair[0].0 == pair[1].0) {
+            return Err(Malformed::new("counts", format!("names a quota twice, or more than {MAX_COUNTED}")));
+        }
+        Ok(Self(counts))
+    }
+
+    /// By quota.
+    pub fn counts(&self) -> &[(QuotaName, u64)] {
+        &self.0
+    }
+}

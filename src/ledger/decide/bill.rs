@@ -1,0 +1,249 @@
+//! What a change costs. A hold is settled and priced anew at each change, so one function serves all of them.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+
+use super::Context;
+use super::Decision;
+use super::Rejection;
+use super::State;
+use super::charge;
+use super::charge::Admission;
+use super::charge::Change;
+use super::joint::LineChange;
+use super::joint::Step;
+use super::quota_name;
+use super::spend::own_spend;
+use crate::ledger::LogTime;
+use crate::ledger::amount::Amount;
+use crate::ledger::billing::Billing;
+use crate::ledger::billing::BillingLine;
+use crate::ledger::billing::Charged;
+use crate::ledger::billing::CostKey;
+use crate::ledger::billing::Costing;
+use crate::ledger::billing::HOUR;
+use crate::ledger::billing::MAX_HOURLY;
+use crate::ledger::calendar::HOUR_MS;
+use crate::ledger::event::Body;
+use crate::ledger::hold::HoldId;
+use crate::ledger::hold::HoldLine;
+use crate::ledger::meter::Metering;
+use crate::ledger::meter::divide_up;
+use crate::ledger::price::Flow;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::resource::ResourceKind;
+use crate::ledger::scope::ScopeId;
+use crate::ledger::state::Due;
+
+/// After an outage, accruals are split over at most so many past periods.
+const PAST_PERIODS: u64 = 32;
+
+pub(super) struct Bill {
+    pub(super) changes: Vec<LineChange>,
+    pub(super) costing: Costing,
+}
+
+/// What becomes of one key, in units.
+#[derive(Default)]
+struct Item {
+    accrued: i128,
+    spent: i128,
+    held_before: i128,
+    hourly_before: i128,
+    /// Of budget that is held.
+    held: i128,
+    hourly: i128,
+    /// In units × milliseconds: the remainder, and what accrues until the hold expires.
+    remainder: i128,
+    ahead: i128,
+}
+
+type Items = BTreeMap<CostKey, Item>;
+
+fn item<'a>(items: &'a mut Items, scope: ScopeId, flow: &Flow) -> &'a mut Item {
+    items.entry(CostKey { scope, priced: flow.priced, budget: flow.budget }).or_default()
+}
+
+/// The cost of a step; `None` when no price bears on it.
+pub(super) fn of(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option<Bill>, Rejection> {
+    // Nothing accrues after the deadline, however late the expiry is recorded.
+    let end = step.before.and_then(|hold| hold.expires_at).map_or(cx.now, NonZeroU64::get);
+    through(cx, step, admission, cx.now.min(end))
+}
+
+fn through(
+    cx: Context<'_>,
+    step: &Step<'_>,
+    admission: Admission,
+    time: LogTime,
+) -> Result<Option<Bill>, Rejection> {
+    let state = cx.state;
+    let before = step.before.and_then(|hold| state.billing(hold.id));
+    let time = before.map_or(time, |billing| time.max(billing.since));
+    let mut items = Items::new();
+    for (billing, line) in
+        before.into_iter().flat_map(|billing| billing.lines.iter().map(move |line| (billing, line)))
+    {
+        let (accrued, remainder) = billing.accrued(line, time);
+        let (held_before, hourly_before) = (line.held.units(), line.hourly.units());
+        items.insert(line.key, Item { accrued, remainder, held_before, hourly_before, ..Item::default() });
+    }
+    add_spends(state, &mut items, &step.changes, admission.metering.spent_at.unwrap_or(time));
+    let billable = || step.after.iter().filter(|line| state.is_billable(line));
+    billable().for_each(|line| add_line(state, &mut items, line, time, step.expires_at));
+    let price_change = billable()
+        .filter_map(|line| state.next_price_change(line.scope, line.resource, time.saturating_add(1)))
+        .min();
+
+    let prepaid = step.expires_at.is_some();
+    let was_accruing = before.is_some_and(|billing| !billing.prepaid);
+    let (mut changes, mut charges, mut lines) = (Vec::new(), Vec::new(), Vec::new());
+    let mut countable = BTreeMap::new();
+    for (key, item) in items {
+        let zero = Amount::zero(state.resource(key.budget).decimals);
+        let ahead =
+            if item.ahead > 0 { divide_up(item.ahead.saturating_add(item.remainder), HOUR) } else { 0 };
+        // What gives back cannot be refused, so its cost stops at what the root can count.
+        let room = countable.entry(key.budget).or_insert_with(|| countable_at_root(state, key, zero));
+        *room += item.held_before;
+        let wanted = [item.accrued + item.spent, item.held + ahead];
+        let [used, held] = wanted.map(|units| {
+            let taken = units.min(*room);
+            *room -= taken.max(0);
+            taken
+        });
+        if admission.is_checked && ([used, held] != wanted || item.hourly > MAX_HOURLY) {
+            return Err(Rejection::Uncountable(vec![quota_name(state, state.scope(key.scope), key.budget)]));
+        }
+        let settled = if was_accruing { item.accrued.min(used.max(0)) } else { 0 };
+        let accrues = !prepaid && item.hourly > item.hourly_before;
+        changes.push((
+            key.scope,
+            key.budget,
+            Change { used, held: held - item.held_before, settled, accrues },
+        ));
+        if used != 0 {
+            let amount = zero.clamped(used.abs()).number();
+            charges.push(Charged { key, amount: if used < 0 { -amount } else { amount } });
+        }
+        if held > 0 || item.hourly > 0 {
+            let remainder = item.remainder.try_into().expect("it is less than an hour");
+            lines.push(BillingLine {
+                key,
+                held: zero.clamped(held),
+                hourly: zero.clamped(item.hourly.min(MAX_HOURLY)),
+                remainder,
+            });
+        }
+    }
+    let due = next_settlement(cx, &lines, time).into_iter().chain(price_change).min();
+    let due = due.filter(|due| *due > time && step.expires_at.is_none_or(|end| *due < end.get()));
+    let billing =
+        (due.is_some() || !lines.is_empty()).then_some(Billing { since: time, due, prepaid, lines });
+    if before.is_none() && billing.is_none() && charges.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(Bill { changes, costing: Costing { charges, billing, labels: Costing::labels_of(step.tags) } }))
+}
+
+fn countable_at_root(state: &State, key: CostKey, zero: Amount) -> i128 {
+    let root = state.path_up(key.scope).last().expect("a path has a root");
+    zero.clamped(i128::MAX).units() - root.account(key.budget).map_or(0, |account| account.taken().units())
+}
+
+/// The cost of budget that is spent or taken back.
+fn add_spends(state: &State, items: &mut Items, changes: &[LineChange], time: LogTime) {
+    let mut refundable = BTreeMap::new();
+    for &(scope, resource, Change { used, .. }) in changes {
+        let counted = state.resource(resource);
+        if used == 0 || counted.kind == ResourceKind::Capacity {
+            continue;
+        }
+        for flow in state.flows(scope, resource, Amount::zero(counted.decimals).clamped(used.abs()), time) {
+            let mut units = flow.units;
+            if used < 0 {
+                let left = refundable.entry((scope, flow.budget)).or_insert_with(|| {
+                    let direct = changes.iter().filter(|line| (line.0, line.1) == (scope, flow.budget));
+                    own_spend(state, scope, flow.budget) + direct.map(|line| line.2.used.min(0)).sum::<i128>()
+                });
+                units = -units.min(*left).max(0);
+                *left += units;
+            }
+            item(items, scope, &flow).spent += units;
+        }
+    }
+}
+
+/// What a line costs from a time on.
+fn add_line(
+    state: &State,
+    items: &mut Items,
+    line: &HoldLine,
+    time: LogTime,
+    expires_at: Option<NonZeroU64>,
+) {
+    let flows = |amount, time| state.flows(line.scope, line.resource, amount, time);
+    if state.resource(line.resource).kind == ResourceKind::Budget {
+        return flows(line.held, time)
+            .iter()
+            .for_each(|flow| item(items, line.scope, flow).held += flow.units);
+    }
+    flows(line.live(), time).iter().for_each(|flow| item(items, line.scope, flow).hourly += flow.units);
+    let (mut from, end) = (time, expires_at.map_or(0, NonZeroU64::get));
+    while from < end {
+        let to =
+            state.next_price_change(line.scope, line.resource, from + 1).map_or(end, |next| next.min(end));
+        for flow in flows(line.live(), from) {
+            let item = item(items, line.scope, &flow);
+            item.ahead = item.ahead.saturating_add(flow.units.saturating_mul((to - from).into()));
+        }
+        from = to;
+    }
+}
+
+/// In an hour, or at the next boundary of a period that is charged.
+fn next_settlement(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Option<LogTime> {
+    let accruing = || lines.iter().filter(|line| !line.hourly.is_zero());
+    let quotas = accruing()
+        .flat_map(|line| cx.state.path_up(line.key.scope).filter_map(|scope| scope.quota(line.key.budget)));
+    let boundaries = quotas.filter_map(|quota| {
+        let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());
+        Some(quota.period_at(since.max(oldest))?.end)
+    });
+    let hourly = accruing().next().map(|_| since.saturating_add(HOUR_MS).max(cx.now));
+    boundaries.chain(hourly).min()
+}
+
+/// Settles a hold, since its time has come.
+pub(super) fn accrue(cx: Context<'_>, id: HoldId) -> Decision {
+    let hold = cx.state.hold(id).expect("what is billed is live");
+    let due = cx.state.billing(id).and_then(|billing| billing.due).expect("it is due");
+    let admission = Admission::unchecked(Metering::accrued(due));
+    let step = Step {
+        before: Some(hold),
+        after: &hold.lines,
+        expires_at: hold.expires_at,
+        tags: hold.tags.as_ref(),
+        ..Step::new(Vec::new())
+    };
+    let bill = through(cx, &step, admission, due).ok().flatten().expect("a billing is always settled");
+    let charges = charge::charges(cx.state, bill.changes.into_iter());
+    let admitted = charge::admit(cx, &charges, admission).expect("its cost can be counted");
+    let body = Body::Accrued { hold: id, origin: hold.origin(), through: due };
+    Decision { body: body.with_cost(Some(bill.costing)), touched: admitted.touched }
+}
+
+/// Says that a budget is dry.
+pub(super) fn exhaust(cx: Context<'_>, scope: ScopeId, budget: ResourceId) -> Decision {
+    let state = cx.state;
+    let &(mut at, due) = state.policy_deadlines.first().expect("it is due");
+    assert_eq!(due, Due::Exhaustion(scope, budget), "deadlines are taken in order");
+    let quota = state.scope(scope).quota(budget).expect("what runs dry has a quota");
+    // Without any room, a command made it dry: the time of the accruals says nothing.
+    if state.room_for_accrual(scope, budget, at).is_some_and(|room| room <= 0) {
+        at = at.max(quota.period_at(at).map_or(state.time(), |period| state.time().min(period.end - 1)));
+    }
+    let touched =
+        charge::touched_by_policy(Context { now: at, ..cx }, state.scope(scope), budget, Some(quota));
+    Decision { body: Body::BudgetExhausted { scope, resource: budget, at }, touched: vec![touched] }
+}

@@ -1,0 +1,171 @@
+//! Making bookings, drawing on them, and their end.
+
+use std::cmp::Reverse;
+
+use super::Context;
+use super::Decided;
+use super::Decision;
+use super::Rejection;
+use super::State;
+use super::booked::Excess;
+use super::booked::MOST_NAMED;
+use super::booked::Outlook;
+use super::charge::Change;
+use super::charge::Charge;
+use super::charge::charges;
+use super::charge::check_locks;
+use super::joint::Step;
+use super::precondition_failed;
+use super::quota_name;
+use super::reserve::check_governed;
+use super::spend::find_lines_of_kind;
+use crate::ledger::booking::BookedLine;
+use crate::ledger::booking::Booking;
+use crate::ledger::booking::BookingEnd;
+use crate::ledger::booking::BookingId;
+use crate::ledger::booking::MAX_DRAWS;
+use crate::ledger::calendar::Window;
+use crate::ledger::calendar::time_text;
+use crate::ledger::command::CreateBooking;
+use crate::ledger::event::Body;
+use crate::ledger::event::EventLine;
+use crate::ledger::hold::HoldLine;
+use crate::ledger::rejection::BookingConflict;
+use crate::ledger::resource::ResourceKind;
+
+/// How many conflicts a refusal looks beyond for a window that fits.
+const ROUNDS: usize = 10_000;
+
+const EXCEEDED: &str = "BOOKING_EXCEEDED";
+
+pub(in crate::ledger) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
+    let state = cx.state;
+    let windows = command.windows(cx.now).map_err(Rejection::Malformed)?;
+    let lines = find_lines_of_kind(state, &command.lines, ResourceKind::Capacity)?;
+    check_governed(state, lines.iter().map(|line| (line.scope, line.resource)))?;
+    let charged =
+        charges(state, lines.iter().map(|line| (line.scope.id, line.resource, Change::held(line.amount))));
+    check_locks(state, &charged)?;
+    let outlooks: Vec<_> = charged
+        .iter()
+        .filter_map(|charge| Some((charge, Outlook::of(state, (charge.scope.id, charge.resource), cx.now)?)))
+        .collect();
+    for window in &windows {
+        let conflicts = outlooks.iter().filter_map(|(charge, outlook)| {
+            Some(conflict(state, charge, outlook, &outlook.first_excess(*window, charge.change.held, false)?))
+        });
+        let conflicts: Vec<_> = conflicts.collect();
+        if !conflicts.is_empty() {
+            return Err(Rejection::Unbookable { conflicts, earliest: earliest(&outlooks, *window) });
+        }
+    }
+    let lines = lines.iter().map(|line| {
+        event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
+    });
+    Ok(Decision::plain(Body::BookingCreated {
+        id: state.next_hold(),
+        lines: lines.collect(),
+        windows,
+        purpose: command.purpose.clone(),
+        lapse_after_ms: command.lapse_after_ms,
+    }))
+}
+
+fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &Excess) -> BookingConflict {
+    let alive = state.holds_from(0).filter_map(|hold| {
+        let here = hold
+            .lines
+            .iter()
+            .filter(|line| line.resource == charge.resource && state.is_within(line.scope, charge.scope.id));
+        let units: i128 =
+            here.map(|line| if hold.is_expired(excess.at) { line.used } else { line.live() }.units()).sum();
+        (units > 0).then_some((Reverse(units), hold.id))
+    });
+    let mut holds: Vec<_> = if excess.holds > 0 { alive.collect() } else { Vec::new() };
+    holds.sort_unstable();
+    let number = |units| outlook.zero.clamped(units).number();
+    BookingConflict {
+        quota: quota_name(state, charge.scope, charge.resource),
+        at: excess.at,
+        limit: number(excess.limit),
+        booked: number(excess.booked),
+        holds: number(excess.holds),
+        requested: number(charge.change.held),
+        bookings: outlook.bookings(state, excess.at),
+        hold_ids: holds.into_iter().take(MOST_NAMED).map(|(_, id)| id).collect(),
+    }
+}
+
+/// The first window of the same length, from this one on, that fits everywhere.
+fn earliest(outlooks: &[(&Charge<'_>, Outlook<'_>)], mut window: Window) -> Option<Window> {
+    for _ in 0..ROUNDS {
+        let blocked = outlooks.iter().find_map(|(charge, outlook)| {
+            let excess = outlook.first_excess(window, charge.change.held, false)?;
+            Some(outlook.end_of(&excess, charge.change.held, false))
+        });
+        let Some(start) = blocked else { return Some(window) };
+        window = Window { start: start?, end: start?.checked_add(window.end - window.start)? };
+    }
+    None
+}
+
+pub(in crate::ledger) fn cancel(cx: Context<'_>, id: &BookingId) -> Decided {
+    Ok(ended(cx.state, cx.state.booking(*id)?, BookingEnd::Cancelled, 0))
+}
+
+/// The first window of a booking is over, or has lapsed.
+pub(super) fn due(cx: Context<'_>, id: BookingId) -> Decision {
+    let booking = cx.state.booking(id).expect("a deadline is that of a booking");
+    ended(cx.state, booking, booking.deadline().1, booking.windows.len() - 1)
+}
+
+fn ended(state: &State, booking: &Booking, cause: BookingEnd, windows_left: usize) -> Decision {
+    let lines = booking.lines.iter().map(|line| event_line(state, line)).collect();
+    let windows_left = windows_left.try_into().expect("a booking has few windows");
+    Decision::plain(Body::BookingEnded { id: booking.id, cause, lines, windows_left })
+}
+
+fn event_line(state: &State, line: &BookedLine) -> EventLine {
+    let (path, name) = (state.scope(line.scope).path.clone(), state.resource(line.resource).name.clone());
+    EventLine {
+        scope: line.scope,
+        path,
+        resource: line.resource,
+        name,
+        held: line.amount,
+        used: line.amount.clamped(0),
+    }
+}
+
+/// A booking on which a new hold with these lines can draw now.
+pub(super) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Result<&'a Booking, Rejection> {
+    let booking = cx.state.booking(id)?;
+    let (reason, problem) = if cx.now < booking.windows[0].start {
+        ("BOOKING_NOT_OPEN", format!("opens at {}", time_text(booking.windows[0].start)))
+    } else if lines.iter().all(|line| cx.state.line_drawn_on(booking, line).is_none()) {
+        (EXCEEDED, "has none of these resources at or above these scopes".to_owned())
+    } else if booking.holds.len() >= MAX_DRAWS {
+        (EXCEEDED, format!("has {MAX_DRAWS} live holds, which is the most"))
+    } else {
+        return Ok(booking);
+    };
+    Err(precondition_failed(reason, vec![format!("booking {id} {problem}")]))
+}
+
+/// The holds of a booking take no more than it has.
+pub(super) fn check_left(cx: Context<'_>, booking: &Booking, step: &Step<'_>) -> Result<(), Rejection> {
+    let state = cx.state;
+    let others = booking.holds.iter().filter(|id| step.before.is_none_or(|hold| hold.id != **id));
+    let others =
+        state.drawn_by(booking, others.filter_map(|id| state.hold(*id)).flat_map(|hold| &hold.lines));
+    let asked = state.drawn_by(booking, step.after.iter());
+    let exceeded = booking.lines.iter().zip(others).zip(asked).filter_map(|((line, others), asked)| {
+        let (left, EventLine { path, name, .. }) =
+            (line.amount.saturating_sub(others), event_line(state, line));
+        (asked > left).then(|| {
+            format!("booking {} has {left} of {path} {name} left, and {asked} was asked for", booking.id)
+        })
+    });
+    let violations: Vec<String> = exceeded.collect();
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(EXCEEDED, violations)) }
+}

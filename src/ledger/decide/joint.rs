@@ -1,0 +1,79 @@
+//! Limits, rates, cost and bookings in one step: all admit a change, or it is not made.
+
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+use super::Context;
+use super::Rejection;
+use super::State;
+use super::bill;
+use super::booked;
+use super::booking;
+use super::charge;
+use super::charge::Admission;
+use super::charge::Admitted;
+use super::charge::Change;
+use crate::ledger::billing::Costing;
+use crate::ledger::booking::Booking;
+use crate::ledger::hold::Hold;
+use crate::ledger::hold::HoldLine;
+use crate::ledger::hold::Tags;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::scope::ScopeId;
+
+/// What changes at the scope of a line, and so at all its ancestors.
+pub(super) type LineChange = (ScopeId, ResourceId, Change);
+
+/// What a command does to a hold, or spends without one.
+pub(super) struct Step<'a> {
+    /// Without their cost.
+    pub(super) changes: Vec<LineChange>,
+    pub(super) before: Option<&'a Hold>,
+    /// The lines of the hold afterwards.
+    pub(super) after: &'a [HoldLine],
+    pub(super) expires_at: Option<NonZeroU64>,
+    /// What the hold draws on.
+    pub(super) booking: Option<&'a Booking>,
+    pub(super) tags: Option<&'a Arc<Tags>>,
+}
+
+impl Step<'_> {
+    pub(super) fn new(changes: Vec<LineChange>) -> Self {
+        Self { changes, before: None, after: &[], expires_at: None, booking: None, tags: None }
+    }
+}
+
+impl State {
+    #[inline]
+    pub(super) fn has_prices_or_bookings(&self) -> bool {
+        !(self.prices.is_empty() && self.billings.is_empty() && self.timelines.is_empty())
+    }
+}
+
+/// The accounts after a step, and its cost. The locks of its own lines have been checked.
+#[inline]
+pub(super) fn admit(
+    cx: Context<'_>,
+    mut step: Step<'_>,
+    admission: Admission,
+) -> Result<(Admitted, Option<Costing>), Rejection> {
+    let state = cx.state;
+    if !state.has_prices_or_bookings() {
+        return Ok((charge::admit(cx, &charge::charges(state, step.changes.into_iter()), admission)?, None));
+    }
+    if let Some(booking) = step.booking.filter(|_| admission.is_checked) {
+        booking::check_left(cx, booking, &step)?;
+    }
+    let intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
+    let mut cost = None;
+    if let Some(bill) = bill::of(cx, &step, admission)? {
+        if admission.is_checked {
+            charge::check_locks(state, &charge::charges(state, bill.changes.iter().copied()))?;
+        }
+        step.changes.extend(bill.changes);
+        cost = Some(bill.costing);
+    }
+    let charges = charge::charges(state, step.changes.into_iter());
+    let admitted = charge::admit(cx, &charges, Admission { is_drawn: step.booking.is_some(), ..admission });
+    Ok((booked::join(admitted, intrusions, admission.force)?, cost))
+}

@@ -1,0 +1,94 @@
+//! Setting prices.
+
+use super::Context;
+use super::Decided;
+use super::Decision;
+use super::Rejection;
+use super::precondition_failed;
+use super::quota_name;
+use super::reserve::check_known;
+use crate::ledger::amount::Amount;
+use crate::ledger::calendar::time_text;
+use crate::ledger::command::SetPrice;
+use crate::ledger::event::Body;
+use crate::ledger::price::COST;
+use crate::ledger::price::MAX_STEPS;
+use crate::ledger::price::PriceKey;
+use crate::ledger::price::PriceStep;
+use crate::ledger::price::with_step;
+use crate::ledger::rejection::Malformed;
+use crate::ledger::resource::ResourceKind;
+use crate::ledger::scope::Scope;
+
+/// Most quotas with a limit of 0 that are named.
+const MOST_NAMED: usize = 16;
+
+pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
+    let state = cx.state;
+    let unknown_scopes = command.scope.iter().filter(|path| state.scope_at(path).is_none());
+    let unknown_resources =
+        [&command.resource, &command.into].into_iter().filter(|name| state.resource_id(name).is_none());
+    check_known(unknown_scopes.cloned().collect(), unknown_resources.cloned().collect())?;
+    let [resource, budget] =
+        [&command.resource, &command.into].map(|name| state.resource_id(name).expect("it is known"));
+    let scope = command.scope.as_ref().and_then(|path| state.scope_at(path));
+    let key = PriceKey { resource, scope: scope.map(|scope| scope.id), budget };
+    check_form(cx, command, key).map_err(Rejection::Malformed)?;
+
+    let step = PriceStep { from: command.effective_at.unwrap_or(cx.now), amount: command.amount };
+    if step.from < cx.now {
+        let problem = format!(
+            "{} is past, and a price never takes effect backwards; leave the time out for now",
+            time_text(step.from)
+        );
+        return Err(precondition_failed("PRICE_IN_THE_PAST", vec![problem]));
+    }
+    let steps = with_step(state.prices.get(&key).map_or(&[], Vec::as_slice), step);
+    if steps.len() == MAX_STEPS && steps[0].from > cx.now {
+        let problem =
+            format!("{} has {} scheduled prices there, which is the most", command.resource, MAX_STEPS - 1);
+        return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
+    }
+
+    let tops: Vec<&Scope> = scope.map_or_else(|| state.trees().collect(), |scope| vec![scope]);
+    let above = scope.into_iter().flat_map(|scope| state.path_up(scope.id).skip(1));
+    let admits_nothing = |scope: &&Scope| {
+        scope
+            .quota(budget)
+            .is_some_and(|quota| quota.is_enforced() && quota.effective().is_some_and(Amount::is_zero))
+    };
+    let scopes = above.chain(tops.into_iter().flat_map(|top| state.subtree(top.id))).filter(admits_nothing);
+    let most = if command.amount.is_some_and(|amount| !amount.is_zero()) { MOST_NAMED } else { 0 };
+    let zero_limits = scopes.take(most).map(|scope| quota_name(state, scope, budget)).collect();
+    Ok(Decision::plain(Body::PriceSet { key, step, zero_limits }))
+}
+
+fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> Result<(), Malformed> {
+    let (name, budget) = (&command.resource, cx.state.resource(key.budget));
+    let wrong = |field: &str, problem: String| Err(Malformed::new(field, problem));
+    match (cx.state.resource(key.resource).kind, command.per_hour) {
+        (ResourceKind::Capacity, false) if command.amount.is_some() => {
+            return wrong("per_hour", format!("is missing: {name} is a capacity, which is priced per hour"));
+        }
+        (ResourceKind::Budget, true) => {
+            return wrong(
+                "per_hour",
+                format!("is for capacities: {name} is a budget, which is priced per unit"),
+            );
+        }
+        (ResourceKind::Budget, _) if budget.name.as_str() != COST => {
+            return wrong("into", format!("is for capacities: a budget charges {COST}"));
+        }
+        _ => {}
+    }
+    if budget.kind == ResourceKind::Capacity {
+        return wrong("into", format!("is {}, a capacity: only budgets are charged", budget.name));
+    }
+    match command.amount.map(|amount| Amount::new(amount, budget.decimals)) {
+        Some(Err(error)) => wrong(
+            "amount",
+            format!("{error}; it is in {0}, see: quorate resource update {0} --help", budget.name),
+        ),
+        _ => Ok(()),
+    }
+}

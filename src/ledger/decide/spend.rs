@@ -1,0 +1,162 @@
+//! Spends without holds, refunds, resets and counted denials.
+
+use std::sync::Arc;
+
+use super::Context;
+use super::Decided;
+use super::Decision;
+use super::Rejection;
+use super::State;
+use super::charge::Admission;
+use super::charge::Change;
+use super::charge::charges;
+use super::charge::check_locks;
+use super::charge::touched_by_policy;
+use super::find;
+use super::joint;
+use super::joint::Step;
+use super::precondition_failed;
+use super::quota::check_version;
+use super::quota::existing;
+use super::quota::next_version;
+use super::reserve::check_governed;
+use super::settle::Named;
+use super::settle::find_lines;
+use super::unchanged;
+use crate::ledger::billing::Costing;
+use crate::ledger::command::Consume;
+use crate::ledger::command::CountDenials;
+use crate::ledger::command::HoldAmount;
+use crate::ledger::command::Refund;
+use crate::ledger::command::ResetQuota;
+use crate::ledger::event::Body;
+use crate::ledger::event::EventLine;
+use crate::ledger::event::Overrun;
+use crate::ledger::event::Spend;
+use crate::ledger::hold::Origin;
+use crate::ledger::hold::Tags;
+use crate::ledger::meter::Metering;
+use crate::ledger::rejection::Malformed;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::resource::ResourceKind;
+use crate::ledger::scope::ScopeId;
+
+pub(in crate::ledger) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
+    let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
+    check_governed(cx.state, lines.iter().map(|line| (line.scope, line.resource)))?;
+    let step = step(&lines, 1, command.tags.as_ref());
+    check_locks(cx.state, &charges(cx.state, step.changes.iter().copied()))?;
+    let (admitted, cost) = joint::admit(cx, step, Admission::new(cx.now, command.force))?;
+    let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+}
+
+pub(in crate::ledger) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
+    let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
+    let too_large = |line: &Named<'_>| {
+        let spent = line.amount.clamped(own_spend(cx.state, line.scope.id, line.resource));
+        let (scope, name, amount) = (&line.scope.path, &cx.state.resource(line.resource).name, line.amount);
+        (amount > spent)
+            .then(|| format!("{scope} has itself spent {spent} {name}, so {amount} cannot be refunded"))
+    };
+    let violations: Vec<String> = lines.iter().filter_map(too_large).collect();
+    if !violations.is_empty() {
+        return Err(precondition_failed("REFUND_TOO_LARGE", violations));
+    }
+    let spent_at = command.spent_at.map_or(cx.now, |time| time.min(cx.now));
+    let admission = Admission::unchecked(Metering::refund(cx.now, spent_at));
+    let (admitted, cost) = joint::admit(cx, step(&lines, -1, command.tags.as_ref()), admission)?;
+    let body = Body::Refunded { spend: spend(cx, &lines, command.tags.as_ref(), Vec::new()), spent_at };
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+}
+
+/// The units of a budget that a scope has spent without its children.
+pub(super) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i128 {
+    let used = |scope| state.account(scope, budget).map_or(0, |account| account.used.units());
+    used(scope) - state.scope(scope).children.values().map(|child| used(*child)).sum::<i128>()
+}
+
+pub(super) fn find_lines_of_kind<'a>(
+    state: &'a State,
+    lines: &[HoldAmount],
+    kind: ResourceKind,
+) -> Result<Vec<Named<'a>>, Rejection> {
+    let found = find_lines(state, lines)?;
+    let Some(position) = found.iter().position(|line| state.resource(line.resource).kind != kind) else {
+        return Ok(found);
+    };
+    let problem = match kind {
+        ResourceKind::Budget => "a capacity: only budgets are spent; reserve it instead",
+        ResourceKind::Capacity => "a budget: only capacities are booked",
+    };
+    let problem = format!("is {}, {problem}", lines[position].resource);
+    Err(Rejection::Malformed(Malformed::new(format!("lines[{position}].resource"), problem)))
+}
+
+fn step<'a>(lines: &[Named<'_>], sign: i128, tags: Option<&'a Arc<Tags>>) -> Step<'a> {
+    let changes =
+        lines.iter().map(|line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)));
+    Step { tags, ..Step::new(changes.collect()) }
+}
+
+fn spend(
+    cx: Context<'_>,
+    lines: &[Named<'_>],
+    tags: Option<&Arc<Tags>>,
+    overruns: Vec<Overrun>,
+) -> Box<Spend> {
+    let line = |line: &Named<'_>| EventLine {
+        scope: line.scope.id,
+        path: line.scope.path.clone(),
+        resource: line.resource,
+        name: cx.state.resource(line.resource).name.clone(),
+        held: line.amount.clamped(0),
+        used: line.amount,
+    };
+    let origin = Origin {
+        actor: Arc::clone(cx.actor),
+        consumer: tags.and_then(|tags| tags.consumer.clone()),
+        job: tags.and_then(|tags| tags.job.clone()),
+    };
+    Box::new(Spend {
+        hold: None,
+        origin,
+        lines: lines.iter().map(line).collect(),
+        labels: Costing::labels_of(tags),
+        overruns,
+    })
+}
+
+pub(in crate::ledger) fn reset(cx: Context<'_>, command: &ResetQuota) -> Decided {
+    let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
+    if cx.state.resource(resource).kind == ResourceKind::Capacity {
+        let problem = format!("is {}, a capacity: only budgets are reset", command.resource);
+        return Err(Rejection::Malformed(Malformed::new("resource", problem)));
+    }
+    let mut quota = existing(cx.state, scope, resource)?.clone();
+    check_version(cx.state, scope, resource, command.if_version)?;
+    let used =
+        cx.state.standing(scope.id, scope.account(resource).expect("a quota has an account"), cx.now).used;
+    quota.reset(cx.now, used.clamped(0));
+    let body = Body::QuotaReset {
+        scope: scope.id,
+        resource,
+        used,
+        version: next_version(cx.state, scope, resource),
+    };
+    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&quota))] })
+}
+
+/// Leaves out the quotas that are gone since the leader looked.
+pub(in crate::ledger) fn count_denials(cx: Context<'_>, command: &CountDenials) -> Decided {
+    let found = command.counts().iter().filter_map(|(name, count)| {
+        let (scope, resource) = find(cx.state, &name.scope, &name.resource).ok()?;
+        Some(((name.clone(), *count), touched_by_policy(cx, scope, resource, Some(scope.quota(resource)?))))
+    });
+    let (counts, touched): (Vec<_>, _) = found.unzip();
+    Ok(if counts.is_empty() {
+        unchanged("CountDenials", 0)
+    } else {
+        Decision { body: Body::DenialsCounted { counts }, touched }
+    })
+}

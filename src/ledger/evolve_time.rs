@@ -1,0 +1,310 @@
+//! Folding what concerns time: meters, prices, billings and bookings.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::LogTime;
+use super::billing::Billing;
+use super::booking::BookedLine;
+use super::booking::Booking;
+use super::booking::timeline::Place;
+use super::calendar::Every;
+use super::command::CountDenials;
+use super::command::MAX_COUNTED;
+use super::decide::quota_name;
+use super::event::Annotated;
+use super::event::Body;
+use super::event::Event;
+use super::event::EventLine;
+use super::hold::HoldId;
+use super::hold::HoldLine;
+use super::hold::HoldState;
+use super::meter::Metering;
+use super::price;
+use super::price::PriceKey;
+use super::quota::Policy;
+use super::rejection::Rejection;
+use super::rows::RowKey;
+use super::scope::ScopeId;
+use super::state::State;
+use super::template::Template;
+use super::timing::Timing;
+
+/// By account, the units that an event charges after they had been accruing.
+pub(super) type Settled = BTreeMap<Place, i128>;
+
+impl Event {
+    #[inline]
+    pub(super) fn metering(&self) -> Metering {
+        match self.body.plain() {
+            Body::Reserved(_)
+            | Body::Consumed(_)
+            | Body::Committed { .. }
+            | Body::Resized { .. }
+            | Body::Renewed { .. } => Metering::taking(self.time),
+            Body::Refunded { spent_at, .. } => Metering::refund(self.time, *spent_at),
+            Body::Accrued { through, .. } => Metering::accrued(*through),
+            Body::BudgetExhausted { at, .. } => Metering::passive(*at),
+            Body::ScopeMoved { .. } => Metering::moving(self.time),
+            _ => Metering::passive(self.time),
+        }
+    }
+}
+
+fn hold_of(body: &Body) -> Option<HoldId> {
+    match body {
+        Body::Reserved(reserved) => Some(reserved.hold),
+        Body::Consumed(spend) => spend.hold,
+        Body::Committed { hold, .. }
+        | Body::Released { hold, .. }
+        | Body::Expired { hold, .. }
+        | Body::Renewed { hold, .. }
+        | Body::Resized { hold, .. }
+        | Body::Accrued { hold, .. } => Some(*hold),
+        _ => None,
+    }
+}
+
+impl State {
+    pub(super) fn fold_timed(&mut self, event: &Event) {
+        match event.body.plain() {
+            Body::Consumed(spend) => {
+                if let Some(hold) = spend.hold {
+                    self.settle(event, hold, None, HoldState::Committed);
+                }
+                self.count_overruns(&spend.overruns);
+            }
+            Body::QuotaReset { scope, resource, used, version } => {
+                self.change_quota(*scope, *resource, *version, |quota| {
+                    quota.reset(event.time, used.clamped(0))
+                });
+            }
+            Body::DenialsCounted { counts } => {
+                for (touched, (_, count)) in event.touched.iter().zip(counts) {
+                    self.record_denials((touched.scope, touched.resource), *count);
+                }
+            }
+            Body::PriceSet { key, step, .. } => {
+                self.mark(RowKey::Price(*key));
+                let steps = self.prices.entry(*key).or_default();
+                *steps = price::with_step(steps, *step);
+                self.settle_by(step.from, |state, line| {
+                    state.next_price_change(line.scope, line.resource, step.from) == Some(step.from)
+                });
+            }
+            Body::BookingCreated { id, lines, windows, purpose, lapse_after_ms } => {
+                let (.., actor) = event.cause.request().expect("nothing is booked by time");
+                let line = |line: &EventLine| BookedLine {
+                    scope: line.scope,
+                    resource: line.resource,
+                    amount: line.held,
+                };
+                let booking = Booking {
+                    id: *id,
+                    lines: lines.iter().map(line).collect(),
+                    windows: windows.clone(),
+                    purpose: purpose.clone(),
+                    actor: actor.clone(),
+                    lapse_after_ms: *lapse_after_ms,
+                    claimed: false,
+                    holds: Default::default(),
+                };
+                self.mark(RowKey::Booking(*id));
+                self.set_booking(*id, Some(booking));
+            }
+            Body::BookingEnded { id, windows_left, .. } => {
+                let before = &self.bookings[id];
+                let rest = || Booking {
+                    windows: before.windows[1..].to_vec(),
+                    claimed: false,
+                    holds: Default::default(),
+                    ..before.clone()
+                };
+                let after = (*windows_left > 0).then(rest);
+                self.mark(RowKey::Booking(*id));
+                self.set_booking(*id, after);
+            }
+            // These are all in their cost and in what they touched.
+            Body::Refunded { .. } | Body::Accrued { .. } | Body::BudgetExhausted { .. } => {}
+            body => unreachable!("{body:?} is folded elsewhere"),
+        }
+    }
+
+    pub(super) fn fold_annotations(&mut self, annotated: &Annotated) {
+        let Some(hold) = hold_of(&annotated.body) else { return };
+        if let Some(cost) = &annotated.cost
+            && cost.billing.as_ref() != self.billing(hold)
+        {
+            self.mark(RowKey::Billing(hold));
+            self.set_billing(hold, cost.billing.clone());
+        }
+        if let Some(booking) = annotated.booking {
+            self.mark(RowKey::Booking(booking));
+            self.set_draw(booking, hold, true);
+        }
+    }
+
+    /// Before the event is folded.
+    #[inline]
+    pub(super) fn settled_by(&self, event: &Event) -> Settled {
+        let mut settled = Settled::new();
+        if let Body::Annotated(annotated) = &event.body
+            && let Some(billing) = hold_of(&annotated.body).and_then(|hold| self.billing(hold))
+        {
+            for line in billing.lines.iter().filter(|_| !billing.prepaid) {
+                for scope in self.path_up(line.key.scope) {
+                    *settled.entry((scope.id, line.key.budget)).or_default() +=
+                        billing.accrued(line, event.time).0;
+                }
+            }
+        }
+        settled
+    }
+
+    /// After the counters: notes which budgets are dry, and when the others will be.
+    #[inline]
+    pub(super) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
+        if self.prices.is_empty() && self.burns.is_empty() {
+            return;
+        }
+        let is_told = matches!(event.body, Body::BudgetExhausted { .. });
+        for touched in &event.touched {
+            let (scope, budget) = (touched.scope, touched.resource);
+            let was_dry = self.scope(scope).quota(budget).is_some_and(|quota| quota.meter().exhausted);
+            let has_room = || {
+                self.room_for_accrual(scope, budget, metering.at)
+                    .is_none_or(|room| room > self.accruing(scope, budget, metering.at.saturating_add(1)))
+            };
+            if is_told || was_dry && has_room() {
+                self.change_account(scope, budget, |account| {
+                    let quota = account.quota.as_mut().expect("what runs dry has a quota");
+                    quota.meter_mut().exhausted = is_told;
+                    quota.tidy();
+                });
+            }
+            self.watch_exhaustion(scope, budget);
+        }
+    }
+
+    /// Has every live hold with such a line settled at a time, so that it is priced anew.
+    fn settle_by(&mut self, time: LogTime, is_affected: impl Fn(&Self, &HoldLine) -> bool) {
+        let holds = self.holds_from(0).filter(|hold| {
+            !hold.is_expired(time)
+                && hold.lines.iter().any(|line| self.is_billable(line) && is_affected(self, line))
+        });
+        for (id, prepaid) in holds.map(|hold| (hold.id, hold.expires_at.is_some())).collect::<Vec<_>>() {
+            let unpriced = || Billing { since: self.time, due: None, prepaid, lines: Vec::new() };
+            let mut billing = self.billing(id).cloned().unwrap_or_else(unpriced);
+            billing.due = Some(billing.due.map_or(time, |due| due.min(time)));
+            self.mark(RowKey::Billing(id));
+            self.set_billing(id, Some(billing));
+        }
+    }
+
+    /// Other prices and periods may hold at a scope's new place.
+    pub(super) fn reprice_moved(&mut self, scope: ScopeId) {
+        if !self.prices.is_empty() {
+            self.settle_by(self.time, |state, line| {
+                state.is_within(line.scope, scope)
+                    && state.prices.keys().any(|key| key.resource == line.resource)
+            });
+        }
+    }
+
+    pub(super) fn drop_prices_at(&mut self, scope: ScopeId) {
+        let keys: Vec<PriceKey> =
+            self.prices.keys().filter(|key| key.scope == Some(scope)).copied().collect();
+        for key in keys {
+            self.mark(RowKey::Price(key));
+            self.prices.remove(&key);
+        }
+    }
+
+    /// The holds at or below a scope that may be counted in the burns or timelines above it.
+    pub(super) fn timed_holds_within(&self, scope: ScopeId) -> Vec<HoldId> {
+        if self.burns.is_empty() && self.timelines.is_empty() {
+            return Vec::new();
+        }
+        let holds =
+            self.holds_from(0).filter(|hold| hold.lines.iter().any(|line| self.is_within(line.scope, scope)));
+        holds.map(|hold| hold.id).collect()
+    }
+
+    pub(super) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
+        for &hold in holds {
+            self.add_to_timelines(hold, sign);
+            if let Some(billing) = self.billing(hold).cloned() {
+                self.add_burn(&billing, sign);
+            }
+        }
+    }
+
+    /// A hold is about to be closed.
+    #[inline]
+    pub(super) fn end_draw(&mut self, hold: HoldId) {
+        if let Some(&booking) = self.draws.get(&hold) {
+            self.mark(RowKey::Booking(booking));
+            self.set_draw(booking, hold, false);
+        }
+    }
+
+    /// The templates of an empty ledger cannot change, since old events are verified from them.
+    pub(super) fn make_tiers_monthly(&mut self) {
+        let shipped = Self::default();
+        let cost =
+            shipped.catalogue().find(|(_, resource)| resource.name.as_str() == price::COST).map(|(id, _)| id);
+        let untouched =
+            shipped.templates().filter_map(|tier| self.template(&tier.name)).filter(|tier| tier.version == 1);
+        for mut tier in untouched.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
+            for (_, policy) in tier.quotas.iter_mut().filter(|(id, _)| Some(*id) == cost) {
+                let monthly = Timing { period: Some(Every::Month), ..Timing::NONE };
+                *policy = Policy::with_timing(policy.limit, policy.terms().clone(), monthly);
+            }
+            self.put_template(&Arc::new(tier));
+        }
+    }
+
+    /// The quotas of a denial, if each of them counts denials instead of recording them.
+    pub(super) fn counting_quotas(&self, rejection: &Rejection) -> Option<Vec<Place>> {
+        let Rejection::Denied(blocking) = rejection else { return None };
+        let places = blocking.iter().map(|blocking| {
+            let (scope, resource) =
+                (self.scope_at(&blocking.quota.scope)?, self.resource_id(&blocking.quota.resource)?);
+            scope.quota(resource)?.policy.timing().count_denials.then_some((scope.id, resource))
+        });
+        places.collect()
+    }
+
+    pub(super) fn count_denial(&mut self, denial: &Rejection) {
+        let mut places = self.counting_quotas(denial).unwrap_or_default();
+        places.sort_unstable();
+        places.dedup();
+        places.into_iter().for_each(|place| *self.unrecorded_denials.entry(place).or_default() += 1);
+    }
+
+    fn record_denials(&mut self, (scope, resource): Place, count: u64) {
+        self.change_account(scope, resource, |account| {
+            let meter = account.quota.as_mut().expect("what denies has a quota").meter_mut();
+            meter.denials = meter.denials.saturating_add(count);
+        });
+        let unrecorded = &mut self.unrecorded_denials;
+        if let Some(left) = unrecorded
+            .remove(&(scope, resource))
+            .and_then(|all| all.checked_sub(count))
+            .filter(|left| *left > 0)
+        {
+            unrecorded.insert((scope, resource), left);
+        }
+    }
+
+    /// The command that records the next of the denials that have no event; `None` without any.
+    pub fn unrecorded_denials(&self) -> Option<CountDenials> {
+        let live = self.unrecorded_denials.iter().filter(|((scope, resource), _)| {
+            self.account(*scope, *resource).is_some_and(|account| account.quota.is_some())
+        });
+        let counts = live
+            .take(MAX_COUNTED)
+            .map(|((scope, resource), count)| (quota_name(self, self.scope(*scope), *resource), *count));
+        CountDenials::new(counts.collect()).ok().filter(|command| !command.counts().is_empty())
+    }
+}

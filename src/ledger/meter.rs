@@ -1,0 +1,311 @@
+//! What a quota counts over time: the use of its period, and its token bucket.
+//!
+//! A meter is stored as of its last change, and computed for the present when it is used or read. So time does no work
+//! per quota. The counters of accounts and events stay lifetime totals.
+
+use super::LogTime;
+use super::amount::Amount;
+use super::quota::Clocks;
+use super::quota::Policy;
+use super::quota::Quota;
+use super::scope::Account;
+use super::scope::ScopeId;
+use super::state::State;
+use super::timing::Rate;
+
+/// Debt beyond this is forgiven, so that sums stay in range.
+pub(crate) const MAX_DEFICIT: i128 = 1 << 124;
+
+/// What a quota counts over time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Meter {
+    /// Of a budget that has a period or was reset.
+    pub period: Option<PeriodUse>,
+    /// Of a quota with a rate.
+    pub bucket: Bucket,
+    /// How many denials were counted instead of recorded.
+    pub denials: u64,
+    /// Whether an event has said that the budget is dry, and it has been so since.
+    pub exhausted: bool,
+}
+
+/// What is used in one period.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PeriodUse {
+    /// When it began.
+    pub start: LogTime,
+    /// When it turns; `LogTime::MAX` for a budget without a period that was reset.
+    pub end: LogTime,
+    /// With the overage that was carried into it.
+    pub used: Amount,
+    /// What earlier periods added to the limit.
+    pub rolled_over: Amount,
+}
+
+/// A token bucket; the default is full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Bucket {
+    /// What is missing, in units × the milliseconds of the rate: so each millisecond refills a whole number.
+    pub deficit: i128,
+    /// When that was so.
+    pub at: LogTime,
+}
+
+/// A token bucket at one time.
+#[derive(Debug, Clone, Copy)]
+pub struct Tokens {
+    /// How fast it refills.
+    pub rate: Rate<Amount>,
+    /// Its size.
+    pub burst: Amount,
+    deficit: i128,
+    now: LogTime,
+}
+
+impl Tokens {
+    /// What could be taken.
+    pub fn available(&self) -> Amount {
+        let per = i128::from(self.rate.per_ms);
+        self.burst.clamped((self.burst.units() * per - self.deficit) / per)
+    }
+
+    /// When so many units can be taken; `None` when they are more than the bucket holds.
+    pub fn fits_at(&self, units: i128) -> Option<LogTime> {
+        let spare = Some(self.burst.units() - units).filter(|spare| *spare >= 0)?;
+        let missing = (self.deficit - spare * i128::from(self.rate.per_ms)).max(0);
+        let wait = divide_up(missing, self.rate.amount.units());
+        Some(self.now.saturating_add(wait.try_into().unwrap_or(LogTime::MAX)))
+    }
+
+    #[inline]
+    pub(super) fn has(&self, units: i128) -> bool {
+        let spare = self.burst.units() - units;
+        spare >= 0 && self.deficit <= spare * i128::from(self.rate.per_ms)
+    }
+
+    fn without(&self, units: i128) -> Bucket {
+        let deficit = units.saturating_mul(self.rate.per_ms.into()).saturating_add(self.deficit);
+        Bucket { deficit: deficit.min(MAX_DEFICIT), at: self.now }
+    }
+}
+
+/// The quotient, rounded toward positive infinity. The divisor is positive.
+pub(super) fn divide_up(dividend: i128, divisor: i128) -> i128 {
+    dividend.div_euclid(divisor) + i128::from(dividend.rem_euclid(divisor) > 0)
+}
+
+/// How the changes of one event count on meters.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Metering {
+    /// The time that meters are brought to.
+    pub(super) at: LogTime,
+    /// A change of `used` counts in a period that had begun by then; in none when absent.
+    pub(super) spent_at: Option<LogTime>,
+    pub(super) takes_tokens: bool,
+}
+
+impl Metering {
+    /// Of what a client takes now.
+    #[inline]
+    pub(super) fn taking(now: LogTime) -> Self {
+        Self { at: now, spent_at: Some(now), takes_tokens: true }
+    }
+
+    /// Of what happens without a client asking for more.
+    pub(super) fn passive(at: LogTime) -> Self {
+        Self { takes_tokens: false, ..Self::taking(at) }
+    }
+
+    /// Of what accrued before a time: at a boundary it belongs to the period that ends.
+    pub(super) fn accrued(through: LogTime) -> Self {
+        Self::passive(through.saturating_sub(1))
+    }
+
+    pub(super) fn refund(now: LogTime, spent_at: LogTime) -> Self {
+        Self { spent_at: Some(spent_at), ..Self::passive(now) }
+    }
+
+    pub(super) fn moving(now: LogTime) -> Self {
+        Self { spent_at: None, ..Self::passive(now) }
+    }
+
+    /// The use of a period after a change.
+    #[inline]
+    pub(super) fn used(self, period: &PeriodUse, change: i128) -> Amount {
+        let counts = self.spent_at.is_some_and(|time| time >= period.start);
+        if counts { period.used.clamped(period.used.units() + change) } else { period.used }
+    }
+}
+
+impl Quota {
+    /// The period that runs at a time, which is not before the last change.
+    #[inline]
+    pub fn period_at(&self, now: LogTime) -> Option<PeriodUse> {
+        let period = self.meter().period?;
+        Some(if now < period.end { period } else { self.turned(period, now) })
+    }
+
+    #[inline]
+    pub(super) fn has_turned(&self, now: LogTime) -> bool {
+        self.meter().period.is_some_and(|period| now >= period.end)
+    }
+
+    #[cold]
+    fn turned(&self, last: PeriodUse, now: LogTime) -> PeriodUse {
+        let timing = self.policy.timing();
+        let Some(calendar) = timing.calendar() else { return last };
+        let index = calendar.index_at(now);
+        let balance = self.effective().map_or(0, |limit| {
+            let left = limit.units() + last.rolled_over.units() - last.used.units();
+            let left = if timing.carry_overage { left } else { left.max(0) };
+            let idle = (index - calendar.index_at(last.end)).max(0);
+            let balance = left.saturating_add(limit.units().saturating_mul(idle.into()));
+            balance.min(timing.rollover.map_or(0, Amount::units))
+        });
+        let window = calendar.period(index, now);
+        let (used, rolled_over) = (last.used.clamped(-balance), last.used.clamped(balance));
+        PeriodUse { start: window.start, end: window.end, used, rolled_over }
+    }
+
+    /// Its token bucket at a time.
+    #[inline]
+    pub fn tokens_at(&self, now: LogTime) -> Option<Tokens> {
+        let (rate, burst) = self.policy.timing().bucket()?;
+        let Bucket { deficit, at } = self.meter().bucket;
+        let refilled = rate.amount.units().saturating_mul(now.saturating_sub(at).into());
+        Some(Tokens { rate, burst, deficit: (deficit - refilled).max(0), now })
+    }
+
+    /// Whether a change of its counters changes its meter too.
+    #[inline]
+    pub(super) fn is_metered(&self) -> bool {
+        self.policy.has_terms() && self.policy.timing().rate.is_some()
+            || self.meter().period.is_some()
+            || self.meter().exhausted
+    }
+
+    /// Stores the period that runs at a time.
+    #[inline]
+    pub(super) fn turn(&mut self, now: LogTime) {
+        if self.has_turned(now) {
+            let period = self.period_at(now);
+            let meter = self.meter_mut();
+            (meter.period, meter.exhausted) = (period, false);
+            self.live_mut().clocks = Clocks::default();
+        }
+    }
+
+    /// Counts a change of `used`, and the units by which usage grows.
+    pub(super) fn count(&mut self, metering: Metering, used_change: i128, growth: i128) {
+        self.turn(metering.at);
+        if let Some(period) = self.meter().period {
+            self.meter_mut().period = Some(PeriodUse { used: metering.used(&period, used_change), ..period });
+        }
+        if metering.takes_tokens
+            && growth > 0
+            && let Some(tokens) = self.tokens_at(metering.at)
+            // A quota that only watches must see what an enforcing one would.
+            && (self.is_enforced() || tokens.has(growth))
+        {
+            self.meter_mut().bucket = tokens.without(growth);
+        }
+    }
+
+    /// Replaces the policy, and carries the meter over. `zero` is at the scale of the resource.
+    pub(super) fn set_policy(&mut self, policy: Policy, now: LogTime, zero: Amount) {
+        self.turn(now);
+        let tokens = self.tokens_at(now);
+        let before = std::mem::replace(&mut self.policy, policy);
+        let (old, new) = (before.timing(), self.policy.timing());
+        if old == new {
+            return;
+        }
+        let mut meter = *self.meter();
+        if let Some(calendar) = new.calendar() {
+            let window = calendar.period_at(now);
+            let kept = meter.period.filter(|_| old.period.is_some());
+            meter.period = Some(PeriodUse {
+                start: window.start,
+                end: window.end,
+                used: kept.map_or(zero, |period| period.used),
+                rolled_over: kept.map_or(zero, |period| period.rolled_over.min(new.rollover.unwrap_or(zero))),
+            });
+        } else if old.period.is_some() {
+            meter.period = None;
+        }
+        if old.bucket() != new.bucket() {
+            let carried = tokens.zip(new.bucket()).filter(|(tokens, _)| tokens.deficit > 0);
+            meter.bucket = carried.map_or_else(Bucket::default, |(tokens, (rate, burst))| {
+                let missing = divide_up(tokens.deficit, tokens.rate.per_ms.into()).min(burst.units());
+                // Saturating: an estimate may pass through a policy that was never checked.
+                Bucket { deficit: missing.saturating_mul(rate.per_ms.into()).min(MAX_DEFICIT), at: now }
+            });
+        }
+        *self.meter_mut() = meter;
+        self.tidy();
+    }
+
+    /// Nothing is used in the period that runs.
+    pub(super) fn reset(&mut self, now: LogTime, zero: Amount) {
+        self.turn(now);
+        let endless = PeriodUse { start: now, end: LogTime::MAX, used: zero, rolled_over: zero };
+        let running = self.meter().period.filter(|_| self.policy.timing().period.is_some());
+        self.meter_mut().period = Some(PeriodUse { used: zero, ..running.unwrap_or(endless) });
+    }
+}
+
+/// An account as limits see it at one time: what readers are shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Standing {
+    /// In the current period, if there is one.
+    pub used: Amount,
+    /// Reserved and not yet committed.
+    pub held: Amount,
+    /// Accrued by holds without a time to live, and not charged yet.
+    pub accruing: Amount,
+    /// The effective limit, with what rolled over.
+    pub limit: Option<Amount>,
+    /// Of a budget that has a period or was reset.
+    pub period: Option<PeriodUse>,
+}
+
+impl Standing {
+    /// used + held + accruing.
+    #[inline]
+    pub fn taken(&self) -> Amount {
+        self.used.clamped(self.used.units() + self.held.units() + self.accruing.units())
+    }
+
+    /// max(0, limit − taken); `None` without a limit of its own.
+    pub fn available(&self) -> Option<Amount> {
+        Some(self.limit?.saturating_sub(self.taken()))
+    }
+
+    /// max(0, taken − limit); `None` without a limit of its own.
+    pub fn over_by(&self) -> Option<Amount> {
+        Some(self.taken().saturating_sub(self.limit?))
+    }
+
+    /// What a limit of the policy has to cover: what is taken beyond the rollover.
+    pub(super) fn load(&self) -> Amount {
+        self.period.map_or(self.taken(), |period| self.taken().saturating_sub(period.rolled_over))
+    }
+}
+
+impl State {
+    /// An account of a scope at a time, which is not before the last event.
+    #[inline]
+    pub fn standing(&self, scope: ScopeId, account: &Account, now: LogTime) -> Standing {
+        let period = account.quota.as_ref().and_then(|quota| quota.period_at(now));
+        let raised = |limit: Amount| period.map_or(limit, |period| limit.saturating_add(period.rolled_over));
+        Standing {
+            used: period.map_or(account.used, |period| period.used),
+            held: account.held,
+            accruing: account.used.clamped(self.accruing(scope, account.resource, now)),
+            limit: account.limit().map(raised),
+            period,
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Prices: what a unit of a resource adds to a budget, by scope and by time.
+
+use rust_decimal::Decimal;
+
+use super::LogTime;
+use super::amount::Amount;
+use super::meter::divide_up;
+use super::resource::ResourceId;
+use super::resource::ResourceKind;
+use super::scope::ScopeId;
+use super::state::State;
+
+/// The budget that prices charge unless they name another.
+pub const COST: &str = "cost_usd";
+
+/// How many prices of one key are kept, scheduled ones included.
+pub const MAX_STEPS: usize = 256;
+
+/// A product is cut to this many units, which no account can count.
+const UNCOUNTABLE: i128 = 1 << 96;
+
+/// What is priced, where, and in which budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PriceKey {
+    /// Per unit of a budget, or per unit and hour of a capacity.
+    pub resource: ResourceId,
+    /// At and below this scope; in every tree when absent.
+    pub scope: Option<ScopeId>,
+    /// What is charged.
+    pub budget: ResourceId,
+}
+
+/// A price from a time on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PriceStep {
+    /// From when.
+    pub from: LogTime,
+    /// With at most the decimals of the budget; `None` inherits.
+    pub amount: Option<Decimal>,
+}
+
+/// What an amount of a priced resource adds to a budget: once, or per hour.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Flow {
+    pub(super) priced: ResourceId,
+    pub(super) budget: ResourceId,
+    pub(super) units: i128,
+}
+
+/// The step that holds at a time.
+pub fn step_at(steps: &[PriceStep], time: LogTime) -> Option<&PriceStep> {
+    steps[..steps.partition_point(|step| step.from <= time)].last()
+}
+
+/// The steps with one more, which replaces one of the same time.
+pub(super) fn with_step(steps: &[PriceStep], new: PriceStep) -> Vec<PriceStep> {
+    let mut steps: Vec<PriceStep> = steps.iter().copied().filter(|step| step.from != new.from).collect();
+    steps.insert(steps.partition_point(|step| step.from < new.from), new);
+    steps.split_off(steps.len().saturating_sub(MAX_STEPS))
+}
+
+/// amount × price in units of the budget, rounded up.
+fn product(units: i128, scale: u8, price: Decimal, decimals: u8) -> i128 {
+    let price =
+        price.mantissa().saturating_mul(10i128.pow(u32::from(decimals).saturating_sub(price.scale())));
+    let one = 10i128.pow(scale.into());
+    let (whole, fraction) = (units / one, units % one);
+    let of_fraction = fraction.checked_mul(price).map_or(UNCOUNTABLE, |product| divide_up(product, one));
+    whole.saturating_mul(price).saturating_add(of_fraction).min(UNCOUNTABLE)
+}
+
+impl State {
+    /// All prices from a key on, each with its steps, oldest first.
+    pub fn prices_from(&self, key: Option<PriceKey>) -> impl Iterator<Item = (PriceKey, &[PriceStep])> {
+        let first = PriceKey { resource: ResourceId(0), scope: None, budget: ResourceId(0) };
+        self.prices.range(key.unwrap_or(first)..).map(|(key, steps)| (*key, &steps[..]))
+    }
+
+    /// The prices of a resource that bear on a scope, the nearest first.
+    fn prices_on(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+    ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
+        let scopes = self.path_up(scope).map(|scope| Some(scope.id)).chain([None]);
+        scopes.flat_map(move |scope| {
+            let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
+            self.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (key.budget, &steps[..]))
+        })
+    }
+
+    /// What an amount costs at a scope: directly, and through the budgets that it accrues.
+    pub(super) fn flows(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        amount: Amount,
+        time: LogTime,
+    ) -> Vec<Flow> {
+        let mut flows = self.direct_flows(scope, resource, amount.units(), time);
+        if self.resource(resource).kind == ResourceKind::Capacity {
+            let onward =
+                flows.iter().flat_map(|flow| self.direct_flows(scope, flow.budget, flow.units, time));
+            flows.extend(onward.collect::<Vec<_>>());
+        }
+        flows
+    }
+
+    fn direct_flows(&self, scope: ScopeId, priced: ResourceId, units: i128, time: LogTime) -> Vec<Flow> {
+        let mut flows: Vec<Flow> = Vec::new();
+        for (budget, steps) in self.prices_on(scope, priced) {
+            if let Some(price) = step_at(steps, time).and_then(|step| step.amount)
+                && flows.iter().all(|nearer| nearer.budget != budget)
+            {
+                let units =
+                    product(units, self.resource(priced).decimals, price, self.resource(budget).decimals);
+                flows.push(Flow { priced, budget, units });
+            }
+        }
+        flows.retain(|flow| flow.units > 0);
+        flows
+    }
+
+    /// The first time from one on at which [`State::flows`] may change.
+    pub(super) fn next_price_change(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        from: LogTime,
+    ) -> Option<LogTime> {
+        let onward = self.prices_on(scope, resource).flat_map(|(budget, _)| self.prices_on(scope, budget));
+        let next = |(_, steps): (_, &[PriceStep])| {
+            steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)
+        };
+        self.prices_on(scope, resource).chain(onward).filter_map(next).min()
+    }
+}
