@@ -14,6 +14,7 @@ class Tenant:
     hold_id: int
     schedule_id: int
     quota_id: str
+    booking_id: int
 
 
 def furnish(url, root):
@@ -26,6 +27,7 @@ def furnish(url, root):
         return {"reserve": {"lines": [{"scope": scope, "resource": resource, "amount": amount}]} | more}
 
     ml, web = f"{root}/ml", f"{root}/web"
+    gpus = {"scope": root, "resource": "concurrent_gpus", "amount": "1"}
     commands = [
         {"create_scope": {"path": root, "kind": "organization", "labels": {"tier": "gold"}}},
         *({"create_scope": {"path": path, "kind": "team"}} for path in (ml, web, f"{root}/empty")),
@@ -38,6 +40,11 @@ def furnish(url, root):
         quota(web, "memory_gb", limit="8"),
         {"lock_quota": {"scope": web, "resource": "memory_gb", "reason": "audit"}},
         {"transfer_quota": {"resource": "vcpus", "from": web, "to": ml, "amount": "2", "until": LATER}},
+        quota(root, "api_calls", limit="1000", period="year", tz="Asia/Tokyo", rollover="10", rate="100/1s"),
+        quota(root, "concurrent_gpus", limit="8"),
+        {"set_price": {"resource": "api_calls", "scope": root, "amount": "0.01"}},
+        {"consume": {"lines": [{"scope": ml, "resource": "api_calls", "amount": "5"}], "consumer": "trainer"}},
+        {"create_booking": {"lines": [gpus], "start": "2040-01-01T00:00:00Z", "end": "2040-01-02T00:00:00Z"}},
         reserve(ml, "vcpus", "12", commit=True, consumer="trainer"),
         reserve(ml, "vcpus", "1000"),
         reserve(root, "memory_gb", "32", ttl="1h", job="train-1", labels={"tier": "gold"}, key=root),
@@ -54,7 +61,8 @@ def furnish(url, root):
     results = call("POST", f"{url}/api/v1/batch", {"commands": commands}).json()["results"]
     assert [result["reason"] for result in results if result["code"]] == ["DENIED"], results
     made = call("GET", f"{url}/api/v1/quotas", params={"scope": root, "resource": "memory_gb"}).json()["quotas"][0]
-    return Tenant(root, results[-2]["reserve"]["hold_id"], made["schedule"][0]["schedule_id"], made["id"])
+    booking_id = next(result["booking"]["booking_id"] for result in results if "booking" in result)
+    return Tenant(root, results[-2]["reserve"]["hold_id"], made["schedule"][0]["schedule_id"], made["id"], booking_id)
 
 
 def valid_request(url, tenant, operation):
@@ -68,6 +76,7 @@ def valid_request(url, tenant, operation):
         "hold_id": tenant.hold_id,
         "hold_key": root,
         "schedule_id": tenant.schedule_id,
+        "booking_id": tenant.booking_id,
         "name": "small",
         "node_id": 1,
     } | {
@@ -76,9 +85,13 @@ def valid_request(url, tenant, operation):
         "RebuildProjection": {"name": "history"},
         "UpdateResource": {"resource": root},
         "DeleteResource": {"resource": root},
+        "ResetQuota": {"resource": "api_calls"},
+        # Its own, so that a price in every tree charges no other tenant.
+        "SetPrice": {"resource": f"{root}-seats"},
     }.get(name, {})
-    if variables["resource"] == root:
-        call("POST", f"{url}/api/v1/resources", {"resource": {"name": root, "unit": "seat", "kind": "capacity"}})
+    if variables["resource"].startswith(root):
+        resource = {"name": variables["resource"], "unit": "seat", "kind": "capacity"}
+        call("POST", f"{url}/api/v1/resources", {"resource": resource})
 
     example = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("example", {})
     quota = {"scope": root, "resource": "memory_gb"}
@@ -99,6 +112,7 @@ def valid_request(url, tenant, operation):
         "GetDenials": {"scope": root},
         "GetDrift": {"scope": root},
         "ExportPlan": {"scope": root},
+        "SetPrice": {"scope": root},
     }.get(name, {})
     return variables, fields
 
@@ -112,6 +126,13 @@ def refusals(tenant, name):
         return [too_much | explained, locked]
     if name in ("Reserve", "Check"):
         return [{"lines": [too_much]} | explained, {"lines": [locked]}]
+    too_many = {"scope": tenant.root, "resource": "concurrent_gpus", "amount": "8"}
+    if name == "CreateReservation":
+        return [too_many, locked]
+    if name == "CreateBooking":
+        return [{"lines": [too_many]}, {"lines": [locked]}]
+    if name == "Consume":
+        return [{"lines": [{"scope": tenant.root, "resource": "api_calls", "amount": n}]} for n in ("101", "1001")]
     if name == "Batch":
         commands = [{"reserve": {"lines": [line]}} for line in (too_much, locked)]
         return [{"commands": commands, "atomic": atomic} for atomic in (True, False)]

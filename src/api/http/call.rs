@@ -26,6 +26,7 @@ use super::aliases;
 use super::json;
 use super::json::read::Scalar;
 use super::parameters;
+use super::rate_limit;
 use super::routes::Route;
 use crate::api::metadata;
 use crate::ledger::Malformed;
@@ -68,6 +69,7 @@ impl Call {
 pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: Request) -> Response {
     let has_precondition = request.headers().contains_key(header::IF_MATCH);
     let mut is_command = false;
+    let mut rated = Vec::new();
     let answered = async {
         let (mut head, body) = request.into_parts();
         if route.method == "get" && body.is_end_stream() {
@@ -84,16 +86,19 @@ pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: 
         let handled = pin!(async {
             let call = decode(Arc::clone(&shared), route, caller, head, body).await?;
             is_command = route.is_command() && !call.message.has_field_by_name("validate_only");
+            rated = rate_limit::lines_of(route.operation, &call.message);
             (route.handler)(call).await
         });
         route.operation.schedule(handled).await
     };
-    match answered.await {
+    let mut response = match answered.await {
         Ok(response) => response,
         Err(problem) => {
             problem.of_call(is_command, has_precondition, shared.service.now_ms()).into_response()
         }
-    }
+    };
+    rate_limit::add(&shared.service, &rated, &mut response);
+    response
 }
 
 fn timeout(headers: &HeaderMap) -> Result<Duration, Malformed> {

@@ -14,6 +14,7 @@ use tower_http::cors::CorsLayer;
 
 use super::Problem;
 use super::REQUEST_ID;
+use super::rate_limit;
 use crate::config::Config;
 use crate::config::HttpSettings;
 
@@ -91,7 +92,14 @@ pub(super) fn cors(settings: &HttpSettings) -> Option<CorsLayer> {
             .allow_origin(origins)
             .allow_methods(AllowMethods::mirror_request())
             .allow_headers(AllowHeaders::mirror_request())
-            .expose_headers([header::ETAG, header::LOCATION, header::RETRY_AFTER, REQUEST_ID])
+            .expose_headers([
+                header::ETAG,
+                header::LOCATION,
+                header::RETRY_AFTER,
+                REQUEST_ID,
+                rate_limit::STATE,
+                rate_limit::POLICY,
+            ])
             .max_age(Duration::from_secs(600))
     })
 }

@@ -7,9 +7,10 @@
 //! | `call`, `body`, `parameters`, `aliases` | from a request to a caller and a message |
 //! | `json/` | the JSON form of messages |
 //! | `rpc` | the routes that are one RPC each |
-//! | `rest/` | quotas and allocations as resources with ids |
+//! | `rest/` | quotas, allocations and reservations as resources with ids |
 //! | `live/` | live updates over WebSocket and server-sent events |
 //! | `problem` | failures as `application/problem+json` |
+//! | `rate_limit` | the `RateLimit` headers |
 //! | `openapi/` | the OpenAPI document |
 //! | `pages` | the dashboard, Swagger UI, `/openapi.json` and `/metrics` |
 
@@ -23,6 +24,7 @@ mod openapi;
 mod pages;
 mod parameters;
 mod problem;
+mod rate_limit;
 mod rest;
 mod routes;
 mod rpc;

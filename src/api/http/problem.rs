@@ -103,6 +103,8 @@ fn fits_at_ms(rejection: &v1::Rejection) -> Option<u64> {
 fn status(code: Code, reason: &str) -> StatusCode {
     match (code, reason) {
         (_, "DENIED") => StatusCode::TOO_MANY_REQUESTS,
+        // Not for want of the node's resources, and asking again does not help.
+        (_, "UNBOOKABLE") => StatusCode::CONFLICT,
         (_, "LOCKED") => StatusCode::LOCKED,
         (_, "KEY_REUSED" | "REQUEST_ID_REUSED") => StatusCode::UNPROCESSABLE_ENTITY,
         (_, "EVENTS_COMPACTED" | "HISTORY_COMPACTED" | "POSITION_LOST") => StatusCode::GONE,

@@ -10,6 +10,7 @@ mod quotas;
 mod race;
 mod rpcs;
 mod subtrees;
+mod time;
 
 use serde_json::Value;
 use serde_json::json;

@@ -24,10 +24,11 @@ pub(super) const LARGE_BYTES: usize = 64 << 10;
 pub(super) const MAX_VALUES: usize = 250_000;
 
 /// The strings that may be given as numbers.
-const NUMERIC: [&str; 7] = ["amount", "minimum", "delta", "soft", "burst", "overcommit", "job"];
+const NUMERIC: [&str; 9] =
+    ["amount", "minimum", "delta", "soft", "burst", "overcommit", "rollover", "rate_burst", "job"];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 11] = [
+const DURATIONS: [&str; 12] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -39,6 +40,7 @@ const DURATIONS: [&str; 11] = [
     "asked_ms",
     "ahead_ms",
     "coalesce_ms",
+    "lapse_after_ms",
 ];
 
 /// The form of one value of a field.

@@ -11,6 +11,7 @@ use futures_util::stream::BoxStream;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
+use super::alerts;
 use super::messages;
 use crate::ledger::Malformed;
 use crate::proto::rest::v1 as rest;
@@ -111,7 +112,12 @@ pub(super) async fn open(
     };
     let mut types: Vec<_> = request.types().collect();
     if types.is_empty() {
-        types = vec![LiveType::UsageUpdated, LiveType::QuotaExceeded, LiveType::QuotaChanged];
+        types = vec![
+            LiveType::UsageUpdated,
+            LiveType::QuotaExceeded,
+            LiveType::QuotaChanged,
+            LiveType::CostAlert,
+        ];
     }
     let mut filter =
         v1::EventFilter { scope: request.scope, resource: request.resource, ..Default::default() };
@@ -188,8 +194,14 @@ impl Feed {
 
     fn add(&self, event: &v1::Event, pending: &mut Pending) {
         let (epoch_id, revision) = (self.service.epoch_at(event.revision), event.revision);
+        // An alert depends on the limit too, so each counter has a place for one, used or not.
+        let alerts = event.touched.iter().map(|touched| {
+            let wanted = Some(LiveType::CostAlert).filter(|kind| self.types.contains(kind))?;
+            Some((wanted, alerts::of(&self.service, event, touched)?))
+        });
         // Numbered before they are filtered, so that a cursor holds under any filter.
-        for (index, (kind, data)) in messages::of(event).into_iter().enumerate() {
+        for (index, message) in messages::of(event).into_iter().map(Some).chain(alerts).enumerate() {
+            let Some((kind, data)) = message else { continue };
             let is_new = !self.resumed.is_some_and(|cursor| cursor.is_at_or_after(revision, index));
             if is_new && self.types.contains(&kind) && messages::passes(&self.filter, kind, &data) {
                 let cursor = Cursor { epoch_id, revision, index: Some(index) }.to_string();

@@ -18,7 +18,7 @@ fn text(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-fn about(event: &v1::Event, [scope, resource]: [&str; 2], [used, held]: [&str; 2]) -> LiveData {
+pub(super) fn about(event: &v1::Event, [scope, resource]: [&str; 2], [used, held]: [&str; 2]) -> LiveData {
     LiveData {
         id: (!resource.is_empty()).then(|| quota_id::of(scope, resource)),
         scope: text(scope),
@@ -49,6 +49,7 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
             messages.extend(event.touched.iter().map(with_policy));
         }
         Body::QuotaDeleted(_)
+        | Body::QuotaReset(_)
         | Body::QuotaLocked(_)
         | Body::QuotaUnlocked(_)
         | Body::QuotaScheduled(_)
@@ -67,6 +68,7 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
     let (overruns, denials) = match body {
         Body::Reserved(v1::Reserved { overruns, .. })
         | Body::Committed(v1::Committed { overruns, .. })
+        | Body::Consumed(v1::Consumed { overruns, .. })
         | Body::Resized(v1::Resized { overruns, .. })
         | Body::ScopeMoved(v1::ScopeMoved { overruns, .. }) => (&overruns[..], &[][..]),
         Body::Rejected(rejected) => (&[][..], rejected.rejection.as_ref().map_or(&[][..], denials)),
@@ -90,6 +92,7 @@ fn denials(rejection: &v1::Rejection) -> &[v1::Blocking] {
 fn exceeded(event: &v1::Event, blocking: &v1::Blocking, denied: bool) -> (LiveType, LiveData) {
     let job = match event.command.as_ref().and_then(|command| command.command.as_ref()) {
         Some(v1::batch_command::Command::Reserve(reserve)) => text(&reserve.job),
+        Some(v1::batch_command::Command::Consume(consume)) => text(&consume.job),
         _ => None,
     };
     let explanation =
@@ -119,11 +122,15 @@ pub(super) fn passes(filter: &v1::EventFilter, kind: LiveType, data: &LiveData) 
         && (is_above || is_within(data.scope(), &filter.scope))
 }
 
-/// An event has the counters of a quota, and not its limit.
+/// An event has the lifetime counters of a quota, and neither its period nor its limit.
 pub(super) fn add_limit(service: &Service, message: &mut rest::LiveMessage) {
     let Some(data) = message.data.as_mut().filter(|data| data.limit.is_none()) else { return };
     let (Ok(used), Ok(held)) = (data.used().parse::<Decimal>(), data.held().parse()) else { return };
-    let Some(limit) = service.quota_context(data.scope(), data.resource()).limit else { return };
+    let context = service.quota_context(data.scope(), data.resource());
+    // An event of an earlier period has used nothing of this one.
+    let used = used.saturating_sub(context.spent_before).max(Decimal::ZERO);
+    data.used = Some(number::write(used));
+    let Some(limit) = context.limit else { return };
     let taken = used.saturating_add(held);
     data.limit = Some(number::write(limit));
     data.available = Some(number::write(limit.saturating_sub(taken).max(Decimal::ZERO)));

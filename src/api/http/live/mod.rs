@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `feed` | the messages of one reader: resuming, coalescing, bookmarks |
 //! | `messages` | the messages of one event |
+//! | `alerts` | cost alerts |
 //!
 //! Messages are made when the connection has room for them, so a slow reader only falls behind in its own watch.
 
+mod alerts;
 mod feed;
 mod messages;
 

@@ -18,6 +18,7 @@ use self::schemas::Schemas;
 use super::json::Shape;
 use super::json::names;
 use super::parameters;
+use super::rate_limit;
 use super::routes;
 use super::routes::POOL;
 use super::routes::Route;
@@ -50,6 +51,10 @@ const ERRORS: [(u16, &str); 13] = [
 ];
 const ERRORS_OF_READS: usize = 6;
 
+const RATE_LIMIT: &str =
+    "Of each rate on the paths: the tokens that are left, and the seconds until it is full.";
+const RATE_LIMIT_POLICY: &str = "Of each rate on the paths: its amount, and its window in seconds.";
+
 pub(super) fn document() -> Value {
     let mut schemas = Schemas::default();
     let mut paths = Map::new();
@@ -77,6 +82,10 @@ pub(super) fn document() -> Value {
         if matches!(status, 429 | 503) {
             error["headers"] =
                 json!({"Retry-After": {"description": "Seconds.", "schema": {"type": "integer"}}});
+        }
+        if status == 429 {
+            error["headers"]["RateLimit"] = text(RATE_LIMIT);
+            error["headers"]["RateLimit-Policy"] = text(RATE_LIMIT_POLICY);
         }
         (format!("Error{status}"), error)
     };
@@ -163,6 +172,11 @@ fn parameter(field: &FieldDescriptor, place: &str, schemas: &mut Schemas) -> Val
     parameter
 }
 
+/// A header whose value is text.
+fn text(description: &str) -> Value {
+    json!({"description": description, "schema": {"type": "string"}})
+}
+
 fn responses(route: &Route, schemas: &mut Schemas) -> Value {
     let name = route.rpc.name();
     let mut schema = || json!({"schema": schemas.reference(&route.rpc.output(), Direction::Output)});
@@ -181,9 +195,12 @@ fn responses(route: &Route, schemas: &mut Schemas) -> Value {
         _ => ("Done.", json!({"application/json": schema()})),
     };
     let mut done = json!({"description": description, "content": content});
-    let text = |description| json!({"description": description, "schema": {"type": "string"}});
     if route.is_rest() && route.rpc.output().name() == "Quota" {
         done["headers"]["ETag"] = text("The version, in quotes; not of a dry run.");
+    }
+    if rate_limit::is_sent_for(route.operation) {
+        done["headers"]["RateLimit"] = text(RATE_LIMIT);
+        done["headers"]["RateLimit-Policy"] = text(RATE_LIMIT_POLICY);
     }
     let mut responses = Map::new();
     if route.is_rest() && name.starts_with("Create") {

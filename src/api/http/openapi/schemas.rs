@@ -125,7 +125,7 @@ pub(super) fn example(field: &FieldDescriptor) -> Option<Value> {
     Some(match (Shape::of(field), field.name()) {
         _ if field.is_list() => return None,
         (Shape::Limit(_), _) => "20".into(),
-        (Shape::Integer, "hold_id" | "schedule_id") => 7.into(),
+        (Shape::Integer, "hold_id" | "schedule_id" | "booking_id") => 7.into(),
         (Shape::Integer, "node_id") => 2.into(),
         (Shape::Float, _) => 80.0.into(),
         (Shape::Text | Shape::Numeric, name) => match name {

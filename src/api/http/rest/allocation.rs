@@ -38,6 +38,7 @@ pub(super) async fn create(call: Call) -> Answer {
         labels: asked.labels,
         largest_holders: asked.largest_holders,
         key: asked.key,
+        booking_id: asked.booking_id,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
     let allocation = rest::Allocation {

@@ -61,11 +61,29 @@ fn flat(failure: Failure) -> Problem {
     renamed.into()
 }
 
+/// A quota that cannot be read, with nothing taken.
+fn unused(scope: String, resource: String, policy: Option<v1::Policy>) -> v1::Quota {
+    let counters = Some(v1::Counters { used: "0".into(), held: "0".into(), ..Default::default() });
+    v1::Quota { scope, resource, policy, counters, ..Default::default() }
+}
+
 /// Sets a quota, and shows it as it is afterwards, or would be.
 async fn set(call: &Call, request: v1::SetQuotaRequest) -> Result<rest::Quota, Problem> {
     let changed = call.service().execute(&call.caller, request.clone()).await.map_err(flat)?;
-    let v1::QuotaChangeResponse { version, revision, replayed, would_write, quota: preview, .. } = changed;
-    let flatten = |quota| rest::Quota { replayed, ..quota::flatten(call.service(), quota, revision) };
+    let v1::QuotaChangeResponse {
+        version,
+        revision,
+        replayed,
+        would_write,
+        quota: preview,
+        broken_booking_ids,
+        ..
+    } = changed;
+    let flatten = |quota| rest::Quota {
+        replayed,
+        broken_booking_ids,
+        ..quota::flatten(call.service(), quota, revision)
+    };
     if let Some(preview) = preview {
         return Ok(rest::Quota { would_write, ..flatten(preview) });
     }
@@ -74,7 +92,7 @@ async fn set(call: &Call, request: v1::SetQuotaRequest) -> Result<rest::Quota, P
     let read = Some(v1::Read { kind: Some(v1::read::Kind::AtLeast(revision)) });
     let get = v1::GetQuotaRequest { scope: scope.clone(), resource: resource.clone(), read };
     let now = call.service().query(&call.caller, get).await.ok().and_then(|found| found.quota);
-    let mut quota = now.unwrap_or(v1::Quota { scope, resource, policy, ..Default::default() });
+    let mut quota = now.unwrap_or_else(|| unused(scope, resource, policy));
     if quota.version != version {
         // Not a later writer's policy: its ETag would let this caller overwrite it unseen.
         quota.version = version;
@@ -92,7 +110,7 @@ async fn policy_set_at(call: &Call, revision: u64, read: Option<v1::Read>) -> Op
 }
 
 pub(super) async fn create(call: Call) -> Answer {
-    let rest::CreateQuotaRequest { scope, resource, kind, validate_only, key, .. } = call.request();
+    let rest::CreateQuotaRequest { scope, resource, kind, validate_only, key, force, .. } = call.request();
     let policy = Some(whole_policy_of(&call)?);
     let mut request = v1::SetQuotaRequest {
         scope,
@@ -101,6 +119,7 @@ pub(super) async fn create(call: Call) -> Answer {
         if_version: Some(0),
         validate_only,
         key,
+        force,
         ..Default::default()
     };
     normalize_names(&mut request);
@@ -164,9 +183,7 @@ async fn ensure_scope(
     let tried =
         tried.map_err(|failure| before(failure.renamed(|field| field.strip_prefix("plan.scopes[0]."))))?;
     if set.validate_only {
-        let (resource, policy) = (set.resource.clone(), set.policy.clone());
-        let counters = Some(v1::Counters { used: "0".into(), held: "0".into(), ..Default::default() });
-        let asked = v1::Quota { scope: path, resource, policy, counters, ..Default::default() };
+        let asked = unused(path, set.resource.clone(), set.policy.clone());
         let would_write = tried.would_write;
         return Ok(Some(rest::Quota { kind, would_write, ..quota::flatten(service, asked, tried.revision) }));
     }
@@ -180,7 +197,8 @@ async fn ensure_scope(
 
 /// A command for the quota of a request, still without its policy.
 fn command_of(call: &Call) -> Result<v1::SetQuotaRequest, Problem> {
-    let rest::ChangeQuotaRequest { id, scope, resource, validate_only, key, if_version, .. } = call.request();
+    let rest::ChangeQuotaRequest { id, scope, resource, validate_only, key, if_version, force, .. } =
+        call.request();
     let name = name_of(&id)?;
     for (field, given, actual) in [("scope", scope, &name.scope), ("resource", resource, &name.resource)] {
         if !given.is_empty() && given != *actual {
@@ -190,7 +208,7 @@ fn command_of(call: &Call) -> Result<v1::SetQuotaRequest, Problem> {
         }
     }
     let v1::QuotaName { scope, resource } = name;
-    Ok(v1::SetQuotaRequest { scope, resource, if_version, validate_only, key, ..Default::default() })
+    Ok(v1::SetQuotaRequest { scope, resource, if_version, validate_only, key, force, ..Default::default() })
 }
 
 /// Whether a command has an outcome under its key already.
@@ -263,10 +281,16 @@ pub(super) async fn update(call: Call) -> Answer {
         given.iter().any(|path| path == line) && !given.iter().any(|path| path == time)
     };
     let mut paths = given.clone();
-    // A line that is cleared takes its time with it.
-    for (line, amount, time) in [("soft", &policy.soft, "grace_ms"), ("burst", &policy.burst, "max_burst_ms")]
-    {
-        paths.extend((amount.is_empty() && is_alone(line, time)).then(|| time.to_owned()));
+    // A field that is cleared takes with it those that need it.
+    let needs: [(&str, &str, &[&str]); 4] = [
+        ("soft", &policy.soft, &["grace_ms"]),
+        ("burst", &policy.burst, &["max_burst_ms"]),
+        ("period", &policy.period, &["anchor", "tz", "rollover", "carry_overage"]),
+        ("rate", &policy.rate, &["rate_burst"]),
+    ];
+    for (field, value, dependents) in needs {
+        let cleared = dependents.iter().filter(|dependent| value.is_empty() && is_alone(field, dependent));
+        paths.extend(cleared.map(|dependent| (*dependent).to_owned()));
     }
     let first_burst = (!policy.burst.is_empty() && is_alone("burst", "max_burst_ms")).then(|| {
         let policy = v1::Policy { max_burst_ms: DEFAULT_MAX_BURST_MS, ..policy.clone() };

@@ -5,12 +5,14 @@
 //! | `quota` | a quota as a flat resource, and reading it |
 //! | `change` | creating, changing and deleting quotas |
 //! | `allocation` | allocations |
+//! | `reservation` | a booking as a flat resource |
 //! | `history` | usage over time, also as CSV |
 
 mod allocation;
 mod change;
 mod history;
 mod quota;
+mod reservation;
 
 use axum::http::HeaderValue;
 use axum::http::StatusCode;
@@ -42,6 +44,7 @@ pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {
         "CreateAllocation" => (Operation::Reserve, |call| Box::pin(allocation::create(call))),
         "ReadAllocation" => (Operation::GetHold, |call| Box::pin(allocation::read(call))),
         "RemoveAllocation" => (Operation::Release, |call| Box::pin(allocation::remove(call))),
+        "CreateReservation" => (Operation::CreateBooking, |call| Box::pin(reservation::create(call))),
         "Live" => (Operation::Watch, |call| Box::pin(live::serve(call))),
         // As short as that, and never shed.
         "Health" => (Operation::ListMembers, |_| Box::pin(async { Ok(ok()) })),

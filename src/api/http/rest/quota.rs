@@ -71,6 +71,14 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         default_ttl_ms: span(policy.default_ttl_ms),
         max_ttl_ms: span(policy.max_ttl_ms),
         allow_transfer: policy.allow_transfer,
+        period: text(policy.period),
+        anchor: text(policy.anchor),
+        tz: text(policy.tz),
+        rollover: text(policy.rollover),
+        carry_overage: policy.carry_overage,
+        rate: text(policy.rate),
+        rate_burst: text(policy.rate_burst),
+        count_denials: policy.count_denials,
         used: counters.used,
         held: counters.held,
         effective_limit: counters.effective_limit,
@@ -84,6 +92,11 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         revision,
         would_write: Vec::new(),
         replayed: false,
+        current_period: quota.period,
+        bucket: quota.bucket,
+        accruing: counters.accruing,
+        denials_counted: quota.denials_counted,
+        broken_booking_ids: Vec::new(),
     }
 }
 
