@@ -197,7 +197,8 @@ pub fn booking(state: &State, booking: &Booking) -> v1::Booking {
         amount: line.amount.to_string(),
         drawn: drawn.to_string(),
     });
-    let windows = booking.windows.iter().map(|window| v1::Window { start_ms: window.start, end_ms: window.end });
+    let windows =
+        booking.windows.iter().map(|window| v1::Window { start_ms: window.start, end_ms: window.end });
     v1::Booking {
         booking_id: booking.id,
         lines: lines.collect(),

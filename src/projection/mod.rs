@@ -14,11 +14,13 @@
 //! | `history` | the events of a quota, a hold, a job |
 //! | `holders` | who takes how much |
 //! | `denials` | what was not carried out, and why |
+//! | `costs` | what was spent, and on what |
 //!
 //! The ledger waits for nothing here: events are folded after they were written. It knows nothing of Raft,
 //! threads, or who asks.
 
 mod backlog;
+pub mod costs;
 pub mod denials;
 pub mod history;
 pub mod holders;
@@ -134,6 +136,7 @@ pub fn all() -> Vec<Box<dyn Projection>> {
         Box::<history::History>::default(),
         Box::<holders::Holders>::default(),
         Box::<denials::Denials>::default(),
+        Box::<costs::Costs>::default(),
     ]
 }
 

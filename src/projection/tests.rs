@@ -938,6 +938,91 @@ fn a_scope_with_the_path_of_one_that_was_deleted_goes_on_with_its_holders() {
 }
 
 #[test]
+fn costs_and_holders_follow_moves_and_deletions_whenever_they_were_written() {
+    let lines = |scope: &str, amount: &str| {
+        vec![v1::HoldAmount { scope: scope.into(), resource: "cost_usd".into(), amount: amount.into() }]
+    };
+    let spend = |scope, amount| {
+        Message::Consume(v1::ConsumeRequest { lines: lines(scope, amount), ..Default::default() })
+    };
+    let create =
+        |path: &str| Message::CreateScope(v1::CreateScopeRequest { path: path.into(), ..Default::default() });
+    let delete = |path: &str| {
+        Message::DeleteScope(v1::DeleteScopeRequest {
+            path: path.into(),
+            recursive: true,
+            ..Default::default()
+        })
+    };
+    let unlimited = |scope: &str| {
+        let limit = Some(v1::Limit { limit: Some(v1::limit::Limit::Unlimited(Default::default())) });
+        let policy = Some(v1::Policy { limit, ..Default::default() });
+        let (scope, resource) = (scope.into(), "cost_usd".into());
+        Message::SetQuota(Box::new(v1::SetQuotaRequest { scope, resource, policy, ..Default::default() }))
+    };
+    for every in [1, 2, 3, usize::MAX] {
+        let source = Source::new();
+        Story::begin(&source, 1);
+        let upgrade = v1::UpgradeClusterRequest { version: 13, ..Default::default() };
+        let line = v1::Line {
+            scope: "acme/ab".into(),
+            resource: "cost_usd".into(),
+            amount: "64".into(),
+            ..Default::default()
+        };
+        let labels = [("team".to_owned(), "red".to_owned())].into();
+        let held = v1::ReserveRequest { lines: vec![line], labels, ..Default::default() };
+        for message in
+            [Message::UpgradeCluster(upgrade), unlimited("acme"), unlimited("beta"), Message::Reserve(held)]
+        {
+            source.entry(vec![("ann", message)]);
+        }
+        let hold_id = source.head();
+        let (path, to) = ("acme/a/y".into(), "acme/ab/y".into());
+        let story = [
+            spend("acme/a/x", "1"),
+            spend("acme/a/y", "2"),
+            spend("acme/a", "4"),
+            spend("beta", "32"),
+            Message::MoveScope(v1::MoveScopeRequest { path, to, ..Default::default() }),
+            delete("acme/a/x"),
+            delete("acme/a"),
+            delete("beta"),
+            create("beta"),
+            create("acme/a"),
+            spend("acme/a", "8"),
+            Message::Refund(v1::RefundRequest { lines: lines("acme/ab/y", "0.5"), ..Default::default() }),
+            Message::Commit(v1::CommitRequest { hold_id, ..Default::default() }),
+        ];
+        for (step, message) in story.into_iter().enumerate() {
+            if step % every == 0 {
+                run(&mut runner(&source));
+            }
+            source.entry(vec![("ann", message)]);
+            let last = source.events().pop().expect("an event");
+            assert!(!matches!(last.body, Some(Body::Rejected(_))), "{last:?}");
+        }
+        run(&mut runner(&source));
+        let sums = |path: &Path, by| {
+            let report = costs::Report::open(&*source.store, path).expect("moves");
+            report.sums(&by, (0, u64::MAX)).expect("sums")
+        };
+        let state = source.state.lock().unwrap();
+        let cost = state.resource_id(&ledger::Name::parse("cost_usd").unwrap()).expect("built in");
+        for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
+            let used = scope.account(cost).map_or(Decimal::ZERO, |account| account.used.number());
+            let reported: Decimal = sums(&scope.path, costs::Grouping::Scope).values().sum();
+            let (holders, _) = holders::largest(&*source.store, &scope.path, cost, None, 9).expect("holders");
+            let of_holders: Decimal = holders.iter().map(|(_, amounts)| amounts.used).sum();
+            assert_eq!((reported, of_holders), (used, used), "{} when written every {every}", scope.path);
+        }
+        let by_team = sums(&Path::parse("acme").unwrap(), costs::Grouping::Label("team".into()));
+        let group = |name: &str, cost: &str| (costs::Group::Named(name.into()), cost.parse().unwrap());
+        assert_eq!(by_team, [group("", "14.5"), group("red", "64")].into());
+    }
+}
+
+#[test]
 fn what_needs_events_that_are_gone_stays_as_it_is() {
     let (source, _, mut runner, _) = a_story_without_its_beginning();
     let needy = all().into_iter().map(|projection| projection.about()).filter(|about| about.needs_all_events);

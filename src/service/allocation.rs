@@ -10,12 +10,14 @@ use super::Service;
 use super::command::CommandResult;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
+use super::rates::quotas_on;
 use super::usage::room;
 use crate::codec::command;
 use crate::codec::command::Message;
 use crate::codec::number;
 use crate::describe;
 use crate::ledger;
+use crate::ledger::LogTime;
 use crate::ledger::Malformed;
 use crate::ledger::Name;
 use crate::ledger::Path;
@@ -75,6 +77,14 @@ impl Service {
         self.check_reservation(caller, reserve, request.read).await.map_err(namer)
     }
 
+    /// Whether a quota on the path of a line has a period or a rate.
+    fn any_is_metered(&self, lines: &[v1::Line]) -> bool {
+        let state = self.node.state();
+        let mut quotas = lines.iter().flat_map(|line| quotas_on(&state, &line.scope, &line.resource));
+        quotas
+            .any(|(_, quota)| quota.policy.timing().period.is_some() || quota.policy.timing().rate.is_some())
+    }
+
     async fn check_reservation(
         &self,
         caller: &Caller,
@@ -91,6 +101,9 @@ impl Service {
         }
         let Message::Reserve(v1::ReserveRequest { lines, .. }) = &message else { unreachable!("made above") };
         let lines = lines.clone();
+        // The replica's time stands still between entries, while buckets refill and periods turn.
+        let is_stale = !super::read::is_linearizable(read);
+        let time = if is_stale && self.any_is_metered(&lines) { time.max(self.now_ms()) } else { time };
         let request = ledger::Request {
             id: Default::default(),
             fingerprint: Default::default(),
@@ -104,7 +117,7 @@ impl Service {
             let checked = |line: &v1::Line| v1::CheckedLine {
                 scope: line.scope.clone(),
                 resource: line.resource.clone(),
-                available: available(state, line, granted).map(number::write),
+                available: available(state, line, granted, time.max(state.time())).map(number::write),
             };
             (verdict, lines.iter().map(checked).collect::<Vec<_>>(), revision)
         };
@@ -132,7 +145,7 @@ impl Service {
 }
 
 /// The room at a line's scope, in a state that the `granted` lines have taken from already.
-fn available(state: &State, line: &v1::Line, granted: &[v1::Line]) -> Option<Decimal> {
+fn available(state: &State, line: &v1::Line, granted: &[v1::Line], now: LogTime) -> Option<Decimal> {
     let scope = state.scope_at(&Path::parse(&line.scope).ok()?)?;
     let resource = state.resource_id(&Name::parse(&line.resource).ok()?)?;
     let same = granted.iter().filter(|other| other.resource == line.resource);
@@ -140,7 +153,10 @@ fn available(state: &State, line: &v1::Line, granted: &[v1::Line]) -> Option<Dec
         .filter_map(|other| Some((Path::parse(&other.scope).ok()?, other.amount.parse().ok()?)))
         .collect();
     let rooms = state.path_up(scope.id).filter_map(|level| {
-        let left = room(level.account(resource)?, state.time())?.number();
+        let tokens =
+            level.quota(resource).filter(|quota| quota.is_enforced()).and_then(|quota| quota.tokens_at(now));
+        let bounds = [room(state, level, resource, now), tokens.map(|tokens| tokens.available())];
+        let left = bounds.into_iter().flatten().map(|amount| amount.number()).min()?;
         let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
         Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))
     });

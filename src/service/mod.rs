@@ -15,6 +15,7 @@
 //! | `identity` | request ids for commands that come without one |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
+//! | `bookings`, `prices`, `rates`, `cost` | reads of bookings, prices and token buckets; the cost report |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
 //! | `metrics`, `trace` | Prometheus metrics; `traceparent` in the log |
 //! | `rollout`, `export` | checking a large plan; exporting one in pages |
@@ -30,9 +31,11 @@ pub(crate) mod abbreviate;
 mod admission;
 mod allocation;
 mod batch;
+mod bookings;
 mod caller;
 mod cluster;
 mod command;
+mod cost;
 mod events;
 mod export;
 mod failure;
@@ -44,10 +47,12 @@ mod offload;
 mod operation;
 mod overview;
 mod page;
+mod prices;
 mod projections;
 mod proofs;
 mod query;
 mod quotas;
+mod rates;
 mod read;
 mod refresh;
 mod response;

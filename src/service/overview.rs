@@ -16,11 +16,13 @@ use super::summary;
 use super::summary::has_status;
 use crate::codec::number;
 use crate::codec::view;
+use crate::ledger::LogTime;
 use crate::ledger::Path;
 use crate::ledger::ResourceId;
 use crate::ledger::Scope;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::meter::Standing;
 use crate::ledger::scope::Account;
 use crate::node::Read;
 use crate::proto::v1;
@@ -43,8 +45,8 @@ struct Rank(Reverse<u64>, ScopeId, ResourceId);
 
 impl Rank {
     /// `None` without a utilization.
-    fn of(scope: &Scope, account: &Account) -> Option<Self> {
-        let share = match (account.taken().units(), account.limit()?.units()) {
+    fn of(scope: &Scope, account: &Account, standing: &Standing) -> Option<Self> {
+        let share = match (standing.taken().units(), standing.limit?.units()) {
             (0, 0) => return None,
             (_, 0) => 1.0,
             (taken, limit) => taken as f64 / limit as f64,
@@ -93,10 +95,10 @@ impl Fullest {
     }
 
     /// Without those that were deleted since an earlier step saw them.
-    fn summaries(self, state: &State) -> Vec<v1::QuotaSummary> {
+    fn summaries(self, state: &State, now: LogTime) -> Vec<v1::QuotaSummary> {
         let summary = |Rank(_, scope, resource)| {
             let account = state.account(scope, resource)?;
-            summary::of(state, state.scope(scope), account)
+            summary::of(state, state.scope(scope), account, now)
         };
         self.ranks.into_sorted_vec().into_iter().filter_map(summary).collect()
     }
@@ -109,10 +111,11 @@ impl Service {
         caller: &Caller,
         (path, read): (&str, Option<v1::Read>),
         mut folded: A,
-        visit: impl Fn(&mut A, &Scope),
-        finish: impl FnOnce(A, &State) -> Result<T, Failure>,
+        visit: impl Fn(&mut A, &Scope, &State, LogTime),
+        finish: impl FnOnce(A, &State, LogTime) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
         let revision = self.reach(caller, read).await?;
+        let time = self.time_of(read);
         let read = match read.and_then(|read| read.kind) {
             Some(Kind::AtRevision(_) | Kind::AtTimeMs(_)) => Read::AtRevision(revision),
             _ => Read::AtLeast(revision),
@@ -121,10 +124,12 @@ impl Service {
         loop {
             {
                 let state = self.node.view(read, caller.deadline).await?;
+                let now = time.max(state.time());
                 let mut scopes = page::scopes_after(&state, path, after)?;
-                let last = scopes.by_ref().take(STEP).inspect(|scope| visit(&mut folded, scope)).last();
+                let last =
+                    scopes.by_ref().take(STEP).inspect(|scope| visit(&mut folded, scope, &state, now)).last();
                 if scopes.next().is_none() {
-                    return finish(folded, &state);
+                    return finish(folded, &state, now);
                 }
                 after = last.map(|scope| scope.path.clone());
             }
@@ -138,21 +143,22 @@ impl Service {
         request: v1::GetOverviewRequest,
     ) -> Result<v1::GetOverviewResponse, Failure> {
         type Folded = (v1::GetOverviewResponse, BTreeMap<ResourceId, u64>, Fullest);
-        let visit = |(overview, counts, fullest): &mut Folded, scope: &Scope| {
+        let visit = |(overview, counts, fullest): &mut Folded, scope: &Scope, state: &State, now| {
             overview.scopes += 1;
             for account in scope.accounts().iter().filter(|account| account.quota.is_some()) {
+                let standing = state.standing(scope.id, account, now);
                 overview.quotas += 1;
-                overview.active += u64::from(has_status(account, QuotaStatus::Active));
-                overview.locked += u64::from(has_status(account, QuotaStatus::Locked));
-                overview.exceeded += u64::from(has_status(account, QuotaStatus::Exceeded));
+                overview.active += u64::from(has_status(account, &standing, QuotaStatus::Active));
+                overview.locked += u64::from(has_status(account, &standing, QuotaStatus::Locked));
+                overview.exceeded += u64::from(has_status(account, &standing, QuotaStatus::Exceeded));
                 *counts.entry(account.resource).or_default() += 1;
-                Rank::of(scope, account).into_iter().for_each(|rank| fullest.add(rank));
+                Rank::of(scope, account, &standing).into_iter().for_each(|rank| fullest.add(rank));
             }
         };
-        let finish = |(overview, counts, fullest): Folded, state: &State| {
+        let finish = |(overview, counts, fullest): Folded, state: &State, now| {
             Ok(v1::GetOverviewResponse {
-                resources: totals(state, &request.scope, &counts)?,
-                fullest: fullest.summaries(state),
+                resources: totals(state, &request.scope, &counts, now)?,
+                fullest: fullest.summaries(state, now),
                 revision: state.revision(),
                 ..overview
             })
@@ -175,23 +181,25 @@ impl Service {
             "" => None,
             name => Some(page::resource(&*self.view(caller, request.read).await?, name)?),
         };
-        let visit = |(total, fullest): &mut (u64, Fullest), scope: &Scope| {
+        let visit = |(total, fullest): &mut (u64, Fullest), scope: &Scope, state: &State, now| {
             if !request.kind.is_empty() && scope.kind.as_str() != request.kind {
                 return;
             }
             let accounts =
                 scope.accounts().iter().filter(|account| resource.is_none_or(|id| id == account.resource));
-            for rank in accounts.filter_map(|account| Rank::of(scope, account)) {
+            for rank in accounts
+                .filter_map(|account| Rank::of(scope, account, &state.standing(scope.id, account, now)))
+            {
                 *total += 1;
                 if Some(rank) > after {
                     fullest.add(rank);
                 }
             }
         };
-        let finish = |(total, fullest): (u64, Fullest), state: &State| {
+        let finish = |(total, fullest): (u64, Fullest), state: &State, now| {
             Ok(v1::ListUtilizationResponse {
                 next_page_token: fullest.next_page_token(),
-                quotas: fullest.summaries(state),
+                quotas: fullest.summaries(state, now),
                 total,
                 revision: state.revision(),
             })
@@ -206,7 +214,7 @@ impl Service {
     ) -> Result<v1::ListTreeResponse, Failure> {
         let size = page::size(request.page_size)?;
         let search = nfc(&request.search).to_lowercase();
-        let state = self.view(caller, request.read).await?;
+        let (state, now) = self.view_and_time(caller, request.read).await?;
         let scopes = match search.is_empty() {
             true => children(&state, &request.scope, &request.page_token)?,
             false => page::scopes(&state, &request.scope, &request.page_token)?,
@@ -216,7 +224,7 @@ impl Service {
         let (entries, next_page_token) = page::take(
             scopes,
             size,
-            |scope| is_found(scope).then(|| entry(&state, scope)),
+            |scope| is_found(scope).then(|| entry(&state, scope, now)),
             |scope| scope.path.to_string(),
         );
         Ok(v1::ListTreeResponse { entries, next_page_token, revision: state.revision() })
@@ -242,45 +250,51 @@ fn children<'a>(
     })
 }
 
-fn entry(state: &State, scope: &Scope) -> v1::TreeEntry {
+fn entry(state: &State, scope: &Scope, now: LogTime) -> v1::TreeEntry {
     let mut accounts = scope.accounts().iter().filter(|account| account.quota.is_some());
     let shown = accounts.by_ref().take(MAX_ENTRY_QUOTAS);
-    let quotas = shown.filter_map(|account| summary::of(state, scope, account)).collect();
+    let quotas = shown.filter_map(|account| summary::of(state, scope, account, now)).collect();
     let quotas_omitted = u32::try_from(accounts.count()).unwrap_or(u32::MAX);
     v1::TreeEntry { scope: Some(view::scope(scope)), quotas, quotas_omitted }
 }
 
-/// Used, held and the limit at the tops of a subtree.
-type Sums = (Decimal, Decimal, Option<Decimal>);
+/// Used, held, taken and the limit at the tops of a subtree.
+type Sums = (Decimal, Decimal, Decimal, Option<Decimal>);
 
 fn totals(
     state: &State,
     path: &str,
     quotas: &BTreeMap<ResourceId, u64>,
+    now: LogTime,
 ) -> Result<Vec<v1::ResourceTotal>, Failure> {
     let mut sums: BTreeMap<ResourceId, Sums> = BTreeMap::new();
-    let mut add = |account: &Account| {
-        let (used, held, limit) =
-            sums.entry(account.resource).or_insert((Decimal::ZERO, Decimal::ZERO, Some(Decimal::ZERO)));
-        *used = used.saturating_add(account.used.number());
-        *held = held.saturating_add(account.held.number());
-        *limit = limit.zip(account.limit()).map(|(sum, more)| sum.saturating_add(more.number()));
+    let mut add = |top: &Scope| {
+        for account in top.accounts() {
+            let standing = state.standing(top.id, account, now);
+            let zero = Decimal::ZERO;
+            let (used, held, taken, limit) =
+                sums.entry(account.resource).or_insert((zero, zero, zero, Some(zero)));
+            *used = used.saturating_add(standing.used.number());
+            *held = held.saturating_add(standing.held.number());
+            *taken = taken.saturating_add(standing.taken().number());
+            *limit = limit.zip(standing.limit).map(|(sum, more)| sum.saturating_add(more.number()));
+        }
     };
     match page::within(path)? {
-        Some(path) => page::scope(state, &path)?.accounts().iter().for_each(&mut add),
-        None => state.trees().flat_map(Scope::accounts).for_each(&mut add),
+        Some(path) => add(page::scope(state, &path)?),
+        None => state.trees().for_each(add),
     }
     // Limited below, and never used: the top has no account.
     for id in quotas.keys() {
         sums.entry(*id).or_default();
     }
-    let total = |(id, (used, held, limit)): (ResourceId, Sums)| v1::ResourceTotal {
+    let total = |(id, (used, held, taken, limit)): (ResourceId, Sums)| v1::ResourceTotal {
         resource: state.resource(id).name.to_string(),
         unit: state.resource(id).unit.clone(),
         used: number::write(used),
         held: number::write(held),
         limit: limit.map(number::write),
-        utilization: limit.and_then(|limit| summary::percent(used.saturating_add(held), limit)),
+        utilization: limit.and_then(|limit| summary::percent(taken, limit)),
         quotas: quotas.get(&id).copied().unwrap_or(0),
     };
     Ok(sums.into_iter().take(MAX_TOTALS).map(total).collect())

@@ -109,6 +109,14 @@ pub(super) fn strange_token() -> Failure {
     Failure::from(Malformed::new("page_token", "is not one this server gave"))
 }
 
+/// The id after the last one of the page before.
+pub(super) fn next_id(token: &str) -> Result<u64, Failure> {
+    match token {
+        "" => Ok(0),
+        token => token.parse::<u64>().ok().and_then(|last| last.checked_add(1)).ok_or_else(strange_token),
+    }
+}
+
 /// The last path of the page before.
 pub(super) fn path_token(token: &str) -> Result<Path, Failure> {
     command::path("page_token", &nfc(token)).map_err(Failure::from)

@@ -82,7 +82,7 @@ pub(super) struct Wanted {
 }
 
 impl Service {
-    async fn read_views<T>(
+    pub(super) async fn read_views<T>(
         &self,
         about: About,
         wanted: Wanted,

@@ -95,7 +95,7 @@ impl Service {
     ) -> Result<v1::GetQuotaResponse, Failure> {
         let path = command::path("scope", &request.scope)?;
         let name = command::name("resource", &request.resource)?;
-        let state = self.view(caller, request.read).await?;
+        let (state, now) = self.view_and_time(caller, request.read).await?;
         let revision = state.revision();
         let rejected = |rejection| Failure::not_found(rejection, revision);
         let scope =
@@ -103,7 +103,7 @@ impl Service {
         let resource = state
             .resource_id(&name)
             .ok_or_else(|| rejected(Rejection::UnknownResources(vec![name.clone()])))?;
-        match view::quota(&state, scope, resource) {
+        match view::quota_at(&state, scope, resource, now) {
             Some(quota) => Ok(v1::GetQuotaResponse { quota: Some(quota), revision }),
             None => {
                 let quota = QuotaName { scope: path, resource: name };
@@ -120,7 +120,7 @@ impl Service {
         let size = page::size(request.page_size)?;
         let status = v1::QuotaStatus::try_from(request.status)
             .map_err(|_| Malformed::new("status", format!("is {}, which is no status", request.status)))?;
-        let state = self.view(caller, request.read).await?;
+        let (state, now) = self.view_and_time(caller, request.read).await?;
         let (path, resource) = quota_token(&request.page_token)?.unzip();
         // What is left of the scope in which the page before ended, and then those after it.
         let rest = path.as_ref().and_then(|path| state.scope_at(path));
@@ -130,13 +130,13 @@ impl Service {
         let passes = |scope: &Scope, account: &Account| {
             wanted.is_none_or(|id| id == account.resource)
                 && (request.kind.is_empty() || scope.kind.as_str() == request.kind)
-                && has_status(account, status)
+                && has_status(account, &state.standing(scope.id, account, now), status)
         };
         let (quotas, next_page_token) = page::take(
             rest.chain(scopes.flat_map(|scope| looked_at(scope, None))),
             size,
             |(scope, account)| {
-                view::quota(&state, scope, account.filter(|account| passes(scope, account))?.resource)
+                view::quota_at(&state, scope, account.filter(|account| passes(scope, account))?.resource, now)
             },
             |(scope, account)| {
                 let resource = account.map(|account| account.resource.0.to_string()).unwrap_or_default();
@@ -179,13 +179,7 @@ impl Service {
     ) -> Result<v1::ListHoldsResponse, Failure> {
         let size = page::size(request.page_size)?;
         let filter = Filter::of(&request)?;
-        let from = match request.page_token.as_str() {
-            "" => 0,
-            token => {
-                let last = token.parse::<u64>().ok();
-                last.and_then(|last| last.checked_add(1)).ok_or_else(page::strange_token)?
-            }
-        };
+        let from = page::next_id(&request.page_token)?;
         let state = self.view(caller, request.read).await?;
         if let Some(path) = &filter.within
             && state.scope_at(path).is_none()
@@ -207,8 +201,8 @@ impl Service {
         caller: &Caller,
         request: v1::GetUsageRequest,
     ) -> Result<v1::GetUsageResponse, Failure> {
-        let state = self.view(caller, request.read).await?;
-        usage::usage(&state, &request)
+        let (state, now) = self.view_and_time(caller, request.read).await?;
+        usage::usage(&state, &request, now)
     }
 
     pub(super) async fn get_consumer_view(
@@ -217,8 +211,8 @@ impl Service {
         request: v1::GetConsumerViewRequest,
     ) -> Result<v1::GetConsumerViewResponse, Failure> {
         let path = command::path("scope", &request.scope)?;
-        let state = self.view(caller, request.read).await?;
-        usage::consumer_view(&state, &path)
+        let (state, now) = self.view_and_time(caller, request.read).await?;
+        usage::consumer_view(&state, &path, now)
     }
 
     pub(super) async fn get_usage_series(
@@ -274,7 +268,7 @@ impl Service {
     }
 
     /// What a read wants of a projection.
-    async fn wanted(&self, caller: &Caller, read: Option<v1::Read>) -> Result<Wanted, Failure> {
+    pub(super) async fn wanted(&self, caller: &Caller, read: Option<v1::Read>) -> Result<Wanted, Failure> {
         let deadline = caller.deadline;
         let revision = match read.and_then(|read| read.kind) {
             Some(Kind::AtRevision(_) | Kind::AtTimeMs(_)) => {

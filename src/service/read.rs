@@ -26,6 +26,10 @@ fn decode(read: Option<v1::Read>) -> Read {
     }
 }
 
+pub(super) fn is_linearizable(read: Option<v1::Read>) -> bool {
+    decode(read) == Read::Linearizable
+}
+
 impl Service {
     /// Decodes the consistency of a read that is about to begin, and counts it.
     fn noted(&self, caller: &Caller, message: Option<v1::Read>) -> Read {
@@ -43,6 +47,27 @@ impl Service {
     pub(super) async fn view(&self, caller: &Caller, read: Option<v1::Read>) -> Result<View<'_>, Failure> {
         let view = self.node.view(self.noted(caller, read), caller.deadline).await;
         view.map_err(Failure::from)
+    }
+
+    /// The same with the time at which periods, rates and accruals are shown.
+    pub(super) async fn view_and_time(
+        &self,
+        caller: &Caller,
+        read: Option<v1::Read>,
+    ) -> Result<(View<'_>, LogTime), Failure> {
+        let earliest = self.time_of(read);
+        let view = self.view(caller, read).await?;
+        let now = earliest.max(view.time());
+        Ok((view, now))
+    }
+
+    /// The time that a read is of, unless its state is of a later one. The present moves on without events.
+    pub(super) fn time_of(&self, read: Option<v1::Read>) -> LogTime {
+        match decode(read) {
+            Read::AtRevision(_) => 0,
+            Read::AtTime(time) => time,
+            Read::Linearizable | Read::AtLeast(_) | Read::Stale(_) => self.now_ms(),
+        }
     }
 
     /// Waits until this node can answer a call; returns the last revision that is to be in the answer.

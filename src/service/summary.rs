@@ -3,10 +3,12 @@
 use rust_decimal::Decimal;
 
 use super::Service;
+use crate::ledger::LogTime;
 use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::Scope;
 use crate::ledger::State;
+use crate::ledger::meter::Standing;
 use crate::ledger::scope::Account;
 use crate::proto::v1;
 use crate::proto::v1::QuotaStatus;
@@ -22,9 +24,9 @@ pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {
 }
 
 /// Whether an account has a quota that passes a filter.
-pub(super) fn has_status(account: &Account, status: QuotaStatus) -> bool {
+pub(super) fn has_status(account: &Account, standing: &Standing, status: QuotaStatus) -> bool {
     let Some(quota) = &account.quota else { return false };
-    let is_exceeded = || account.over_by().is_some_and(|over| !over.is_zero());
+    let is_exceeded = || standing.over_by().is_some_and(|over| !over.is_zero());
     match status {
         QuotaStatus::Unspecified => true,
         QuotaStatus::Active => quota.lock.is_none() && !is_exceeded(),
@@ -34,8 +36,9 @@ pub(super) fn has_status(account: &Account, status: QuotaStatus) -> bool {
 }
 
 /// `None` without a quota.
-pub(super) fn of(state: &State, scope: &Scope, account: &Account) -> Option<v1::QuotaSummary> {
+pub(super) fn of(state: &State, scope: &Scope, account: &Account, now: LogTime) -> Option<v1::QuotaSummary> {
     let quota = account.quota.as_ref()?;
+    let standing = state.standing(scope.id, account, now);
     let resource = state.resource(account.resource);
     let statuses = [QuotaStatus::Locked, QuotaStatus::Exceeded, QuotaStatus::Active];
     Some(v1::QuotaSummary {
@@ -44,13 +47,13 @@ pub(super) fn of(state: &State, scope: &Scope, account: &Account) -> Option<v1::
         resource: resource.name.to_string(),
         kind: scope.kind.to_string(),
         unit: resource.unit.clone(),
-        limit: account.limit().map(|limit| limit.to_string()),
+        limit: standing.limit.map(|limit| limit.to_string()),
         soft: quota.policy.terms().soft.map(|soft| soft.to_string()),
-        used: account.used.to_string(),
-        held: account.held.to_string(),
-        available: account.available().map(|available| available.to_string()),
-        utilization: account.limit().and_then(|limit| percent(account.taken().number(), limit.number())),
-        status: statuses.into_iter().find(|status| has_status(account, *status))?.into(),
+        used: standing.used.to_string(),
+        held: standing.held.to_string(),
+        available: standing.available().map(|available| available.to_string()),
+        utilization: standing.limit.and_then(|limit| percent(standing.taken().number(), limit.number())),
+        status: statuses.into_iter().find(|status| has_status(account, &standing, *status))?.into(),
     })
 }
 
@@ -59,7 +62,10 @@ pub(super) fn of(state: &State, scope: &Scope, account: &Account) -> Option<v1::
 pub(crate) struct QuotaContext {
     pub kind: String,
     pub unit: String,
+    /// With what rolled over.
     pub limit: Option<Decimal>,
+    /// What the lifetime total of an event has beyond the use of the current period.
+    pub spent_before: Decimal,
 }
 
 impl Service {
@@ -68,12 +74,19 @@ impl Service {
         let (Ok(path), Ok(name)) = (Path::parse(scope), Name::parse(resource)) else {
             return QuotaContext::default();
         };
+        let now = self.now_ms();
         let state = self.node.state();
         let (scope, resource) = (state.scope_at(&path), state.resource_id(&name));
+        let counted = scope.zip(resource).and_then(|(scope, id)| {
+            let account = scope.account(id)?;
+            Some((account.used, state.standing(scope.id, account, now.max(state.time()))))
+        });
         QuotaContext {
             kind: scope.map(|scope| scope.kind.to_string()).unwrap_or_default(),
             unit: resource.map(|id| state.resource(id).unit.clone()).unwrap_or_default(),
-            limit: scope.zip(resource).and_then(|(scope, id)| Some(scope.account(id)?.limit()?.number())),
+            limit: counted.and_then(|(_, standing)| Some(standing.limit?.number())),
+            spent_before: counted
+                .map_or(Decimal::ZERO, |(lifetime, standing)| lifetime.number() - standing.used.number()),
         }
     }
 }

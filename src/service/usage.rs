@@ -10,12 +10,14 @@ use super::page;
 use super::size;
 use super::walk::Walk;
 use crate::codec::number;
+use crate::codec::view;
 use crate::ledger::Amount;
 use crate::ledger::LogTime;
 use crate::ledger::Path;
 use crate::ledger::ResourceId;
 use crate::ledger::Scope;
 use crate::ledger::State;
+use crate::ledger::meter::Standing;
 use crate::ledger::quota::Quota;
 use crate::ledger::scope::Account;
 use crate::proto::v1;
@@ -55,14 +57,18 @@ impl Position {
 }
 
 /// A page of what is taken at and below a scope.
-pub(super) fn usage(state: &State, request: &v1::GetUsageRequest) -> Result<v1::GetUsageResponse, Failure> {
+pub(super) fn usage(
+    state: &State,
+    request: &v1::GetUsageRequest,
+    now: LogTime,
+) -> Result<v1::GetUsageResponse, Failure> {
     let page_size = page::size(request.page_size)?;
     let within = page::within(&request.scope)?;
     let resource = wanted(state, &request.resource)?;
     let token = |path: &str, last: &str| page::resource(state, last).map(|id| format!("{path}:{}", id.0));
     let revision = state.revision();
     let (mut sums, after, rest) = match Position::parse(&request.page_token)? {
-        Position::Sums(after) => (sums(state, within.as_ref(), resource, after), None, None),
+        Position::Sums(after) => (sums(state, within.as_ref(), resource, after, now), None, None),
         Position::Scopes(path, last) => {
             let rest = state.scope_at(&path).filter(|_| last.is_some()).map(|scope| (scope, last));
             (Vec::new(), Some(path), rest)
@@ -83,7 +89,7 @@ pub(super) fn usage(state: &State, request: &v1::GetUsageRequest) -> Result<v1::
                 |account: &&Account| Some(account.resource) > *last && is_wanted(account, resource);
             let accounts = scope.accounts().iter().filter(is_shown);
             let usages: Vec<_> =
-                accounts.map(|account| row(state, scope, account, depth(&scope.path) - top)).collect();
+                accounts.map(|account| row(state, scope, account, depth(&scope.path) - top, now)).collect();
             (!usages.is_empty()).then_some(v1::GetUsageResponse { usages, ..Default::default() })
         },
         |(scope, _)| format!("{}{}", scope.path, if scope.path.as_str().contains(':') { ":" } else { "" }),
@@ -115,23 +121,23 @@ fn is_wanted(account: &Account, resource: Option<ResourceId>) -> bool {
     resource.is_none_or(|resource| account.resource == resource)
 }
 
-fn row(state: &State, scope: &Scope, account: &Account, depth: usize) -> v1::Usage {
+fn row(state: &State, scope: &Scope, account: &Account, depth: usize, now: LogTime) -> v1::Usage {
+    let standing = state.standing(scope.id, account, now);
     v1::Usage {
         scope: scope.path.to_string(),
         depth: u32::try_from(depth).unwrap_or(u32::MAX),
         resource: state.resource(account.resource).name.to_string(),
-        used: account.used.to_string(),
-        held: account.held.to_string(),
-        effective_limit: account.limit().map(|limit| limit.to_string()),
-        available: account.available().map(|available| available.to_string()),
-        utilisation: utilisation(account).map(number::write),
+        used: standing.used.to_string(),
+        held: standing.held.to_string(),
+        effective_limit: standing.limit.map(|limit| limit.to_string()),
+        available: standing.available().map(|available| available.to_string()),
+        utilisation: utilisation(&standing).map(number::write),
     }
 }
 
 /// How much of its limit is taken; `None` without a limit or when it is 0.
-fn utilisation(account: &Account) -> Option<Decimal> {
-    let taken = account.used.number().checked_add(account.held.number())?;
-    let share = taken.checked_div(account.limit()?.number())?;
+fn utilisation(standing: &Standing) -> Option<Decimal> {
+    let share = standing.taken().number().checked_div(standing.limit?.number())?;
     Some(share.trunc_with_scale(UTILISATION_DIGITS))
 }
 
@@ -141,20 +147,21 @@ fn sums(
     within: Option<&Path>,
     resource: Option<ResourceId>,
     after: Option<ResourceId>,
+    now: LogTime,
 ) -> Vec<v1::UsageSum> {
     let tops: Vec<&Scope> = match within {
         Some(path) => state.scope_at(path).into_iter().collect(),
         None => state.trees_from("").collect(),
     };
     let mut taken: BTreeMap<ResourceId, (Decimal, Decimal)> = BTreeMap::new();
-    for account in tops.iter().flat_map(|scope| scope.accounts()) {
+    for (top, account) in tops.iter().flat_map(|top| top.accounts().iter().map(|account| (top.id, account))) {
         if is_wanted(account, resource) && Some(account.resource) > after {
             let (used, held) = taken.entry(account.resource).or_default();
-            *used = used.saturating_add(account.used.number());
+            *used = used.saturating_add(state.standing(top, account, now).used.number());
             *held = held.saturating_add(account.held.number());
         }
     }
-    let mut counts = counted(state, &tops, resource);
+    let mut counts = counted(state, &tops, resource, now);
     let sum = |(id, (used, held)): (ResourceId, (Decimal, Decimal))| v1::UsageSum {
         resource: state.resource(id).name.to_string(),
         used: number::write(used),
@@ -171,6 +178,7 @@ fn counted(
     state: &State,
     tops: &[&Scope],
     resource: Option<ResourceId>,
+    now: LogTime,
 ) -> Option<BTreeMap<ResourceId, v1::UsageCounts>> {
     let mut counts: BTreeMap<ResourceId, (v1::UsageCounts, Fullest<'_>)> = BTreeMap::new();
     let mut scopes = 0;
@@ -184,10 +192,11 @@ fn counted(
             if account.quota.is_none() {
                 continue;
             }
+            let standing = state.standing(scope.id, account, now);
             count.quotas += 1;
-            count.over += u64::from(account.over_by().is_some_and(|over| !over.is_zero()));
-            count.idle += u64::from(account.used.is_zero() && account.held.is_zero());
-            if let Some(share) = utilisation(account)
+            count.over += u64::from(standing.over_by().is_some_and(|over| !over.is_zero()));
+            count.idle += u64::from(standing.taken().is_zero());
+            if let Some(share) = utilisation(&standing)
                 && fullest.is_none_or(|(most, _)| share > most)
             {
                 *fullest = Some((share, scope));
@@ -207,17 +216,23 @@ fn counted(
 }
 
 /// How much more is admitted at an account; `None` when nothing stands against it there.
-pub(super) fn room(account: &Account, now: LogTime) -> Option<Amount> {
+pub(super) fn room(state: &State, scope: &Scope, resource: ResourceId, now: LogTime) -> Option<Amount> {
+    let account = scope.account(resource)?;
     let quota = account.quota.as_ref()?;
+    let taken = state.standing(scope.id, account, now).taken();
     if quota.lock.is_some() {
-        return Some(account.taken().saturating_sub(account.taken()));
+        return Some(taken.saturating_sub(taken));
     }
-    let ceiling = quota.ceiling(now).filter(|_| quota.is_enforced())?;
-    Some(ceiling.amount.saturating_sub(account.taken()))
+    let ceiling = view::ceiling(state, quota, now).filter(|_| quota.is_enforced())?;
+    Some(ceiling.amount.saturating_sub(taken))
 }
 
 /// What a client of a scope may know.
-pub(super) fn consumer_view(state: &State, path: &Path) -> Result<v1::GetConsumerViewResponse, Failure> {
+pub(super) fn consumer_view(
+    state: &State,
+    path: &Path,
+    now: LogTime,
+) -> Result<v1::GetConsumerViewResponse, Failure> {
     let scope = page::scope(state, path)?;
     let lineage = || std::iter::successors(Some(scope), |scope| scope.parent.map(|id| state.scope(id)));
     // Where no quota says how much, nothing can be taken: that is not unlimited.
@@ -229,19 +244,18 @@ pub(super) fn consumer_view(state: &State, path: &Path) -> Result<v1::GetConsume
     resources.sort_unstable();
     resources.dedup();
     let quotas = resources.into_iter().map(|id| {
-        let accounts = || lineage().filter_map(|scope| scope.account(id));
+        let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
         let least = |amounts: &mut dyn Iterator<Item = Amount>| {
             amounts.min_by_key(|amount| amount.number()).map(|amount| amount.to_string())
         };
-        let own = scope.account(id);
-        let taken = own.map_or(Decimal::ZERO, |own| own.used.number().saturating_add(own.held.number()));
+        let taken = standing(scope).map_or(Decimal::ZERO, |own| own.taken().number());
         let resource = state.resource(id);
         v1::ConsumerQuota {
             resource: resource.name.to_string(),
             unit: resource.unit.clone(),
-            limit: least(&mut accounts().filter_map(Account::limit)),
+            limit: least(&mut lineage().filter_map(|scope| standing(scope)?.limit)),
             used: number::write(taken),
-            available: least(&mut accounts().filter_map(|account| room(account, state.time()))),
+            available: least(&mut lineage().filter_map(|scope| room(state, scope, id, now))),
         }
     });
     Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })

@@ -27,16 +27,19 @@ SCOPES = {"acme": "organization", "acme/ml": "team", "acme/ml/training": "projec
 QUOTAS = [
     ("acme", "memory_gb", "100"),
     ("acme", "vcpus", "unlimited"),
+    ("acme", "api_calls", "unlimited"),
     ("acme/ml", "memory_gb", "20"),
     ("acme/ml/training", "memory_gb", "inherit"),
     ("acme/ml/training/nightly", "memory_gb", "0"),
 ]
+TIMING = {"api_calls": {"period": "year", "rate": "5/1s"}}
 ROUNDS = 2
 
 # After all rounds, by scope, resource and kind.
 USAGE = {
     "acme memory_gb organization": 18,
     "acme vcpus organization": 1.5,
+    "acme api_calls organization": 0,
     "acme/ml memory_gb team": 18,
     "acme/ml/training memory_gb project": 6,
 }
@@ -80,7 +83,7 @@ def prometheus(tmp_path_factory, nodes):
             nodes[0].call("POST", "/api/v1/scopes", {"path": scope, "kind": kind})
         for scope, resource, limit in QUOTAS:
             path = f"/api/v1/scopes/{quote(scope, safe='')}/quotas/{resource}"
-            nodes[0].call("PUT", path, {"policy": {"limit": limit}})
+            nodes[0].call("PUT", path, {"policy": {"limit": limit} | TIMING.get(resource, {})})
         # A rate needs a scrape before and after a change.
         for _ in range(ROUNDS):
             for node in nodes:
@@ -165,7 +168,7 @@ def expected_panels(nodes):
         "Raft term": each(leaders[0]["term"]),
         "Replication lag": [{f"node {node.id}": 0 for node in nodes if node is not leader}],
         "Apply lag": each(0),
-        "Projection lag": [dict.fromkeys(["proofs", "usage", "history", "holders", "denials"], 0)],
+        "Projection lag": [dict.fromkeys(["proofs", "usage", "history", "holders", "denials", "costs"], 0)],
         "Log sync, p99": each(POSITIVE),
         "Free disk space": each(POSITIVE),
         "Waiting commands": each(0),
@@ -219,6 +222,8 @@ def test_every_node_exports_the_same_quota_gauges_and_its_own_counters(nodes, pr
         "quota_limit": LIMITS,
         "quota_utilization": UTILIZATION,
         "quota_violations_total": denials,
+        "quota_rate_tokens": {"acme api_calls organization": 5},
+        "quota_period_end_timestamp_seconds": {"acme api_calls organization": POSITIVE},
     }
 
     def check(node):
@@ -261,7 +266,7 @@ def test_variables_offer_what_there_is_and_narrow_the_panels(prometheus):
             selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", substituted(variable["query"])).groups()
             offered[variable["name"]] = prometheus.api(f"label/{label}/values", **{"match[]": selector})
     scopes = ["acme", "acme/ml", "acme/ml/training"]
-    assert offered == {"cluster": ["local"], "scope": scopes, "resource": ["memory_gb", "vcpus"]}
+    assert offered == {"cluster": ["local"], "scope": scopes, "resource": ["api_calls", "memory_gb", "vcpus"]}
 
     def check():
         [table] = [panel for panel in PANELS if panel["type"] == "table"]

@@ -1,6 +1,7 @@
 //! The services of one node, over real sockets: what its answers say.
 
 mod batches;
+mod cost;
 mod export;
 mod faults;
 #[path = "../cluster/free_port.rs"]

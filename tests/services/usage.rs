@@ -203,9 +203,14 @@ async fn what_needs_events_that_were_removed_is_not_made_anew_without_them() {
     let through_revision = bench.revision().await;
     let compact = v1::CompactEventsRequest { request_id: id(), through_revision, ..Default::default() };
     bench.events.compact_events(compact).await.expect("they are let go");
-    for (name, is_possible) in
-        [("proofs", true), ("history", true), ("usage", false), ("holders", false), ("denials", false)]
-    {
+    for (name, is_possible) in [
+        ("proofs", true),
+        ("history", true),
+        ("usage", false),
+        ("holders", false),
+        ("denials", false),
+        ("costs", false),
+    ] {
         let request = v1::RebuildProjectionRequest { name: name.into() };
         let rebuilt = bench.query.rebuild_projection(request).await;
         match rebuilt {

@@ -245,7 +245,7 @@ impl Projection for History {
             self.quotas.note((touched.scope, touched.resource), revision, ());
         }
         match &event.happened {
-            Happened::Reserved(origin) => now.note_job(origin.job, revision),
+            Happened::Reserved(origin) | Happened::Spent(origin) => now.note_job(origin.job, revision),
             Happened::Changed(hold, origin) => {
                 now.holds.entry(*hold).or_default().push(revision);
                 now.note_job(origin.job, revision);

@@ -2,7 +2,7 @@
 //! consumer.
 //!
 //! What is taken is counted at the scope that it was asked for alone; what is taken below a scope is the sum
-//! over a run of keys. A scope that moves takes its keys along.
+//! over a run of keys. A scope that moves takes its keys along; what a deleted scope has spent goes to its parent.
 //!
 //! The key of a sum: resource, 4 bytes; path; 0; 0 and a consumer, or 1 and an actor. They are stored in `pages`.
 //!
@@ -13,6 +13,7 @@ mod pages;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use rust_decimal::Decimal;
 
@@ -155,6 +156,45 @@ fn is_one_change(touched: &[stored::Touched<'_>], all_grow: bool) -> bool {
 #[derive(Debug, Default)]
 pub struct Holders {
     changes: Changes,
+    /// Deleted paths, as in keys, whose sums are still there. They are passed on together: each time looks at all changes.
+    deleted: BTreeSet<Vec<u8>>,
+}
+
+/// The uppermost of some paths at or above another, all as in keys.
+fn uppermost<'a>(among: &BTreeSet<Vec<u8>>, path: &'a [u8]) -> Option<&'a [u8]> {
+    let ends = (0..=path.len()).filter(|end| path.get(*end).is_none_or(|byte| *byte == 1));
+    ends.map(|end| &path[..end]).find(|above| among.contains(*above))
+}
+
+/// The key that a sum of a deleted scope goes to: `Some(None)` in a deleted tree, and `None` if its scope is there.
+fn inherited_key(deleted: &BTreeSet<Vec<u8>>, key: &[u8]) -> Option<Option<Vec<u8>>> {
+    let (resource, rest) = key.split_at_checked(4)?;
+    let (path, holder) = rest.split_at(rest.iter().position(|byte| *byte == 0)?);
+    let parent_end = uppermost(deleted, path)?.iter().rposition(|byte| *byte == 1);
+    Some(parent_end.map(|end| [resource, &path[..end], holder].concat()))
+}
+
+/// Visits the stored sums of every resource at and below a path, each with its key.
+fn scan_below(
+    views: &Views<'_>,
+    path: &[u8],
+    mut visit: impl FnMut(u32, &[u8], Amounts),
+) -> Result<(), ProjectionError> {
+    let mut next = Some(0);
+    while let Some(resource) = next.take() {
+        let prefix = path_prefix(resource, path);
+        pages::scan(views, &prefix, |key, amounts| {
+            let rest = behind(&prefix, key);
+            match rest {
+                Some(_) => visit(resource, key, amounts),
+                // Of the resources in between nobody takes anything.
+                None if resource_of(key)? > resource => next = Some(resource_of(key)?),
+                None => next = resource.checked_add(1),
+            }
+            Ok(rest.is_some())
+        })?;
+    }
+    Ok(())
 }
 
 impl Holders {
@@ -191,6 +231,39 @@ impl Holders {
         }
     }
 
+    /// Whether an event touches a path that was deleted and made again.
+    fn reuses_path(&self, event: &Folded<'_>) -> bool {
+        let is_deleted = |path| uppermost(&self.deleted, &in_key(path).collect::<Vec<_>>()).is_some();
+        !self.deleted.is_empty() && event.touched.iter().any(|touched| is_deleted(touched.path))
+    }
+
+    /// Passes the sums of deleted scopes on to their parents.
+    fn pass_on_deleted(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
+        if self.deleted.is_empty() {
+            return Ok(());
+        }
+        let deleted = std::mem::take(&mut self.deleted);
+        let mut inherited: BTreeMap<Vec<u8>, Amounts> = BTreeMap::new();
+        let mut inherit = |key: &[u8], amounts| {
+            let Some(heir) = inherited_key(&deleted, key) else { return false };
+            if let Some(heir) = heir {
+                inherited.entry(heir).or_default().add(amounts);
+            }
+            true
+        };
+        self.changes.take_out(&mut inherit);
+        for path in deleted.iter().filter(|path| uppermost(&deleted, path) == Some(path.as_slice())) {
+            scan_below(views, path, |_, key, amounts| {
+                inherit(key, amounts);
+                self.changes.push(amounts.negated(), |old| old.extend(key));
+            })?;
+        }
+        for (heir, amounts) in inherited.into_iter().filter(|(_, amounts)| !amounts.is_nothing()) {
+            self.changes.push(amounts, |key| key.extend(heir));
+        }
+        Ok(())
+    }
+
     /// Gives everything below a path that has moved its new keys.
     fn relocate(&mut self, views: &Views<'_>, from: &[u8], to: &[u8]) -> Result<(), ProjectionError> {
         let path: Vec<u8> = in_key(from).collect();
@@ -201,23 +274,10 @@ impl Holders {
             moved.entry((u32::from_be_bytes(*resource), rest.to_vec())).or_default().add(more);
             true
         });
-        let mut next = Some(0);
-        while let Some(resource) = next.take() {
-            let prefix = path_prefix(resource, from);
-            pages::scan(views, &prefix, |key, amounts| {
-                let rest = behind(&prefix, key);
-                match rest {
-                    Some(rest) => {
-                        moved.entry((resource, rest.to_vec())).or_default().add(amounts);
-                        self.changes.push(amounts.negated(), |old| old.extend(key));
-                    }
-                    // Of the resources in between nobody takes anything.
-                    None if resource_of(key)? > resource => next = Some(resource_of(key)?),
-                    None => next = resource.checked_add(1),
-                }
-                Ok(rest.is_some())
-            })?;
-        }
+        scan_below(views, from, |resource, key, amounts| {
+            moved.entry((resource, key[4 + from.len()..].to_vec())).or_default().add(amounts);
+            self.changes.push(amounts.negated(), |old| old.extend(key));
+        })?;
         for ((resource, rest), amounts) in moved.into_iter().filter(|(_, amounts)| !amounts.is_nothing()) {
             self.changes.push(amounts, |key| key.extend(path_prefix(resource, to).iter().chain(&rest)));
         }
@@ -240,14 +300,23 @@ impl Projection for Holders {
     }
 
     fn records(&self) -> usize {
-        self.changes.len()
+        self.changes.len() + self.deleted.len()
     }
 
     fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+        if matches!(event.happened, Happened::ScopeMoved(_)) || self.reuses_path(event) {
+            self.pass_on_deleted(views)?;
+        }
         match &event.happened {
+            Happened::ScopeDeleted(body) => {
+                self.deleted.insert(in_key(body.path.as_bytes()).collect());
+            }
             Happened::ScopeMoved(body) => self.relocate(views, body.from.as_bytes(), body.to.as_bytes())?,
             Happened::Changed(..) | Happened::Closed(..) if planted(Bug::HolderKeeps) => {}
-            Happened::Reserved(origin) | Happened::Changed(_, origin) | Happened::Closed(_, origin) => {
+            Happened::Reserved(origin)
+            | Happened::Spent(origin)
+            | Happened::Changed(_, origin)
+            | Happened::Closed(_, origin) => {
                 self.take(event, holder_of(origin));
             }
             _ => {}
@@ -256,6 +325,7 @@ impl Projection for Holders {
     }
 
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
+        self.pass_on_deleted(views)?;
         pages::add(views, batch, self.changes.sorted())?;
         self.changes.clear();
         Ok(())

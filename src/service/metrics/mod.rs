@@ -211,7 +211,8 @@ impl Service {
         let help = "Share of checks and reads since the start that the replica answered without the leader.";
         gauge(&now, "quota_cache_hit_ratio", help, metrics.hit_ratio());
         aside(|| {
-            let selection = quotas::select(&self.node.state(), metrics.settings);
+            let time = self.now_ms();
+            let selection = quotas::select(&self.node.state(), metrics.settings, time);
             selection.collect(&now, &metrics.violations);
             let families = [now.gather(), metrics.registry.gather()].concat();
             TextEncoder::new().encode_to_string(&families).expect("gathered families are not empty")

@@ -14,6 +14,7 @@ use super::gauges;
 use super::register;
 use crate::config::MetricsSettings;
 use crate::ledger::Amount;
+use crate::ledger::LogTime;
 use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::State;
@@ -31,17 +32,21 @@ struct Sample {
     kind: Name,
     taken: Amount,
     limit: Option<Amount>,
+    tokens: Option<Amount>,
+    period_end: Option<LogTime>,
 }
 
 /// What is exported, copied out of the state.
 pub(super) struct Selection {
     samples: Vec<Sample>,
     scopes: usize,
+    bookings: usize,
     /// Scopes of which some or all quotas may be missing.
     omitted_scopes: usize,
 }
 
-pub(super) fn select(state: &State, settings: MetricsSettings) -> Selection {
+pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> Selection {
+    let now = now.max(state.time());
     let MetricsSettings { max_depth, max_quotas } = settings;
     let most_scopes = if max_depth == 0 { 0 } else { max_quotas * SCOPES_PER_QUOTA };
     let mut queue: VecDeque<_> = state.trees().take(most_scopes).map(|root| (root.id, 1)).collect();
@@ -52,12 +57,16 @@ pub(super) fn select(state: &State, settings: MetricsSettings) -> Selection {
             if samples.len() == max_quotas {
                 break 'scopes;
             }
+            let standing = state.standing(id, account, now);
+            let tokens = account.quota.as_ref().and_then(|quota| quota.tokens_at(now));
             samples.push(Sample {
                 scope: scope.path.clone(),
                 resource: state.resource(account.resource).name.clone(),
                 kind: scope.kind.clone(),
-                taken: account.taken(),
-                limit: account.limit(),
+                taken: standing.taken(),
+                limit: standing.limit,
+                tokens: tokens.map(|tokens| tokens.available()),
+                period_end: standing.period.map(|period| period.end).filter(|end| *end < LogTime::MAX),
             });
         }
         complete += 1;
@@ -66,7 +75,12 @@ pub(super) fn select(state: &State, settings: MetricsSettings) -> Selection {
             queue.extend(scope.children.values().take(room).map(|child| (*child, depth + 1)));
         }
     }
-    Selection { samples, scopes: state.scope_count(), omitted_scopes: state.scope_count() - complete }
+    Selection {
+        samples,
+        bookings: state.bookings_from(0).count(),
+        scopes: state.scope_count(),
+        omitted_scopes: state.scope_count() - complete,
+    }
 }
 
 fn float(amount: Amount) -> f64 {
@@ -82,11 +96,20 @@ impl Selection {
             gauges(registry, "quota_utilization", "Usage in percent of the effective limit.", &LABELS);
         let help = "Requests to this node that the quota denied for lack of headroom.";
         let denials = counters(registry, "quota_violations_total", help, &LABELS);
+        let buckets = gauges(registry, "quota_rate_tokens", "What the rate would admit now.", &LABELS);
+        let help = "When the current period turns, in seconds since the Unix epoch.";
+        let period_ends = gauges(registry, "quota_period_end_timestamp_seconds", help, &LABELS);
         let (counts, omitted) = violations.keep_only(&self.samples);
         for (sample, count) in self.samples.iter().zip(counts) {
             let labels = [sample.scope.as_str(), sample.resource.as_str(), sample.kind.as_str()];
             usage.with_label_values(&labels).set(float(sample.taken));
             denials.with_label_values(&labels).inc_by(count);
+            if let Some(tokens) = sample.tokens {
+                buckets.with_label_values(&labels).set(float(tokens));
+            }
+            if let Some(end) = sample.period_end {
+                period_ends.with_label_values(&labels).set(end as f64 / 1_000.0);
+            }
             let Some(limit) = sample.limit else { continue };
             limits.with_label_values(&labels).set(float(limit));
             if let Some(share) = percent(sample.taken.number(), limit.number()) {
@@ -94,6 +117,7 @@ impl Selection {
             }
         }
         gauge(registry, "quorate_scopes", "Scopes in the ledger.", self.scopes as f64);
+        gauge(registry, "quorate_bookings", "Bookings that have not ended.", self.bookings as f64);
         let help = "Scopes beyond metrics.max_depth or metrics.max_quotas, whose quotas have no series.";
         gauge(registry, "quorate_metrics_omitted_scopes", help, self.omitted_scopes as f64);
         let help = "Denials by quotas that have no series.";

@@ -75,13 +75,21 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
             changed(hold, seen, body.hold_id, &body.origin);
         }
         (Happened::ScopeDeleted(seen), Body::ScopeDeleted(body)) => assert_eq!(*seen, *body),
-        (Happened::Changed(hold, seen), Body::Accrued(body)) => changed(hold, seen, body.hold_id, &body.origin),
-        (Happened::Closed(hold, seen), Body::Consumed(body)) => changed(hold, seen, body.hold_id, &body.origin),
+        (Happened::Changed(hold, seen), Body::Accrued(body)) => {
+            changed(hold, seen, body.hold_id, &body.origin)
+        }
+        (Happened::Closed(hold, seen), Body::Consumed(body)) => {
+            changed(hold, seen, body.hold_id, &body.origin)
+        }
         (Happened::Spent(seen), Body::Consumed(body)) => changed(0, seen, body.hold_id, &body.origin),
         (Happened::Spent(seen), Body::Refunded(body)) => changed(0, seen, 0, &body.origin),
         (
             Happened::Other,
-            Body::ScopeMoved(_) | Body::ScopeDeleted(_) | Body::Accrued(_) | Body::Consumed(_) | Body::Refunded(_)
+            Body::ScopeMoved(_)
+            | Body::ScopeDeleted(_)
+            | Body::Accrued(_)
+            | Body::Consumed(_)
+            | Body::Refunded(_)
             | Body::ResourceRegistered(_)
             | Body::TimeRefused(_)
             | Body::Rejected(_)

@@ -1,0 +1,278 @@
+//! Costs: what was spent of `cost_usd`, by minute, scope, priced resource, consumer and labels.
+//!
+//! | key | value |
+//! |---|---|
+//! | 0; minute, 8 bytes; first revision of the stretch, 8 bytes; page, 8 bytes | `CostSums` |
+//! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
+//! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
+//!
+//! Sums are only appended, under the paths of their time. A stretch of events ends with a write, a move or a deletion;
+//! so `report` can tell which of those came after a sum, and replays them on its path.
+
+mod report;
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use prost::Message as _;
+use rust_decimal::Decimal;
+
+pub use self::report::Group;
+pub use self::report::Grouping;
+pub use self::report::Report;
+use super::About;
+use super::Folded;
+use super::Projection;
+use super::ProjectionError;
+use super::views::ViewBatch;
+use super::views::Views;
+use crate::codec::Corrupt;
+use crate::codec::event::stored::Happened;
+use crate::codec::local;
+use crate::codec::number;
+use crate::ledger::HoldId;
+use crate::ledger::LogTime;
+use crate::ledger::Revision;
+use crate::ledger::price::COST;
+use crate::proto::storage::v1 as storage;
+use crate::proto::v1;
+use crate::proto::v1::event::Body;
+use crate::store::Space;
+
+/// What it is.
+pub const ABOUT: About = About {
+    name: "costs",
+    purpose: "what was spent of cost_usd, by minute, scope, resource, consumer and labels",
+    space: Space::Views,
+    number: 0x15,
+    version: 1,
+    needs_all_events: true,
+};
+
+/// The milliseconds that are summed together.
+pub const MINUTE: LogTime = 60_000;
+
+const WHAT: &str = "a record of costs";
+
+const SUMS: u8 = 0;
+const MOVES: u8 = 1;
+const HOLDS: u8 = 2;
+
+/// Most sums of one record.
+const PAGE: usize = if cfg!(test) { 2 } else { 256 };
+
+type Labels = BTreeMap<String, String>;
+
+fn key(kind: u8, numbers: &[u64]) -> Vec<u8> {
+    std::iter::once(kind).chain(numbers.iter().flat_map(|number| number.to_be_bytes())).collect()
+}
+
+/// One of the numbers of a key.
+fn number_in(key: &[u8], position: usize) -> Result<u64, Corrupt> {
+    let bytes = key.get(1 + 8 * position..).and_then(<[u8]>::first_chunk);
+    bytes.copied().map(u64::from_be_bytes).ok_or_else(|| Corrupt::new(WHAT, "its key is too short"))
+}
+
+fn amount(text: &str) -> Result<Decimal, Corrupt> {
+    text.parse().map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
+}
+
+fn parent(path: &str) -> Option<&str> {
+    path.rsplit_once('/').map(|(parent, _)| parent)
+}
+
+/// What is summed together.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Item {
+    scope: String,
+    /// The priced resource; `None` for what was spent directly.
+    priced: Option<u32>,
+    consumer: String,
+    labels: Labels,
+}
+
+/// The fold.
+#[derive(Debug, Default)]
+pub struct Costs {
+    /// By the number of a resource, whether it is `cost_usd`, once an event has told. Numbers are never reused.
+    is_cost: Vec<Option<bool>>,
+    /// By minute and stretch.
+    sums: BTreeMap<(u64, Revision), BTreeMap<Item, Decimal>>,
+    items: usize,
+    stretch: Option<Revision>,
+    /// Before the first sum, moves have nothing to take along.
+    has_sums: bool,
+    moves: Vec<(Revision, v1::ScopeMoved)>,
+    /// Of live holds with a line of `cost_usd`: their later events have no labels.
+    labels: BTreeMap<HoldId, Labels>,
+    changed_holds: BTreeSet<HoldId>,
+}
+
+impl Costs {
+    fn note_move(&mut self, revision: Revision, from: &str, to: &str) {
+        if self.has_sums {
+            self.stretch = None;
+            self.moves
+                .push((revision, v1::ScopeMoved { from: from.into(), to: to.into(), ..Default::default() }));
+        }
+    }
+
+    /// Decodes an event in full only if it may concern `cost_usd`.
+    fn fold_spend(
+        &mut self,
+        event: &Folded<'_>,
+        hold: Option<HoldId>,
+        consumer: &[u8],
+    ) -> Result<(), Corrupt> {
+        let is_other = |resource: u32| self.is_cost.get(resource as usize) == Some(&Some(false));
+        if event.touched.iter().all(|touched| is_other(touched.resource)) {
+            return Ok(());
+        }
+        let message = v1::Event::decode(event.bytes).map_err(|error| Corrupt::new(WHAT, error))?;
+        for touched in &message.touched {
+            let resource = touched.resource_id as usize;
+            self.is_cost.resize(self.is_cost.len().max(resource + 1), None);
+            self.is_cost[resource] = Some(touched.resource == COST);
+        }
+        if let Some(Body::Reserved(reserved)) = &message.body
+            && !reserved.labels.is_empty()
+            && reserved.lines.iter().any(|line| line.resource == COST)
+        {
+            self.labels.insert(reserved.hold_id, reserved.labels.clone());
+            self.changed_holds.insert(reserved.hold_id);
+        }
+        let told = match &message.body {
+            Some(Body::Reserved(body)) => Some(&body.labels),
+            Some(Body::Consumed(body)) => Some(&body.labels),
+            Some(Body::Refunded(body)) => Some(&body.labels),
+            _ => message.cost.as_ref().map(|cost| &cost.labels),
+        };
+        let labels = told.filter(|labels| !labels.is_empty()).or_else(|| self.labels.get(&hold?));
+        let minute = spent_at(&message) / MINUTE;
+        for ((scope, priced), cost) in own_costs(&message)? {
+            let item = Item {
+                scope: scope.to_owned(),
+                priced,
+                consumer: String::from_utf8_lossy(consumer).into_owned(),
+                labels: labels.cloned().unwrap_or_default(),
+            };
+            let stretch = *self.stretch.get_or_insert(event.revision);
+            let sum = self.sums.entry((minute, stretch)).or_default().entry(item).or_insert_with(|| {
+                self.items += 1;
+                Decimal::ZERO
+            });
+            *sum = sum.saturating_add(cost);
+            self.has_sums = true;
+        }
+        Ok(())
+    }
+}
+
+/// The time at which periods count the cost of an event.
+fn spent_at(event: &v1::Event) -> LogTime {
+    match &event.body {
+        Some(Body::Accrued(accrued)) => accrued.through_ms.saturating_sub(1),
+        Some(Body::Refunded(refund)) if refund.spent_at_ms > 0 => refund.spent_at_ms.min(event.log_time_ms),
+        _ => event.log_time_ms,
+    }
+}
+
+/// By scope and priced resource.
+type OwnCosts<'a> = BTreeMap<(&'a str, Option<u32>), Decimal>;
+
+/// What an event spent at each scope itself: its change, less that of its children. What no charge explains was spent
+/// directly.
+fn own_costs(event: &v1::Event) -> Result<OwnCosts<'_>, Corrupt> {
+    let mut own = OwnCosts::new();
+    let mut add = |key, cost: Decimal| {
+        let sum: &mut Decimal = own.entry(key).or_default();
+        *sum = sum.saturating_add(cost);
+    };
+    for touched in event.touched.iter().filter(|touched| touched.resource == COST) {
+        let scope = touched.scope.as_str();
+        if !touched.used_change.is_empty() {
+            let change = amount(&touched.used_change)?;
+            add((scope, None), change);
+            if let Some(parent) = parent(scope) {
+                add((parent, None), -change);
+            }
+        }
+        for charge in event.cost.iter().flat_map(|cost| &cost.charges) {
+            if (charge.scope_id, charge.budget_id) == (touched.scope_id, touched.resource_id) {
+                let cost = amount(&charge.amount)?;
+                add((scope, Some(charge.priced_id)), cost);
+                add((scope, None), -cost);
+            }
+        }
+    }
+    own.retain(|_, cost| !cost.is_zero());
+    Ok(own)
+}
+
+impl Projection for Costs {
+    fn about(&self) -> About {
+        ABOUT
+    }
+
+    fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
+        *self = Self { has_sums: views.last(&[SUMS], &[SUMS + 1])?.is_some(), ..Self::default() };
+        views.try_scan(&[HOLDS], &[HOLDS + 1], |key, value| {
+            self.labels.insert(number_in(key, 0)?, local::message::<storage::CostSum>(WHAT, value)?.labels);
+            Ok(true)
+        })
+    }
+
+    fn records(&self) -> usize {
+        self.items + self.moves.len() + self.changed_holds.len()
+    }
+
+    fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+        match &event.happened {
+            Happened::ScopeMoved(moved) => self.note_move(event.revision, &moved.from, &moved.to),
+            Happened::ScopeDeleted(deleted) => self.note_move(event.revision, &deleted.path, ""),
+            Happened::Reserved(origin) | Happened::Spent(origin) => {
+                self.fold_spend(event, None, origin.consumer)?
+            }
+            Happened::Changed(hold, origin) => self.fold_spend(event, Some(*hold), origin.consumer)?,
+            Happened::Closed(hold, origin) => {
+                self.fold_spend(event, Some(*hold), origin.consumer)?;
+                if self.labels.remove(hold).is_some() {
+                    self.changed_holds.insert(*hold);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
+        (self.items, self.stretch) = (0, None);
+        for ((minute, stretch), sums) in std::mem::take(&mut self.sums) {
+            let encode = |(Item { scope, priced, consumer, labels }, cost)| storage::CostSum {
+                scope,
+                priced_id: priced,
+                consumer,
+                labels,
+                cost: number::write(cost),
+            };
+            let mut sums = sums.into_iter().map(encode).peekable();
+            let mut page = 0;
+            while sums.peek().is_some() {
+                let record = storage::CostSums { sums: sums.by_ref().take(PAGE).collect() };
+                batch.put_message(&key(SUMS, &[minute, stretch, page]), &record);
+                page += 1;
+            }
+        }
+        for (revision, moved) in self.moves.drain(..) {
+            batch.put_message(&key(MOVES, &[revision]), &moved);
+        }
+        for hold in std::mem::take(&mut self.changed_holds) {
+            let key = key(HOLDS, &[hold]);
+            match self.labels.get(&hold).cloned() {
+                Some(labels) => batch.put_message(&key, &storage::CostSum { labels, ..Default::default() }),
+                None => batch.delete(&key),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,193 @@
+//! Cost reports, prices, bookings and periods, as one node answers them.
+
+use super::*;
+
+const DAY_MS: u64 = 86_400_000;
+
+fn lines(scope: &str, resource: &str, amount: &str) -> Vec<v1::HoldAmount> {
+    vec![v1::HoldAmount { scope: scope.into(), resource: resource.into(), amount: amount.into() }]
+}
+
+impl Bench {
+    /// With budgets at `acme`; a call costs 0.25.
+    async fn priced() -> Self {
+        let mut bench = Self::new().await;
+        for resource in ["api_calls", "cost_usd"] {
+            let policy = v1::Policy { limit: limit("1000"), ..Default::default() };
+            let request = v1::SetQuotaRequest { resource: resource.into(), ..set_quota("acme", policy) };
+            bench.quotas.set_quota(request).await.expect("a quota");
+        }
+        bench.price("", "0.25", 0).await;
+        bench
+    }
+
+    async fn price(&mut self, scope: &str, amount: &str, effective_at_ms: u64) {
+        let request = v1::SetPriceRequest {
+            request_id: id(),
+            resource: "api_calls".into(),
+            scope: scope.into(),
+            amount: amount.into(),
+            effective_at_ms,
+            ..Default::default()
+        };
+        self.quotas.set_price(request).await.expect("a price");
+    }
+
+    async fn add_scope(&mut self, path: &str) {
+        let request = v1::CreateScopeRequest { request_id: id(), path: path.into(), ..Default::default() };
+        self.quotas.create_scope(request).await.expect("a scope");
+    }
+
+    async fn spend(&mut self, consumer: &str, lines: Vec<v1::HoldAmount>) {
+        let labels = [("team".to_owned(), format!("of-{consumer}"))].into();
+        let request = v1::ConsumeRequest {
+            request_id: id(),
+            lines,
+            consumer: consumer.into(),
+            labels,
+            ..Default::default()
+        };
+        self.ledger.consume(request).await.expect("room");
+    }
+
+    async fn report(&mut self, scope: &str, by: &str) -> Result<v1::GetCostReportResponse, Status> {
+        let request = v1::GetCostReportRequest { scope: scope.into(), by: by.into(), ..Default::default() };
+        Ok(self.query.get_cost_report(request).await?.into_inner())
+    }
+
+    async fn rows(&mut self, scope: &str, by: &str) -> Vec<String> {
+        let rows = self.report(scope, by).await.expect("a report").rows;
+        rows.iter().map(|row| format!("{}={}", row.group, row.cost)).collect()
+    }
+
+    async fn budget(&mut self, resource: &str, kind: Option<v1::read::Kind>) -> v1::Quota {
+        let request = v1::GetQuotaRequest {
+            scope: "acme".into(),
+            resource: resource.into(),
+            read: Some(v1::Read { kind }),
+        };
+        self.query.get_quota(request).await.expect("a quota").into_inner().quota.expect("a quota")
+    }
+}
+
+#[tokio::test]
+async fn a_report_sums_to_the_ledger_across_a_move_a_deletion_and_a_refund() {
+    let mut bench = Bench::priced().await;
+    for path in ["acme/web", "acme/ml/moved", "acme/ml/gone"] {
+        bench.add_scope(path).await;
+    }
+    bench.spend("ann", lines("acme/ml/moved", "api_calls", "40")).await;
+    bench.spend("bob", lines("acme/ml/gone", "api_calls", "8")).await;
+    bench.spend("bob", lines("acme", "cost_usd", "0.5")).await;
+    assert_eq!(bench.rows("acme", "scope").await, ["acme/ml=12", "acme=0.5"]);
+
+    let (path, to) = ("acme/ml/moved".into(), "acme/web/moved".into());
+    bench
+        .quotas
+        .move_scope(v1::MoveScopeRequest { request_id: id(), path, to, ..Default::default() })
+        .await
+        .expect("moved");
+    let delete =
+        v1::DeleteScopeRequest { request_id: id(), path: "acme/ml/gone".into(), ..Default::default() };
+    bench.quotas.delete_scope(delete).await.expect("deleted");
+    bench.add_scope("acme/ml/gone").await;
+    let lines = lines("acme/web/moved", "api_calls", "4");
+    let refund = v1::RefundRequest { request_id: id(), lines, consumer: "ann".into(), ..Default::default() };
+    bench.ledger.refund(refund).await.expect("refunded");
+
+    let used = bench.budget("cost_usd", None).await.counters.expect("counters").used;
+    assert_eq!(used, "11.5");
+    for (by, rows) in [
+        ("scope", &["acme/web=9", "acme/ml=2", "acme=0.5"][..]),
+        ("resource", &["api_calls=11", "cost_usd=0.5"]),
+        ("consumer", &["ann=9", "bob=2.5"]),
+        ("label:team", &["of-ann=10", "of-bob=2.5", "=-1"]),
+    ] {
+        assert_eq!(bench.rows("acme", by).await, rows);
+        assert_eq!(bench.report("acme", by).await.expect("a report").total, used);
+    }
+    assert_eq!(bench.rows("acme/ml", "").await, ["acme/ml=2"]);
+    assert_eq!(bench.report("acme/ml/gone", "").await.expect("a report").total, "0");
+    assert_eq!(bench.report("acme", "label:").await.expect_err("no key").code(), Code::InvalidArgument);
+    assert_eq!(bench.report("nobody", "").await.expect_err("unknown").code(), Code::NotFound);
+}
+
+#[tokio::test]
+async fn a_read_shows_the_period_and_the_bucket_of_its_own_time() {
+    let clock = Arc::new(SetClock(AtomicU64::new(0)));
+    let mut bench = Bench::with(4 << 20, Arc::clone(&clock) as Arc<dyn Clock>).await;
+    let policy = v1::Policy {
+        limit: limit("100"),
+        period: "year".into(),
+        rate: "50/24h".into(),
+        ..Default::default()
+    };
+    let request = v1::SetQuotaRequest { resource: "api_calls".into(), ..set_quota("acme", policy) };
+    bench.quotas.set_quota(request).await.expect("a quota");
+    bench.spend("ann", lines("acme/ml", "api_calls", "30")).await;
+    let spent = bench.revision().await;
+    let shown = |quota: v1::Quota| {
+        let (period, bucket) = (quota.period.expect("a period"), quota.bucket.expect("a bucket"));
+        [quota.counters.expect("counters").used, period.lifetime_used, bucket.tokens]
+    };
+    assert_eq!(shown(bench.budget("api_calls", None).await), ["30", "30", "20"]);
+    clock.0.store(400 * DAY_MS, Ordering::Relaxed);
+    assert_eq!(shown(bench.budget("api_calls", None).await), ["0", "30", "50"]);
+    let past = Some(v1::read::Kind::AtRevision(spent));
+    assert_eq!(shown(bench.budget("api_calls", past).await), ["30", "30", "20"]);
+}
+
+#[tokio::test]
+async fn prices_come_page_by_page_and_say_which_are_current() {
+    let mut bench = Bench::priced().await;
+    bench.add_scope("acme/web").await;
+    bench.price("", "0.5", SystemClock.now_ms() + DAY_MS).await;
+    bench.price("acme/ml", "0.1", 0).await;
+    bench.price("acme/web", "0.2", 0).await;
+    let mut request = v1::ListPricesRequest { scope: "acme/ml".into(), page_size: 1, ..Default::default() };
+    let mut found = Vec::new();
+    loop {
+        let page = bench.quotas.list_prices(request.clone()).await.expect("prices").into_inner();
+        found.extend(
+            page.prices.iter().map(|price| format!("{} {} {}", price.scope, price.amount(), price.current)),
+        );
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() {
+            break;
+        }
+    }
+    assert_eq!(found, [" 0.25 true", " 0.5 false", "acme/ml 0.1 true"]);
+    request.page_token = "1-2".into();
+    assert_eq!(
+        bench.quotas.list_prices(request).await.expect_err("nobody gave it").code(),
+        Code::InvalidArgument
+    );
+}
+
+#[tokio::test]
+async fn bookings_are_found_by_id_scope_and_time() {
+    let mut bench = Bench::new().await;
+    let tomorrow = SystemClock.now_ms() + DAY_MS;
+    let mut ids = Vec::new();
+    for (scope, start_ms) in [("acme", tomorrow), ("acme/ml", tomorrow + DAY_MS)] {
+        let (lines, end_ms) = (lines(scope, "instances", "3"), start_ms + DAY_MS);
+        let request =
+            v1::CreateBookingRequest { request_id: id(), lines, start_ms, end_ms, ..Default::default() };
+        ids.push(bench.ledger.create_booking(request).await.expect("room").into_inner().booking_id);
+    }
+    for (scope, from_ms, to_ms, expected) in [
+        ("", 0, 0, &ids[..]),
+        ("acme/ml", 0, 0, &ids[1..]),
+        ("acme", tomorrow + DAY_MS, 0, &ids[1..]),
+        ("acme", 0, tomorrow + DAY_MS, &ids[..1]),
+    ] {
+        let request = v1::ListBookingsRequest { scope: scope.into(), from_ms, to_ms, ..Default::default() };
+        let found = bench.query.list_bookings(request).await.expect("bookings").into_inner().bookings;
+        assert_eq!(found.iter().map(|booking| booking.booking_id).collect::<Vec<_>>(), expected);
+    }
+    let get = |booking_id| v1::GetBookingRequest { booking_id, read: None };
+    let booking = bench.query.get_booking(get(ids[0])).await.expect("it is there").into_inner().booking;
+    let line = &booking.expect("a booking").lines[0];
+    assert_eq!([&line.scope, &line.amount, &line.drawn], ["acme", "3", "0"]);
+    assert_eq!(bench.query.get_booking(get(1)).await.expect_err("unknown").code(), Code::NotFound);
+}
