@@ -10,10 +10,12 @@
 //!    picked at random.
 //! 2. The quotas of as many children of one scope, each of which must fit what its siblings leave
 //!    of their parent.
-//! 3. Memory, each part in a process of its own: what a state takes that is loaded from rows, as
+//! 3. Periods, rates and bookings: see `over_time`.
+//! 4. Memory, each part in a process of its own: what a state takes that is loaded from rows, as
 //!    after a restart.
 
 mod memory;
+mod over_time;
 mod tree;
 
 use std::time::Duration;
@@ -33,6 +35,9 @@ fn main() {
     // `cargo test --bench ledger` only looks whether it works, and whether memory keeps its bounds:
     // small rounds are enough for that.
     let quick = !arguments.iter().any(|argument| argument == "--bench");
+    if arguments.iter().any(|argument| argument == "over_time") {
+        return over_time::measure(quick);
+    }
     let holds = if quick { 2_000 } else { 200_000 };
     let (small, large, rounds) = if quick { (100, 1_000, 1) } else { (1_000, 1_000_000, 7) };
     println!("through three levels, entries of {} commands, one core, best of {rounds}", tree::ENTRY);
@@ -68,6 +73,9 @@ fn main() {
     let (few, many) = if quick { (100, 1_000) } else { (1_000, 100_000) };
     let [few_rate, many_rate] = [few, many].map(wide);
     println!("{many} children against {few}: {:.2} of the speed", many_rate / few_rate);
+
+    println!("over time");
+    over_time::measure(quick);
 
     println!("memory");
     let things = 1_000_000;

@@ -37,12 +37,15 @@ pub enum BookingCommand {
         read: ReadArgs,
     },
     /// End a booking with all its windows; holds that drew on it stay
-    Cancel {
-        /// Its number
-        booking: u64,
-        #[command(flatten)]
-        preview: Preview,
-    },
+    Cancel(CancelBookingArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct CancelBookingArgs {
+    /// Its number
+    booking: u64,
+    #[command(flatten)]
+    preview: Preview,
 }
 
 const EXAMPLES: &str = "\
@@ -112,9 +115,8 @@ pub struct ListBookingsArgs {
 impl BookingCommand {
     pub(super) fn has_request_id(&self) -> bool {
         match self {
-            Self::Create(CreateBookingArgs { preview, .. }) | Self::Cancel { preview, .. } => {
-                !preview.is_wanted()
-            }
+            Self::Create(CreateBookingArgs { preview, .. })
+            | Self::Cancel(CancelBookingArgs { preview, .. }) => !preview.is_wanted(),
             Self::List(_) | Self::Get { .. } => false,
         }
     }
@@ -129,7 +131,7 @@ impl BookingCommand {
                 let text = response.booking.as_ref().map(details).unwrap_or_default();
                 Ok(context.output.show(&response, |response| read.told(&text, response.revision))?)
             }
-            Self::Cancel { booking: booking_id, preview } => {
+            Self::Cancel(CancelBookingArgs { booking: booking_id, preview }) => {
                 let message = v1::CancelBookingRequest {
                     booking_id,
                     validate_only: preview.is_wanted(),

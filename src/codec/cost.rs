@@ -34,12 +34,26 @@ fn cost_key(scope: u32, priced: u32, budget: u32) -> CostKey {
 }
 
 pub(super) fn encode(cost: &Costing) -> v1::Cost {
-    let charge = |Charged { key, amount }: &Charged| v1::Charge { scope_id: key.scope.0, priced_id: key.priced.0, budget_id: key.budget.0, amount: number::write(*amount) };
-    v1::Cost { charges: cost.charges.iter().map(charge).collect(), billing: cost.billing.as_ref().map(encode_billing), labels: encode_labels(&cost.labels) }
+    let charge = |Charged { key, amount }: &Charged| v1::Charge {
+        scope_id: key.scope.0,
+        priced_id: key.priced.0,
+        budget_id: key.budget.0,
+        amount: number::write(*amount),
+    };
+    v1::Cost {
+        charges: cost.charges.iter().map(charge).collect(),
+        billing: cost.billing.as_ref().map(encode_billing),
+        labels: encode_labels(&cost.labels),
+    }
 }
 
 pub(super) fn decode(message: v1::Cost, decimals: Decimals<'_>) -> Result<Costing, Corrupt> {
-    let charge = |charge: &v1::Charge| Ok(Charged { key: cost_key(charge.scope_id, charge.priced_id, charge.budget_id), amount: decode_number(&charge.amount)? });
+    let charge = |charge: &v1::Charge| {
+        Ok(Charged {
+            key: cost_key(charge.scope_id, charge.priced_id, charge.budget_id),
+            amount: decode_number(&charge.amount)?,
+        })
+    };
     Ok(Costing {
         charges: message.charges.iter().map(charge).collect::<Result<_, Corrupt>>()?,
         billing: message.billing.map(|billing| decode_billing(&billing, decimals)).transpose()?,
@@ -48,8 +62,20 @@ pub(super) fn decode(message: v1::Cost, decimals: Decimals<'_>) -> Result<Costin
 }
 
 pub(super) fn encode_billing(billing: &Billing) -> v1::Billing {
-    let line = |line: &BillingLine| v1::BillingLine { scope_id: line.key.scope.0, priced_id: line.key.priced.0, budget_id: line.key.budget.0, held: line.held.to_string(), hourly: line.hourly.to_string(), remainder: line.remainder };
-    v1::Billing { since_ms: billing.since, due_at_ms: billing.due.unwrap_or_default(), prepaid: billing.prepaid, lines: billing.lines.iter().map(line).collect() }
+    let line = |line: &BillingLine| v1::BillingLine {
+        scope_id: line.key.scope.0,
+        priced_id: line.key.priced.0,
+        budget_id: line.key.budget.0,
+        held: line.held.to_string(),
+        hourly: line.hourly.to_string(),
+        remainder: line.remainder,
+    };
+    v1::Billing {
+        since_ms: billing.since,
+        due_at_ms: billing.due.unwrap_or_default(),
+        prepaid: billing.prepaid,
+        lines: billing.lines.iter().map(line).collect(),
+    }
 }
 
 pub(super) fn decode_billing(message: &v1::Billing, decimals: Decimals<'_>) -> Result<Billing, Corrupt> {
@@ -62,12 +88,25 @@ pub(super) fn decode_billing(message: &v1::Billing, decimals: Decimals<'_>) -> R
         }
         Ok(BillingLine { key, held: amount(&line.held)?, hourly, remainder: line.remainder })
     };
-    Ok(Billing { since: message.since_ms, due: Some(message.due_at_ms).filter(|due| *due > 0), prepaid: message.prepaid, lines: message.lines.iter().map(line).collect::<Result<_, _>>()? })
+    Ok(Billing {
+        since: message.since_ms,
+        due: Some(message.due_at_ms).filter(|due| *due > 0),
+        prepaid: message.prepaid,
+        lines: message.lines.iter().map(line).collect::<Result<_, _>>()?,
+    })
 }
 
-pub(super) fn decode_price_key(resource: u32, scope: Option<u32>, budget: u32, decimals: Decimals<'_>) -> Result<PriceKey, Corrupt> {
-    let key = PriceKey { resource: ResourceId(resource), scope: scope.map(ScopeId), budget: ResourceId(budget) };
-    [key.resource, key.budget].into_iter().try_for_each(|id| amount_at_scale(WHAT, Decimal::ZERO, id, decimals).map(drop))?;
+pub(super) fn decode_price_key(
+    resource: u32,
+    scope: Option<u32>,
+    budget: u32,
+    decimals: Decimals<'_>,
+) -> Result<PriceKey, Corrupt> {
+    let key =
+        PriceKey { resource: ResourceId(resource), scope: scope.map(ScopeId), budget: ResourceId(budget) };
+    [key.resource, key.budget]
+        .into_iter()
+        .try_for_each(|id| amount_at_scale(WHAT, Decimal::ZERO, id, decimals).map(drop))?;
     Ok(key)
 }
 
@@ -76,11 +115,23 @@ pub(super) fn decode_step(from: u64, amount: Option<&str>) -> Result<PriceStep, 
 }
 
 pub(super) fn encode_prices(key: PriceKey, steps: &[PriceStep]) -> storage::PriceRow {
-    let step = |step: &PriceStep| storage::PriceStep { from_ms: step.from, amount: step.amount.map(number::write) };
-    storage::PriceRow { resource_id: key.resource.0, scope_id: key.scope.map(|scope| scope.0), budget_id: key.budget.0, steps: steps.iter().map(step).collect() }
+    let step =
+        |step: &PriceStep| storage::PriceStep { from_ms: step.from, amount: step.amount.map(number::write) };
+    storage::PriceRow {
+        resource_id: key.resource.0,
+        scope_id: key.scope.map(|scope| scope.0),
+        budget_id: key.budget.0,
+        steps: steps.iter().map(step).collect(),
+    }
 }
 
-pub(super) fn decode_prices(row: &storage::PriceRow, decimals: Decimals<'_>) -> Result<(PriceKey, Vec<PriceStep>), Corrupt> {
+pub(super) fn decode_prices(
+    row: &storage::PriceRow,
+    decimals: Decimals<'_>,
+) -> Result<(PriceKey, Vec<PriceStep>), Corrupt> {
     let steps = row.steps.iter().map(|step| decode_step(step.from_ms, step.amount.as_deref()));
-    Ok((decode_price_key(row.resource_id, row.scope_id, row.budget_id, decimals)?, steps.collect::<Result<_, _>>()?))
+    Ok((
+        decode_price_key(row.resource_id, row.scope_id, row.budget_id, decimals)?,
+        steps.collect::<Result<_, _>>()?,
+    ))
 }

@@ -46,7 +46,15 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::OnReduce => policy.on_reduce = said.on_reduce,
             PolicyField::DefaultTtl => policy.default_ttl_ms = said.default_ttl_ms,
             PolicyField::MaxTtl => policy.max_ttl_ms = said.max_ttl_ms,
-            PolicyField::AllowTransfer => policy.allow_transfer = said.allow_transfer, PolicyField::Period => policy.period.clone_from(&said.period), PolicyField::Anchor => policy.anchor.clone_from(&said.anchor), PolicyField::Zone => (policy.tz, policy.tz_rule) = (said.tz.clone(), said.tz_rule.clone()), PolicyField::Rollover => policy.rollover.clone_from(&said.rollover), PolicyField::CarryOverage => policy.carry_overage = said.carry_overage, PolicyField::Rate => policy.rate.clone_from(&said.rate), PolicyField::RateBurst => policy.rate_burst.clone_from(&said.rate_burst), PolicyField::CountDenials => policy.count_denials = said.count_denials,
+            PolicyField::AllowTransfer => policy.allow_transfer = said.allow_transfer,
+            PolicyField::Period => policy.period.clone_from(&said.period),
+            PolicyField::Anchor => policy.anchor.clone_from(&said.anchor),
+            PolicyField::Zone => (policy.tz, policy.tz_rule) = (said.tz.clone(), said.tz_rule.clone()),
+            PolicyField::Rollover => policy.rollover.clone_from(&said.rollover),
+            PolicyField::CarryOverage => policy.carry_overage = said.carry_overage,
+            PolicyField::Rate => policy.rate.clone_from(&said.rate),
+            PolicyField::RateBurst => policy.rate_burst.clone_from(&said.rate_burst),
+            PolicyField::CountDenials => policy.count_denials = said.count_denials,
         }
     }
     policy

@@ -31,9 +31,9 @@ pub mod rejection;
 pub mod rows;
 pub(crate) mod settings;
 pub mod sha256;
-mod timing;
 #[cfg(test)]
 mod tests;
+mod timing;
 pub mod verdict;
 pub mod view;
 

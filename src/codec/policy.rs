@@ -4,8 +4,6 @@
 //! number, with the field named in the error; what was stored becomes a [`Policy`] at the scale of
 //! its resource. Whether the parts of a policy fit together is the ledger's business.
 
-use super::timing;
-use crate::ledger::timing::Timing;
 use super::Corrupt;
 use super::event::Decimals;
 use super::event::amount_at_scale;
@@ -14,6 +12,7 @@ use super::fields::Writer;
 use super::mask;
 use super::number;
 use super::required;
+use super::timing;
 use crate::ledger::Limit;
 use crate::ledger::Lock;
 use crate::ledger::Malformed;
@@ -28,6 +27,7 @@ use crate::ledger::quota::OnReduce;
 use crate::ledger::quota::Planned;
 use crate::ledger::quota::Scheduled;
 use crate::ledger::quota::Terms;
+use crate::ledger::timing::Timing;
 use crate::proto::v1;
 
 const WHAT: &str = "a policy";
@@ -62,7 +62,8 @@ pub(super) fn decode_new_terms(field: &str, message: &v1::Policy) -> Result<NewP
         on_reduce,
         default_ttl_ms: duration(message.default_ttl_ms),
         max_ttl_ms: duration(message.max_ttl_ms),
-        allow_transfer: message.allow_transfer, timing: timing::decode(field, message)?,
+        allow_transfer: message.allow_transfer,
+        timing: timing::decode(field, message)?,
     };
     policy.checked(&format!("{field}."))
 }
@@ -81,7 +82,8 @@ pub fn encode_new(policy: &NewPolicy) -> v1::Policy {
         on_reduce: encode_on_reduce(policy.on_reduce).into(),
         default_ttl_ms: policy.default_ttl_ms.unwrap_or_default(),
         max_ttl_ms: policy.max_ttl_ms.unwrap_or_default(),
-        allow_transfer: policy.allow_transfer, ..timing::encode(&policy.timing)
+        allow_transfer: policy.allow_transfer,
+        ..timing::encode(&policy.timing)
     }
 }
 
@@ -112,7 +114,10 @@ pub(super) fn write(fields: &mut Writer<'_>, policy: &Policy) {
     fields.number(8, encode_on_reduce(said.on_reduce) as u32);
     fields.number(9, said.default_ttl_ms.unwrap_or_default());
     fields.number(10, said.max_ttl_ms.unwrap_or_default());
-    fields.number(11, said.allow_transfer); if said.timing != Timing::NONE { fields.fields(&timing::encode(&said.timing)); }
+    fields.number(11, said.allow_transfer);
+    if said.timing != Timing::NONE {
+        fields.fields(&timing::encode(&said.timing));
+    }
 }
 
 /// A stored policy from its message.

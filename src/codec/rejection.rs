@@ -3,8 +3,8 @@
 use prost::Message;
 use rust_decimal::Decimal;
 
-use super::booking;
 use super::Corrupt;
+use super::booking;
 use super::command::name;
 use super::command::path;
 use super::hold::decode_state;
@@ -79,8 +79,10 @@ pub fn encode(rejection: &Rejection) -> v1::Rejection {
         Rejection::InUse(taken) => Reason::InUse(message::InUse { taken: all(taken, encode_taken) }),
         Rejection::OnLoan(transfers) => Reason::OnLoan(message::OnLoan { transfer_ids: transfers.clone() }),
         Rejection::Locked(locks) => Reason::Locked(message::Locked { locks: all(locks, encode_locked) }),
-        Rejection::Unbookable { conflicts, earliest } => Reason::Unbookable(booking::encode_refusal(conflicts, *earliest)),
-rejection => encode_conflict(rejection),
+        Rejection::Unbookable { conflicts, earliest } => {
+            Reason::Unbookable(booking::encode_refusal(conflicts, *earliest))
+        }
+        rejection => encode_conflict(rejection),
     };
     v1::Rejection { reason: Some(reason), omitted: 0 }
 }
@@ -175,7 +177,7 @@ pub fn shorten(rejection: &mut v1::Rejection, bytes: usize) {
         Some(Reason::Locked(reason)) => cut_messages(&mut reason.locks, bytes),
         Some(Reason::SequenceMismatch(reason)) => cut_messages(&mut reason.found, bytes),
         Some(Reason::Unbookable(reason)) => cut_messages(&mut reason.conflicts, bytes),
-Some(Reason::Denied(reason)) => cut_blocking(&mut reason.blocking, bytes),
+        Some(Reason::Denied(reason)) => cut_blocking(&mut reason.blocking, bytes),
         Some(Reason::PreconditionFailed(reason)) => cut(&mut reason.violations, bytes, String::len),
         Some(Reason::PartFailed(reason)) => {
             if let Some(rejection) = reason.rejection.as_deref_mut() {
@@ -268,7 +270,7 @@ pub fn decode(rejection: v1::Rejection) -> Result<Rejection, Corrupt> {
         Reason::OnLoan(reason) => Rejection::OnLoan(reason.transfer_ids),
         Reason::Locked(reason) => Rejection::Locked(each(&reason.locks, decode_locked)?),
         Reason::Unbookable(reason) => booking::decode_refusal(reason)?,
-reason => decode_conflict(reason)?,
+        reason => decode_conflict(reason)?,
     })
 }
 
@@ -424,7 +426,10 @@ pub(super) fn encode_rule(rule: Rule) -> v1::Rule {
         Rule::HardLimit => v1::Rule::HardLimit,
         Rule::BurstLimit => v1::Rule::BurstLimit,
         Rule::BurstEnded => v1::Rule::BurstEnded,
-        Rule::SoftLimit => v1::Rule::SoftLimit, Rule::PeriodLimit => v1::Rule::PeriodLimit, Rule::Rate => v1::Rule::Rate, Rule::Booked => v1::Rule::Booked,
+        Rule::SoftLimit => v1::Rule::SoftLimit,
+        Rule::PeriodLimit => v1::Rule::PeriodLimit,
+        Rule::Rate => v1::Rule::Rate,
+        Rule::Booked => v1::Rule::Booked,
     }
 }
 
@@ -433,7 +438,10 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
         Ok(v1::Rule::HardLimit) => Ok(Rule::HardLimit),
         Ok(v1::Rule::BurstLimit) => Ok(Rule::BurstLimit),
         Ok(v1::Rule::BurstEnded) => Ok(Rule::BurstEnded),
-        Ok(v1::Rule::SoftLimit) => Ok(Rule::SoftLimit), Ok(v1::Rule::PeriodLimit) => Ok(Rule::PeriodLimit), Ok(v1::Rule::Rate) => Ok(Rule::Rate), Ok(v1::Rule::Booked) => Ok(Rule::Booked),
+        Ok(v1::Rule::SoftLimit) => Ok(Rule::SoftLimit),
+        Ok(v1::Rule::PeriodLimit) => Ok(Rule::PeriodLimit),
+        Ok(v1::Rule::Rate) => Ok(Rule::Rate),
+        Ok(v1::Rule::Booked) => Ok(Rule::Booked),
         Ok(v1::Rule::Unspecified) | Err(_) => Err(Corrupt::new(WHAT, format!("{rule} is no rule"))),
     }
 }
@@ -450,7 +458,8 @@ pub fn encode_blocking(blocking: &Blocking) -> v1::Blocking {
         requested: number::write(blocking.requested),
         shortfall: number::write(blocking.shortfall),
         waiting_can_help: blocking.waiting_can_help,
-        fits_at_ms: blocking.fits_at.unwrap_or_default(), ..Default::default()
+        fits_at_ms: blocking.fits_at.unwrap_or_default(),
+        ..Default::default()
     }
 }
 

@@ -34,7 +34,8 @@ pub(super) fn decode(field: &str, message: &v1::Policy) -> Result<Timing<Decimal
     let decimal = |name: &str, text: &str| number::parse_of(|| format!("{field}.{name}"), text);
     let rate = |text: &str| {
         let parts = text.split_once('/').and_then(|(amount, per)| Some((amount, parse_span(per)?)));
-        let (amount, per_ms) = parts.ok_or_else(|| of("rate")(format!("is {text:?}, not a rate like 100/1s")))?;
+        let (amount, per_ms) =
+            parts.ok_or_else(|| of("rate")(format!("is {text:?}, not a rate like 100/1s")))?;
         Ok(Rate { amount: decimal("rate", amount)?, per_ms })
     };
     Ok(Timing {
@@ -79,7 +80,12 @@ pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
 pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
     let Bucket { deficit, at } = meter.bucket;
     storage::MeterRow {
-        period: meter.period.map(|period| storage::PeriodRow { start_ms: period.start, end_ms: period.end, used: period.used.to_string(), rolled_over: period.rolled_over.to_string() }),
+        period: meter.period.map(|period| storage::PeriodRow {
+            start_ms: period.start,
+            end_ms: period.end,
+            used: period.used.to_string(),
+            rolled_over: period.rolled_over.to_string(),
+        }),
         deficit: if deficit == 0 { String::new() } else { deficit.to_string() },
         deficit_at_ms: at,
         denials: meter.denials,
@@ -87,10 +93,28 @@ pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
     }
 }
 
-pub(super) fn decode_meter(row: storage::MeterRow, resource: ResourceId, decimals: Decimals<'_>) -> Result<Meter, Corrupt> {
+pub(super) fn decode_meter(
+    row: storage::MeterRow,
+    resource: ResourceId,
+    decimals: Decimals<'_>,
+) -> Result<Meter, Corrupt> {
     let amount = |text: &str| decode_amount(WHAT, text, resource, decimals);
-    let period = |row: storage::PeriodRow| Ok(PeriodUse { start: row.start_ms, end: row.end_ms, used: amount(&row.used)?, rolled_over: amount(&row.rolled_over)? });
-    let deficit = said(&row.deficit).map_or(Some(0), |text| text.parse().ok()).filter(|deficit| (0..=MAX_DEFICIT).contains(deficit));
+    let period = |row: storage::PeriodRow| {
+        Ok(PeriodUse {
+            start: row.start_ms,
+            end: row.end_ms,
+            used: amount(&row.used)?,
+            rolled_over: amount(&row.rolled_over)?,
+        })
+    };
+    let deficit = said(&row.deficit)
+        .map_or(Some(0), |text| text.parse().ok())
+        .filter(|deficit| (0..=MAX_DEFICIT).contains(deficit));
     let deficit = deficit.ok_or_else(|| Corrupt::new(WHAT, "no bucket lacks so much"))?;
-    Ok(Meter { period: row.period.map(period).transpose()?, bucket: Bucket { deficit, at: row.deficit_at_ms }, denials: row.denials, exhausted: row.exhausted })
+    Ok(Meter {
+        period: row.period.map(period).transpose()?,
+        bucket: Bucket { deficit, at: row.deficit_at_ms },
+        denials: row.denials,
+        exhausted: row.exhausted,
+    })
 }

@@ -105,8 +105,8 @@ impl State {
         let floors = self.floors();
         // The policy first: the clocks of what was touched are those of the new policy.
         let settled = self.settled_by(event);
+        let metering = self.metering(event);
         self.fold_body(event);
-        let metering = event.metering();
         for touched in &event.touched {
             self.touch(touched, floors, metering, &settled);
         }
@@ -321,7 +321,12 @@ impl State {
 
     fn fold_policy(&mut self, event: &Event) {
         match event.body.plain() {
-            Body::QuotaSet { scope, resource, policy, version, scheduled, .. } => {
+            Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
+                if policy.timing().period.is_some()
+                    && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
+                {
+                    self.settle_within(*scope, *resource);
+                }
                 self.change_policy(*scope, *resource, |account| {
                     account.version = *version;
                     let zero = account.used.clamped(0);

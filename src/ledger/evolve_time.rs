@@ -35,7 +35,7 @@ pub(super) type Settled = BTreeMap<Place, i128>;
 
 impl Event {
     #[inline]
-    pub(super) fn metering(&self) -> Metering {
+    fn metering(&self) -> Metering {
         match self.body.plain() {
             Body::Reserved(_)
             | Body::Consumed(_)
@@ -146,6 +146,14 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
+    pub(super) fn metering(&self, event: &Event) -> Metering {
+        let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
+        let hold = hold_of(event.body.plain()).filter(|_| takes_back).and_then(|id| self.hold(id));
+        hold.map_or_else(|| event.metering(), |hold| event.metering().of_hold(hold.created_at))
+    }
+
+    /// Before the event is folded.
+    #[inline]
     pub(super) fn settled_by(&self, event: &Event) -> Settled {
         let mut settled = Settled::new();
         if let Body::Annotated(annotated) = &event.body
@@ -199,6 +207,20 @@ impl State {
             self.mark(RowKey::Billing(id));
             self.set_billing(id, Some(billing));
         }
+    }
+
+    /// A budget has new boundaries, at which what accrues below it must be settled.
+    pub(super) fn settle_within(&mut self, scope: ScopeId, budget: super::ResourceId) {
+        if self.prices.keys().any(|key| key.budget == budget) {
+            self.settle_by(self.time, |state, line| {
+                state.is_within(line.scope, scope) && state.is_accruing(line)
+            });
+        }
+    }
+
+    fn is_accruing(&self, line: &HoldLine) -> bool {
+        self.resource(line.resource).kind == super::ResourceKind::Capacity
+            && !self.flows(line.scope, line.resource, line.live(), self.time).is_empty()
     }
 
     /// Other prices and periods may hold at a scope's new place.

@@ -103,13 +103,20 @@ pub(super) struct Metering {
     /// A change of `used` counts in a period that had begun by then; in none when absent.
     pub(super) spent_at: Option<LogTime>,
     pub(super) takes_tokens: bool,
+    /// What is taken back counts only in a period that had begun by then.
+    held_since: LogTime,
 }
 
 impl Metering {
     /// Of what a client takes now.
     #[inline]
     pub(super) fn taking(now: LogTime) -> Self {
-        Self { at: now, spent_at: Some(now), takes_tokens: true }
+        Self { at: now, spent_at: Some(now), takes_tokens: true, held_since: now }
+    }
+
+    /// A correction must not free a period in which its hold spent nothing.
+    pub(super) fn of_hold(self, created_at: LogTime) -> Self {
+        Self { held_since: created_at, ..self }
     }
 
     /// Of what happens without a client asking for more.
@@ -133,7 +140,8 @@ impl Metering {
     /// The use of a period after a change.
     #[inline]
     pub(super) fn used(self, period: &PeriodUse, change: i128) -> Amount {
-        let counts = self.spent_at.is_some_and(|time| time >= period.start);
+        let counts = self.spent_at.is_some_and(|time| time >= period.start)
+            && (change >= 0 || self.held_since >= period.start);
         if counts { period.used.clamped(period.used.units() + change) } else { period.used }
     }
 }

@@ -35,7 +35,10 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Template(_)
         | RowKey::Scope(_)
         | RowKey::Account(..)
-        | RowKey::Price(_) | RowKey::Billing(_) | RowKey::Booking(_) | RowKey::Transfer(_) => Space::Rows,
+        | RowKey::Price(_)
+        | RowKey::Billing(_)
+        | RowKey::Booking(_)
+        | RowKey::Transfer(_) => Space::Rows,
     }
 }
 

@@ -24,6 +24,7 @@ mod encoding;
 mod find;
 #[path = "../model/mod.rs"]
 mod model;
+mod over_time;
 mod pair;
 mod random;
 #[path = "../requests/mod.rs"]

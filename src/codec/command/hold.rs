@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::ledger::command::ReserveBooked;
 use super::encode_labels;
 use super::labels;
 use crate::codec::number;
@@ -17,6 +16,7 @@ use crate::ledger::command::Mode;
 use crate::ledger::command::Release;
 use crate::ledger::command::Renew;
 use crate::ledger::command::Reserve;
+use crate::ledger::command::ReserveBooked;
 use crate::ledger::command::Resize;
 use crate::ledger::hold::Tags;
 use crate::proto::v1;
@@ -48,7 +48,10 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
     let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?;
-Ok(match message.booking_id { 0 => Command::Reserve(reserve), booking => Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking })) })
+    Ok(match message.booking_id {
+        0 => Command::Reserve(reserve),
+        booking => Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking })),
+    })
 }
 
 pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
@@ -97,7 +100,13 @@ pub(super) fn mode(message: i32) -> Result<Mode, Malformed> {
 
 pub(super) fn commit(message: &v1::CommitRequest) -> Result<Command, Malformed> {
     let commit = Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true))?;
-match message.close { true if !commit.is_final => Err(Malformed::new("close", "ends the hold, so the rest cannot stay held")), true => Ok(Command::CommitAndClose(commit)), false => Ok(Command::Commit(commit)) }
+    match message.close {
+        true if !commit.is_final => {
+            Err(Malformed::new("close", "ends the hold, so the rest cannot stay held"))
+        }
+        true => Ok(Command::CommitAndClose(commit)),
+        false => Ok(Command::Commit(commit)),
+    }
 }
 
 pub(super) fn encode_commit(command: &Commit) -> v1::CommitRequest {

@@ -22,7 +22,6 @@ mod template;
 mod timed;
 pub(super) mod tree;
 
-use crate::ledger::command::Forced;
 use super::idempotency;
 use super::idempotency::Keys;
 use super::settings;
@@ -34,6 +33,7 @@ use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::RequestId;
 use crate::ledger::command::Batch;
+use crate::ledger::command::Forced;
 use crate::ledger::command::MAX_BATCH;
 use crate::ledger::command::UpdateResource;
 use crate::ledger::version::UnusedIds;
@@ -158,11 +158,22 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
     }
     let keys = Keys::take(&mut message)?;
     let is_forced = force_mut(&mut message).is_some_and(std::mem::take);
-let command = decode_without_keys(message)?;
-keys.wrap(if is_forced { Command::Forced(Box::new(Forced::new(command)?)) } else { command }) }
+    let command = decode_without_keys(message)?;
+    keys.wrap(if is_forced { Command::Forced(Box::new(Forced::new(command)?)) } else { command })
+}
 
 /// Of the commands that [`Forced`] wraps.
-fn force_mut(message: &mut Message) -> Option<&mut bool> { match message { Message::Commit(message) => Some(&mut message.force), Message::SetQuota(message) => Some(&mut message.force), Message::AdjustQuota(message) => Some(&mut message.force), Message::OverrideQuota(message) => Some(&mut message.force), Message::CancelSchedule(message) => Some(&mut message.force), Message::TransferQuota(message) => Some(&mut message.force), _ => None, } }
+fn force_mut(message: &mut Message) -> Option<&mut bool> {
+    match message {
+        Message::Commit(message) => Some(&mut message.force),
+        Message::SetQuota(message) => Some(&mut message.force),
+        Message::AdjustQuota(message) => Some(&mut message.force),
+        Message::OverrideQuota(message) => Some(&mut message.force),
+        Message::CancelSchedule(message) => Some(&mut message.force),
+        Message::TransferQuota(message) => Some(&mut message.force),
+        _ => None,
+    }
+}
 
 fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
     match message {
@@ -171,8 +182,14 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Release(message) => hold::release(&message),
         Message::Renew(message) => hold::renew(&message),
         Message::Resize(message) => hold::resize(&message),
-        Message::Consume(message) => timed::consume(message), Message::Refund(message) => timed::refund(message), Message::ResetQuota(message) => timed::reset_quota(&message), Message::SetPrice(message) => timed::set_price(&message), Message::CreateBooking(message) => timed::create_booking(&message), Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)), Message::CountDenials(message) => timed::count_denials(&message),
-Message::CreateScope(message) => tree::create_scope(message),
+        Message::Consume(message) => timed::consume(message),
+        Message::Refund(message) => timed::refund(message),
+        Message::ResetQuota(message) => timed::reset_quota(&message),
+        Message::SetPrice(message) => timed::set_price(&message),
+        Message::CreateBooking(message) => timed::create_booking(&message),
+        Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)),
+        Message::CountDenials(message) => timed::count_denials(&message),
+        Message::CreateScope(message) => tree::create_scope(message),
         Message::UpdateScope(message) => tree::update_scope(message),
         Message::MoveScope(message) => tree::move_scope(&message),
         Message::DeleteScope(message) => tree::delete_scope(&message),
@@ -280,13 +297,30 @@ pub fn encode(command: &Command) -> Message {
         Command::ClaimKey(digest) => {
             Message::ClaimKey(v1::ClaimKeyRequest { digest: digest.to_string(), ..Default::default() })
         }
-        Command::Consume(command) => Message::Consume(timed::encode_consume(command)), Command::Refund(command) => Message::Refund(timed::encode_refund(command)), Command::ResetQuota(command) => Message::ResetQuota(timed::encode_reset_quota(command)), Command::SetPrice(command) => Message::SetPrice(timed::encode_set_price(command)), Command::CreateBooking(command) => Message::CreateBooking(timed::encode_create_booking(command)),
-Command::CancelBooking(id) => Message::CancelBooking(v1::CancelBookingRequest { booking_id: *id, ..Default::default() }),
-Command::CountDenials(command) => Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) }),
-Command::CommitAndClose(command) => Message::Commit(v1::CommitRequest { close: true, ..hold::encode_commit(command) }),
-Command::ReserveBooked(command) => Message::Reserve(v1::ReserveRequest { booking_id: command.booking, ..hold::encode_reserve(&command.reserve) }),
-Command::Forced(forced) => { let mut message = encode(forced.command()); *force_mut(&mut message).expect("only these are forced") = true; message }
-Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
+        Command::Consume(command) => Message::Consume(timed::encode_consume(command)),
+        Command::Refund(command) => Message::Refund(timed::encode_refund(command)),
+        Command::ResetQuota(command) => Message::ResetQuota(timed::encode_reset_quota(command)),
+        Command::SetPrice(command) => Message::SetPrice(timed::encode_set_price(command)),
+        Command::CreateBooking(command) => Message::CreateBooking(timed::encode_create_booking(command)),
+        Command::CancelBooking(id) => {
+            Message::CancelBooking(v1::CancelBookingRequest { booking_id: *id, ..Default::default() })
+        }
+        Command::CountDenials(command) => {
+            Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) })
+        }
+        Command::CommitAndClose(command) => {
+            Message::Commit(v1::CommitRequest { close: true, ..hold::encode_commit(command) })
+        }
+        Command::ReserveBooked(command) => Message::Reserve(v1::ReserveRequest {
+            booking_id: command.booking,
+            ..hold::encode_reserve(&command.reserve)
+        }),
+        Command::Forced(forced) => {
+            let mut message = encode(forced.command());
+            *force_mut(&mut message).expect("only these are forced") = true;
+            message
+        }
+        Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
         Command::ByHoldKey(by_key) => idempotency::encode_by_hold_key(by_key),
         Command::Batch(_) => unreachable!("a batch is no part of a batch"),
     }

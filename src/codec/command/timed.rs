@@ -31,7 +31,14 @@ pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Command, Malformed>
 
 pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
     let (job, consumer, labels) = encode_tags(command.tags.as_deref());
-    v1::ConsumeRequest { lines: encode_lines(&command.lines), job, consumer, labels, force: command.force, ..Default::default() }
+    v1::ConsumeRequest {
+        lines: encode_lines(&command.lines),
+        job,
+        consumer,
+        labels,
+        force: command.force,
+        ..Default::default()
+    }
 }
 
 pub(super) fn refund(message: v1::RefundRequest) -> Result<Command, Malformed> {
@@ -41,15 +48,31 @@ pub(super) fn refund(message: v1::RefundRequest) -> Result<Command, Malformed> {
 
 pub(super) fn encode_refund(command: &Refund) -> v1::RefundRequest {
     let (job, consumer, labels) = encode_tags(command.tags.as_deref());
-    v1::RefundRequest { lines: encode_lines(&command.lines), job, consumer, labels, spent_at_ms: command.spent_at.unwrap_or_default(), ..Default::default() }
+    v1::RefundRequest {
+        lines: encode_lines(&command.lines),
+        job,
+        consumer,
+        labels,
+        spent_at_ms: command.spent_at.unwrap_or_default(),
+        ..Default::default()
+    }
 }
 
 pub(super) fn reset_quota(message: &v1::ResetQuotaRequest) -> Result<Command, Malformed> {
-    Ok(Command::ResetQuota(ResetQuota { scope: path("scope", &message.scope)?, resource: name("resource", &message.resource)?, if_version: message.if_version }))
+    Ok(Command::ResetQuota(ResetQuota {
+        scope: path("scope", &message.scope)?,
+        resource: name("resource", &message.resource)?,
+        if_version: message.if_version,
+    }))
 }
 
 pub(super) fn encode_reset_quota(command: &ResetQuota) -> v1::ResetQuotaRequest {
-    v1::ResetQuotaRequest { scope: command.scope.to_string(), resource: command.resource.to_string(), if_version: command.if_version, ..Default::default() }
+    v1::ResetQuotaRequest {
+        scope: command.scope.to_string(),
+        resource: command.resource.to_string(),
+        if_version: command.if_version,
+        ..Default::default()
+    }
 }
 
 pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Command, Malformed> {
@@ -78,14 +101,24 @@ pub(super) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
 }
 
 pub(super) fn create_booking(message: &v1::CreateBookingRequest) -> Result<Command, Malformed> {
-    let zone = timing::decode_zone(&message.tz, &message.tz_rule).map_err(|problem| Malformed::new("tz", problem))?;
+    let zone = timing::decode_zone(&message.tz, &message.tz_rule)
+        .map_err(|problem| Malformed::new("tz", problem))?;
     let repeat = match v1::Recurrence::try_from(message.repeat) {
-        Ok(v1::Recurrence::Unspecified) if message.count > 0 || zone.is_some() => return Err(Malformed::new("repeat", "is missing; count and tz are for a booking that repeats")),
+        Ok(v1::Recurrence::Unspecified) if message.count > 0 || zone.is_some() => {
+            return Err(Malformed::new("repeat", "is missing; count and tz are for a booking that repeats"));
+        }
         Ok(v1::Recurrence::Unspecified) => None,
         Ok(every) => Some(Repeat { weekly: every == v1::Recurrence::Weekly, count: message.count, zone }),
         Err(_) => return Err(Malformed::new("repeat", "is not one of those that are known")),
     };
-    let command = CreateBooking::new(lines(&message.lines)?, time(message.start_ms), message.end_ms, &message.purpose, time(message.lapse_after_ms), repeat);
+    let command = CreateBooking::new(
+        lines(&message.lines)?,
+        time(message.start_ms),
+        message.end_ms,
+        &message.purpose,
+        time(message.lapse_after_ms),
+        repeat,
+    );
     command.map(Box::new).map(Command::CreateBooking)
 }
 
@@ -111,12 +144,26 @@ pub(super) fn count_denials(message: &v1::CountDenialsRequest) -> Result<Command
     CountDenials::new(decode_counts(&message.counts)?).map(Command::CountDenials)
 }
 
-pub(in crate::codec) fn decode_counts(counts: &[v1::CountedDenials]) -> Result<Vec<(QuotaName, u64)>, Malformed> {
-    let count = |counted: &v1::CountedDenials| Ok((QuotaName { scope: path("scope", &counted.scope)?, resource: name("resource", &counted.resource)? }, counted.count));
+pub(in crate::codec) fn decode_counts(
+    counts: &[v1::CountedDenials],
+) -> Result<Vec<(QuotaName, u64)>, Malformed> {
+    let count = |counted: &v1::CountedDenials| {
+        Ok((
+            QuotaName {
+                scope: path("scope", &counted.scope)?,
+                resource: name("resource", &counted.resource)?,
+            },
+            counted.count,
+        ))
+    };
     counts.iter().map(count).collect()
 }
 
 pub(in crate::codec) fn encode_counts(counts: &[(QuotaName, u64)]) -> Vec<v1::CountedDenials> {
-    let counted = |(quota, count): &(QuotaName, u64)| v1::CountedDenials { scope: quota.scope.to_string(), resource: quota.resource.to_string(), count: *count };
+    let counted = |(quota, count): &(QuotaName, u64)| v1::CountedDenials {
+        scope: quota.scope.to_string(),
+        resource: quota.resource.to_string(),
+        count: *count,
+    };
     counts.iter().map(counted).collect()
 }

@@ -28,12 +28,11 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::cost;
-use crate::ledger::event::Annotated;
 use super::Corrupt;
 use super::array;
 use super::command::name;
 use super::command::path;
+use super::cost;
 use super::idempotency;
 use super::number;
 use super::policy::decode_clock;
@@ -49,6 +48,7 @@ use crate::ledger::RequestId;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
 use crate::ledger::epoch::EpochCause;
+use crate::ledger::event::Annotated;
 use crate::ledger::event::Part;
 use crate::ledger::event::Touched;
 use crate::ledger::key::KeyedCause;
@@ -106,7 +106,8 @@ pub fn encode(event: &Event, position: Position) -> v1::Event {
         actor,
         touched: event.touched.iter().map(encode_touched).collect(),
         part: event.part.map(|part| v1::Part { index: part.index, of: part.of }),
-        body: Some(encode_body(event)), ..timed::encode_annotations(&event.body)
+        body: Some(encode_body(event)),
+        ..timed::encode_annotations(&event.body)
     }
 }
 
@@ -127,7 +128,10 @@ pub fn without_commands(event: &v1::Event) -> v1::Event {
         key_fingerprint: event.key_fingerprint.clone(),
         command: None,
         batch: None,
-        body: event.body.clone(), cost: event.cost.clone(), booking_id: event.booking_id, broken_booking_ids: event.broken_booking_ids.clone(),
+        body: event.body.clone(),
+        cost: event.cost.clone(),
+        booking_id: event.booking_id,
+        broken_booking_ids: event.broken_booking_ids.clone(),
     }
 }
 
@@ -148,8 +152,13 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
             Cause::Keyed(Arc::new(KeyedCause { id, fingerprint, actor, key, key_fingerprint }))
         }
     };
-    let annotated = Annotated { body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?, cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?, booking: Some(message.booking_id).filter(|id| *id > 0), broken: message.broken_booking_ids };
-let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
+    let annotated = Annotated {
+        body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?,
+        cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?,
+        booking: Some(message.booking_id).filter(|id| *id > 0),
+        broken: message.broken_booking_ids,
+    };
+    let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
     Ok(Event {
         revision: message.revision,
         time: message.log_time_ms,
@@ -160,8 +169,19 @@ let touched = message.touched.into_iter().map(|touched| decode_touched(touched, 
     })
 }
 
-fn encode_body(event: &Event) -> Message { let body = event.body.plain(); match body { Body::Annotated(_) => unreachable!("it is never annotated twice"),
-Body::Consumed(_) | Body::Refunded { .. } | Body::QuotaReset { .. } | Body::DenialsCounted { .. } | Body::PriceSet { .. } | Body::Accrued { .. } | Body::BudgetExhausted { .. } | Body::BookingCreated { .. } | Body::BookingEnded { .. } => timed::encode(body),
+fn encode_body(event: &Event) -> Message {
+    let body = event.body.plain();
+    match body {
+        Body::Annotated(_) => unreachable!("it is never annotated twice"),
+        Body::Consumed(_)
+        | Body::Refunded { .. }
+        | Body::QuotaReset { .. }
+        | Body::DenialsCounted { .. }
+        | Body::PriceSet { .. }
+        | Body::Accrued { .. }
+        | Body::BudgetExhausted { .. }
+        | Body::BookingCreated { .. }
+        | Body::BookingEnded { .. } => timed::encode(body),
         Body::ScopeCreated { .. }
         | Body::ScopeUpdated { .. }
         | Body::ScopeMoved { .. }
@@ -201,7 +221,8 @@ Body::Consumed(_) | Body::Refunded { .. } | Body::QuotaReset { .. } | Body::Deni
                 version: *version,
                 previous: *previous,
                 reopened_from_ms: reopened_from_ms.unwrap_or(0),
-                updated_resources: raised.iter().map(tree::encode_raised).collect(), monthly_tiers: *monthly_tiers,
+                updated_resources: raised.iter().map(tree::encode_raised).collect(),
+                monthly_tiers: *monthly_tiers,
             })
         }
         Body::ClusterSettingsUpdated { settings, previous } => {
@@ -248,8 +269,16 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Expired(_)
         | Message::Renewed(_)
         | Message::Resized(_) => hold::decode(message, revision, decimals),
-        Message::Consumed(_) | Message::Refunded(_) | Message::QuotaReset(_) | Message::DenialsCounted(_) | Message::PriceSet(_) | Message::Accrued(_) | Message::BudgetExhausted(_) | Message::BookingCreated(_) | Message::BookingEnded(_) => timed::decode(message, decimals),
-Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body::ResourceUpdated),
+        Message::Consumed(_)
+        | Message::Refunded(_)
+        | Message::QuotaReset(_)
+        | Message::DenialsCounted(_)
+        | Message::PriceSet(_)
+        | Message::Accrued(_)
+        | Message::BudgetExhausted(_)
+        | Message::BookingCreated(_)
+        | Message::BookingEnded(_) => timed::decode(message, decimals),
+        Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body::ResourceUpdated),
         Message::ResourceDeleted(body) => Ok(Body::ResourceDeleted {
             id: ResourceId(body.resource_id),
             name: name("resource", &body.resource).map_err(Corrupt::from_malformed(WHAT))?,
@@ -263,7 +292,13 @@ Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body:
             let reopened_from_ms = Some(body.reopened_from_ms).filter(|ms| *ms > 0);
             let raised = body.updated_resources.iter().map(|raised| tree::decode_raised(raised, decimals));
             let raised = raised.collect::<Result<_, _>>()?;
-            Ok(Body::ClusterUpgraded { version, previous: body.previous, reopened_from_ms, raised, monthly_tiers: body.monthly_tiers })
+            Ok(Body::ClusterUpgraded {
+                version,
+                previous: body.previous,
+                reopened_from_ms,
+                raised,
+                monthly_tiers: body.monthly_tiers,
+            })
         }
         Message::ClusterSettingsUpdated(body) => {
             let decode = |message| settings::decode(message).map_err(Corrupt::from_malformed(WHAT));

@@ -31,23 +31,78 @@ use crate::proto::v1::event::Body as Message;
 /// An event with only the fields that prices and bookings add.
 pub(super) fn encode_annotations(body: &Body) -> v1::Event {
     let Body::Annotated(annotated) = body else { return v1::Event::default() };
-    v1::Event { cost: annotated.cost.as_ref().map(cost::encode), booking_id: annotated.booking.unwrap_or_default(), broken_booking_ids: annotated.broken.clone(), ..Default::default() }
+    v1::Event {
+        cost: annotated.cost.as_ref().map(cost::encode),
+        booking_id: annotated.booking.unwrap_or_default(),
+        broken_booking_ids: annotated.broken.clone(),
+        ..Default::default()
+    }
 }
 
 pub(super) fn encode(body: &Body) -> Message {
     let lines = |lines: &[EventLine]| lines.iter().map(encode_line).collect();
     match body {
-        Body::Consumed(spend) => Message::Consumed(v1::Consumed { hold_id: spend.hold.unwrap_or_default(), overruns: encode_overruns(&spend.overruns), origin: Some(encode_origin(&spend.origin)), lines: lines(&spend.lines), labels: encode_labels(&spend.labels) }),
-        Body::Refunded { spend, spent_at } => Message::Refunded(v1::Refunded { origin: Some(encode_origin(&spend.origin)), lines: lines(&spend.lines), labels: encode_labels(&spend.labels), spent_at_ms: *spent_at }),
-        Body::QuotaReset { scope, resource, used, version } => Message::QuotaReset(v1::QuotaReset { scope_id: scope.0, resource_id: resource.0, used: used.to_string(), version: *version }),
-        Body::DenialsCounted { counts } => Message::DenialsCounted(v1::DenialsCounted { counts: encode_counts(counts) }),
-        Body::PriceSet { key, step, zero_limits } => Message::PriceSet(v1::PriceSet { resource_id: key.resource.0, scope_id: key.scope.map(|scope| scope.0), budget_id: key.budget.0, amount: step.amount.map(number::write), effective_at_ms: step.from, zero_limits: zero_limits.iter().map(encode_quota).collect() }),
-        Body::Accrued { hold, origin, through } => Message::Accrued(v1::Accrued { hold_id: *hold, through_ms: *through, origin: Some(encode_origin(origin)) }),
-        Body::BudgetExhausted { scope, resource, at } => Message::BudgetExhausted(v1::BudgetExhausted { scope_id: scope.0, resource_id: resource.0, at_ms: *at }),
-        Body::BookingCreated { id, lines: booked, windows, purpose, lapse_after_ms } => Message::BookingCreated(v1::BookingCreated { booking_id: *id, lines: lines(booked), windows: booking::encode_windows(windows), purpose: purpose.to_string(), lapse_after_ms: lapse_after_ms.unwrap_or_default() }),
+        Body::Consumed(spend) => Message::Consumed(v1::Consumed {
+            hold_id: spend.hold.unwrap_or_default(),
+            overruns: encode_overruns(&spend.overruns),
+            origin: Some(encode_origin(&spend.origin)),
+            lines: lines(&spend.lines),
+            labels: encode_labels(&spend.labels),
+        }),
+        Body::Refunded { spend, spent_at } => Message::Refunded(v1::Refunded {
+            origin: Some(encode_origin(&spend.origin)),
+            lines: lines(&spend.lines),
+            labels: encode_labels(&spend.labels),
+            spent_at_ms: *spent_at,
+        }),
+        Body::QuotaReset { scope, resource, used, version } => Message::QuotaReset(v1::QuotaReset {
+            scope_id: scope.0,
+            resource_id: resource.0,
+            used: used.to_string(),
+            version: *version,
+        }),
+        Body::DenialsCounted { counts } => {
+            Message::DenialsCounted(v1::DenialsCounted { counts: encode_counts(counts) })
+        }
+        Body::PriceSet { key, step, zero_limits } => Message::PriceSet(v1::PriceSet {
+            resource_id: key.resource.0,
+            scope_id: key.scope.map(|scope| scope.0),
+            budget_id: key.budget.0,
+            amount: step.amount.map(number::write),
+            effective_at_ms: step.from,
+            zero_limits: zero_limits.iter().map(encode_quota).collect(),
+        }),
+        Body::Accrued { hold, origin, through } => Message::Accrued(v1::Accrued {
+            hold_id: *hold,
+            through_ms: *through,
+            origin: Some(encode_origin(origin)),
+        }),
+        Body::BudgetExhausted { scope, resource, at } => Message::BudgetExhausted(v1::BudgetExhausted {
+            scope_id: scope.0,
+            resource_id: resource.0,
+            at_ms: *at,
+        }),
+        Body::BookingCreated { id, lines: booked, windows, purpose, lapse_after_ms } => {
+            Message::BookingCreated(v1::BookingCreated {
+                booking_id: *id,
+                lines: lines(booked),
+                windows: booking::encode_windows(windows),
+                purpose: purpose.to_string(),
+                lapse_after_ms: lapse_after_ms.unwrap_or_default(),
+            })
+        }
         Body::BookingEnded { id, cause, lines: booked, windows_left } => {
-            let cause = match cause { BookingEnd::Elapsed => v1::BookingEnd::Elapsed, BookingEnd::Lapsed => v1::BookingEnd::Lapsed, BookingEnd::Cancelled => v1::BookingEnd::Cancelled };
-            Message::BookingEnded(v1::BookingEnded { booking_id: *id, cause: cause.into(), lines: lines(booked), windows_left: *windows_left })
+            let cause = match cause {
+                BookingEnd::Elapsed => v1::BookingEnd::Elapsed,
+                BookingEnd::Lapsed => v1::BookingEnd::Lapsed,
+                BookingEnd::Cancelled => v1::BookingEnd::Cancelled,
+            };
+            Message::BookingEnded(v1::BookingEnded {
+                booking_id: *id,
+                cause: cause.into(),
+                lines: lines(booked),
+                windows_left: *windows_left,
+            })
         }
         _ => unreachable!("the body is of another family"),
     }
@@ -55,27 +110,76 @@ pub(super) fn encode(body: &Body) -> Message {
 
 pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, Corrupt> {
     let malformed = Corrupt::from_malformed(WHAT);
-    let lines = |lines: &[v1::EventLine]| lines.iter().map(|line| decode_line(line, decimals)).collect::<Result<_, _>>();
+    let lines = |lines: &[v1::EventLine]| {
+        lines.iter().map(|line| decode_line(line, decimals)).collect::<Result<_, _>>()
+    };
     Ok(match message {
-        Message::Consumed(body) => Body::Consumed(Box::new(Spend { hold: Some(body.hold_id).filter(|id| *id > 0), origin: decode_origin(body.origin)?, lines: lines(&body.lines)?, labels: labels("labels", body.labels).map_err(malformed)?, overruns: decode_overruns(body.overruns)? })),
-        Message::Refunded(body) => Body::Refunded { spend: Box::new(Spend { hold: None, origin: decode_origin(body.origin)?, lines: lines(&body.lines)?, labels: labels("labels", body.labels).map_err(malformed)?, overruns: Vec::new() }), spent_at: body.spent_at_ms },
+        Message::Consumed(body) => Body::Consumed(Box::new(Spend {
+            hold: Some(body.hold_id).filter(|id| *id > 0),
+            origin: decode_origin(body.origin)?,
+            lines: lines(&body.lines)?,
+            labels: labels("labels", body.labels).map_err(malformed)?,
+            overruns: decode_overruns(body.overruns)?,
+        })),
+        Message::Refunded(body) => Body::Refunded {
+            spend: Box::new(Spend {
+                hold: None,
+                origin: decode_origin(body.origin)?,
+                lines: lines(&body.lines)?,
+                labels: labels("labels", body.labels).map_err(malformed)?,
+                overruns: Vec::new(),
+            }),
+            spent_at: body.spent_at_ms,
+        },
         Message::QuotaReset(body) => {
             let resource = ResourceId(body.resource_id);
-            Body::QuotaReset { scope: ScopeId(body.scope_id), resource, used: decode_amount(WHAT, &body.used, resource, decimals)?, version: body.version }
+            Body::QuotaReset {
+                scope: ScopeId(body.scope_id),
+                resource,
+                used: decode_amount(WHAT, &body.used, resource, decimals)?,
+                version: body.version,
+            }
         }
-        Message::DenialsCounted(body) => Body::DenialsCounted { counts: decode_counts(&body.counts).map_err(malformed)? },
-        Message::PriceSet(body) => Body::PriceSet { key: cost::decode_price_key(body.resource_id, body.scope_id, body.budget_id, decimals)?, step: cost::decode_step(body.effective_at_ms, body.amount.as_deref())?, zero_limits: body.zero_limits.iter().map(decode_quota).collect::<Result<_, _>>()? },
-        Message::Accrued(body) => Body::Accrued { hold: body.hold_id, origin: decode_origin(body.origin)?, through: body.through_ms },
-        Message::BudgetExhausted(body) => Body::BudgetExhausted { scope: ScopeId(body.scope_id), resource: ResourceId(body.resource_id), at: body.at_ms },
-        Message::BookingCreated(body) => Body::BookingCreated { id: body.booking_id, lines: lines(&body.lines)?, windows: booking::decode_windows(&body.windows)?, purpose: body.purpose.into(), lapse_after_ms: Some(body.lapse_after_ms).filter(|ms| *ms > 0) },
+        Message::DenialsCounted(body) => {
+            Body::DenialsCounted { counts: decode_counts(&body.counts).map_err(malformed)? }
+        }
+        Message::PriceSet(body) => Body::PriceSet {
+            key: cost::decode_price_key(body.resource_id, body.scope_id, body.budget_id, decimals)?,
+            step: cost::decode_step(body.effective_at_ms, body.amount.as_deref())?,
+            zero_limits: body.zero_limits.iter().map(decode_quota).collect::<Result<_, _>>()?,
+        },
+        Message::Accrued(body) => Body::Accrued {
+            hold: body.hold_id,
+            origin: decode_origin(body.origin)?,
+            through: body.through_ms,
+        },
+        Message::BudgetExhausted(body) => Body::BudgetExhausted {
+            scope: ScopeId(body.scope_id),
+            resource: ResourceId(body.resource_id),
+            at: body.at_ms,
+        },
+        Message::BookingCreated(body) => Body::BookingCreated {
+            id: body.booking_id,
+            lines: lines(&body.lines)?,
+            windows: booking::decode_windows(&body.windows)?,
+            purpose: body.purpose.into(),
+            lapse_after_ms: Some(body.lapse_after_ms).filter(|ms| *ms > 0),
+        },
         Message::BookingEnded(body) => {
             let cause = match body.cause() {
                 v1::BookingEnd::Elapsed => BookingEnd::Elapsed,
                 v1::BookingEnd::Lapsed => BookingEnd::Lapsed,
                 v1::BookingEnd::Cancelled => BookingEnd::Cancelled,
-                v1::BookingEnd::Unspecified => return Err(Corrupt::new(WHAT, "a booking ends without a cause")),
+                v1::BookingEnd::Unspecified => {
+                    return Err(Corrupt::new(WHAT, "a booking ends without a cause"));
+                }
             };
-            Body::BookingEnded { id: body.booking_id, cause, lines: lines(&body.lines)?, windows_left: body.windows_left }
+            Body::BookingEnded {
+                id: body.booking_id,
+                cause,
+                lines: lines(&body.lines)?,
+                windows_left: body.windows_left,
+            }
         }
         _ => unreachable!("the body is of another family"),
     })

@@ -150,7 +150,10 @@ pub(in crate::codec) fn write(
     if let Cause::Keyed(cause) = &event.cause {
         bytes.text(KEY, cause.key.as_str());
         bytes.bytes(KEY + 1, &cause.key_fingerprint);
-    } if let Body::Annotated(_) = event.body { bytes.fields(&super::timed::encode_annotations(&event.body)); }
+    }
+    if let Body::Annotated(_) = event.body {
+        bytes.fields(&super::timed::encode_annotations(&event.body));
+    }
 }
 
 /// The field of an event that says what was decided.
@@ -169,8 +172,13 @@ pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
             bytes.message(37, |bytes| write_change(bytes, *hold, origin, after.as_ref()));
         }
         // There are few of them.
-        Body::Consumed(spend) if spend.overruns.is_empty() && spend.labels.is_empty() => bytes.message(CONSUMED, |bytes| { write_change(bytes, spend.hold.unwrap_or_default(), &spend.origin, None); write_lines(bytes, 5, &spend.lines); }),
-_ => encode_body(event).encode(bytes.0),
+        Body::Consumed(spend) if spend.overruns.is_empty() && spend.labels.is_empty() => {
+            bytes.message(CONSUMED, |bytes| {
+                write_change(bytes, spend.hold.unwrap_or_default(), &spend.origin, None);
+                write_lines(bytes, 5, &spend.lines);
+            })
+        }
+        _ => encode_body(event).encode(bytes.0),
     }
 }
 

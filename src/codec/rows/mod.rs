@@ -9,17 +9,15 @@ use std::sync::Arc;
 
 pub use self::abridged::count;
 pub use self::abridged::in_full;
-use super::booking;
-use super::cost;
-use super::timing;
-use crate::ledger::meter::Meter;
 use super::Corrupt;
 use super::array;
+use super::booking;
 use super::command::decode_resource;
 use super::command::encode_labels;
 use super::command::encode_resource;
 use super::command::labels;
 use super::command::name;
+use super::cost;
 use super::event::Decimals;
 use super::event::decode_amount;
 use super::event::decode_rules;
@@ -38,6 +36,7 @@ use super::local;
 use super::policy;
 use super::required;
 use super::settings;
+use super::timing;
 use super::verdict;
 use crate::ledger::Hold;
 use crate::ledger::Quota;
@@ -49,6 +48,7 @@ use crate::ledger::epoch::Epoch;
 use crate::ledger::floors::Floors;
 use crate::ledger::hold::Closing;
 use crate::ledger::hold::HoldLine;
+use crate::ledger::meter::Meter;
 use crate::ledger::quota::Clocks;
 use crate::ledger::quota::Live;
 use crate::ledger::request::Decided;
@@ -214,8 +214,13 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             amount: transfer.amount.to_string(),
             until_ms: transfer.until,
         }),
-        Row::Price(key, steps) => Message::Price(cost::encode_prices(*key, steps)), Row::Billing(hold, billing) => Message::Billing(storage::BillingRow { hold_id: *hold, billing: Some(cost::encode_billing(billing)) }), Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
-Row::Closed(closing) => Message::ClosedHold(storage::ClosedHoldRow {
+        Row::Price(key, steps) => Message::Price(cost::encode_prices(*key, steps)),
+        Row::Billing(hold, billing) => Message::Billing(storage::BillingRow {
+            hold_id: *hold,
+            billing: Some(cost::encode_billing(billing)),
+        }),
+        Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
+        Row::Closed(closing) => Message::ClosedHold(storage::ClosedHoldRow {
             revision: closing.revision,
             hold_id: closing.hold,
             state: hold::encode_state(closing.state).into(),
@@ -297,8 +302,15 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
                 until: row.until_ms,
             })
         }
-        Message::Price(row) => cost::decode_prices(&row, decimals).map(|(key, steps)| Row::Price(key, steps))?, Message::Billing(row) => Row::Billing(row.hold_id, cost::decode_billing(&required(row.billing, WHAT, "billing")?, decimals)?), Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
-Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
+        Message::Price(row) => {
+            cost::decode_prices(&row, decimals).map(|(key, steps)| Row::Price(key, steps))?
+        }
+        Message::Billing(row) => Row::Billing(
+            row.hold_id,
+            cost::decode_billing(&required(row.billing, WHAT, "billing")?, decimals)?,
+        ),
+        Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
+        Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::ClosedHold(row) => Row::Closed(Closing {
             hold: row.hold_id,
             state: hold::decode_state(row.state)?,
@@ -378,7 +390,10 @@ fn write_quota(bytes: &mut Writer<'_>, quota: &Quota) {
         }
     }
     bytes.number(5, quota.would_deny());
-    quota.schedule().iter().for_each(|item| bytes.of(6, &policy::encode_scheduled(item))); if *quota.meter() != Meter::default() { bytes.of(7, &timing::encode_meter(quota.meter())); }
+    quota.schedule().iter().for_each(|item| bytes.of(6, &policy::encode_scheduled(item)));
+    if *quota.meter() != Meter::default() {
+        bytes.of(7, &timing::encode_meter(quota.meter()));
+    }
 }
 
 fn decode_quota(
@@ -397,7 +412,7 @@ fn decode_quota(
     };
     let policy = policy::decode(&required(row.policy, WHAT, "policy")?, resource, decimals)?;
     let meter = row.meter.map(|meter| timing::decode_meter(meter, resource, decimals)).transpose()?;
-Ok(Quota::restore_metered(policy, row.lock.map(policy::decode_lock), live, meter.unwrap_or_default()))
+    Ok(Quota::restore_metered(policy, row.lock.map(policy::decode_lock), live, meter.unwrap_or_default()))
 }
 
 fn write_request(bytes: &mut Writer<'_>, id: RequestId, decided: &Decided) {

@@ -35,7 +35,7 @@ use crate::ledger::resource::ResourceKind;
 use crate::ledger::scope::ScopeId;
 use crate::ledger::state::Due;
 
-/// After an outage, accruals are split over at most so many past periods.
+/// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.
 const PAST_PERIODS: u64 = 32;
 
 pub(super) struct Bill {
@@ -137,7 +137,7 @@ fn through(
         }
     }
     let due = next_settlement(cx, &lines, time).into_iter().chain(price_change).min();
-    let due = due.filter(|due| *due > time && step.expires_at.is_none_or(|end| *due < end.get()));
+    let due = due.filter(|due| *due > time && step.expires_at.is_none_or(|end| *due <= end.get()));
     let billing =
         (due.is_some() || !lines.is_empty()).then_some(Billing { since: time, due, prepaid, lines });
     if before.is_none() && billing.is_none() && charges.is_empty() {
@@ -242,6 +242,9 @@ pub(super) fn exhaust(cx: Context<'_>, scope: ScopeId, budget: ResourceId) -> De
     // Without any room, a command made it dry: the time of the accruals says nothing.
     if state.room_for_accrual(scope, budget, at).is_some_and(|room| room <= 0) {
         at = at.max(quota.period_at(at).map_or(state.time(), |period| state.time().min(period.end - 1)));
+    }
+    if let Some(every) = quota.policy.timing().period {
+        at = at.max(cx.now.saturating_sub(PAST_PERIODS * every.mean_ms()));
     }
     let touched =
         charge::touched_by_policy(Context { now: at, ..cx }, state.scope(scope), budget, Some(quota));

@@ -90,6 +90,8 @@ impl<'a> Outlook<'a> {
             .timelines
             .get(&place)
             .map_or_else(|| Cow::Owned(state.unbooked_timeline(place)), Cow::Borrowed);
+        // A borrower can keep a loan from coming back, so nothing is promised on it.
+        let returns = returns.filter(|(_, change)| *change < 0);
         let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
         Self { place, timeline, taken, limits: coming_limits(now, quota, zero, returns), zero }
     }
@@ -250,7 +252,7 @@ pub(super) fn join(
 struct Changed {
     place: Place,
     quota: Quota,
-    lent: Option<(LogTime, i128)>,
+
     returned: Option<Revision>,
 }
 
@@ -260,7 +262,7 @@ fn changed(state: &State, body: &Body) -> Option<Changed> {
         state.timelines.get(&(scope, resource))?;
         let mut quota = state.scope(scope).quota(resource).cloned().unwrap_or_else(Quota::inheriting);
         change(&mut quota);
-        Some(Changed { place: (scope, resource), quota, lent: None, returned: None })
+        Some(Changed { place: (scope, resource), quota, returned: None })
     };
     let of_side = |side: &TransferSide, resource| {
         of(side.scope, resource, &|quota| quota.policy.limit = Limit::Amount(side.limit))
@@ -275,9 +277,7 @@ fn changed(state: &State, body: &Body) -> Option<Changed> {
         Body::ScheduleCancelled { scope, resource, id, .. } => {
             of(*scope, *resource, &|quota| quota.live_mut().schedule.retain(|item| item.id != *id))
         }
-        Body::QuotaTransferred { from, resource, amount, until, .. } => {
-            Some(Changed { lent: until.map(|until| (until, amount.units())), ..of_side(from, *resource)? })
-        }
+        Body::QuotaTransferred { from, resource, .. } => of_side(from, *resource),
         Body::TransferReturned { id, to, resource, .. } => {
             Some(Changed { returned: Some(*id), ..of_side(to.as_ref()?, *resource)? })
         }
@@ -288,12 +288,12 @@ fn changed(state: &State, body: &Body) -> Option<Changed> {
 /// Refuses a decision that lowers a limit below what is booked; a forced one names the bookings instead.
 pub(super) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let state = cx.state;
-    let Some(Changed { place, quota, lent, returned }) = changed(state, &decision.body) else {
+    let Some(Changed { place, quota, returned }) = changed(state, &decision.body) else {
         return Ok(decision);
     };
     let loans =
         returns(state, place.0, place.1).filter(|(id, _)| Some(*id) != returned).map(|(_, back)| back);
-    let mut after = Outlook::under(state, place, cx.now, &quota, loans.chain(lent));
+    let mut after = Outlook::under(state, place, cx.now, &quota, loans);
     // Only where it is lowered: what was broken before is not this change's doing.
     let before = Outlook::of(state, place, cx.now).map_or_else(Vec::new, |outlook| outlook.limits);
     let at = |limits: &[(LogTime, Option<i128>)], time| {

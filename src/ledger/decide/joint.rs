@@ -61,7 +61,7 @@ pub(super) fn admit(
     if !state.has_prices_or_bookings() {
         return Ok((charge::admit(cx, &charge::charges(state, step.changes.into_iter()), admission)?, None));
     }
-    if let Some(booking) = step.booking.filter(|_| admission.is_checked) {
+    if let Some(booking) = step.booking.filter(|_| admission.is_checked && !cx.force) {
         booking::check_left(cx, booking, &step)?;
     }
     let intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));

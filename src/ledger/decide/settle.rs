@@ -37,6 +37,7 @@ use crate::ledger::hold::Hold;
 use crate::ledger::hold::HoldId;
 use crate::ledger::hold::HoldLine;
 use crate::ledger::hold::HoldState;
+use crate::ledger::meter::Metering;
 use crate::ledger::rejection::Malformed;
 use crate::ledger::rejection::QuotaName;
 use crate::ledger::rejection::TooSmall;
@@ -176,7 +177,7 @@ pub(in crate::ledger) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
         tags: hold.tags.as_ref(),
         ..Step::new(Vec::new())
     };
-    let is_checked = hold.expires_at.is_some_and(|end| expires_at > end);
+    let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
     let (admitted, cost) = joint::admit(
         cx,
         step,
@@ -390,7 +391,12 @@ fn check_growth(
     let admitted = joint::admit(
         cx,
         step,
-        Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, cx.force) },
+        Admission {
+            hold: Some(hold.id),
+            is_checked,
+            metering: Metering::taking(cx.now).of_hold(hold.created_at),
+            ..Admission::new(cx.now, cx.force)
+        },
     )?;
     // After refunds a line can be more than its account.
     match lines().find(|line| !is_countable(line)) {

@@ -19,6 +19,7 @@ use super::precondition_failed;
 use super::quota_name;
 use super::unchanged;
 use crate::ledger::Revision;
+use crate::ledger::booking::Booking;
 use crate::ledger::command::CreateScope;
 use crate::ledger::command::DeleteScope;
 use crate::ledger::command::MoveScope;
@@ -311,8 +312,26 @@ fn is_in_use(state: &State, scope: &Scope, account: &Account) -> bool {
 }
 
 fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
+    let draws = |booking: &&Booking| {
+        booking
+            .holds
+            .iter()
+            .filter_map(|id| state.hold(*id))
+            .flat_map(|hold| &hold.lines)
+            .any(|line| state.is_within(line.scope, scope.id))
+    };
     if !state.has_bookings(scope.id) {
-        return Ok(());
+        let drawing = state
+            .draws
+            .values()
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .map(|id| &state.bookings[id])
+            .find(draws);
+        let problem = drawing.map(|booking| {
+            format!("a hold at or below {} draws on booking {}: release it first", scope.path, booking.id)
+        });
+        return problem.map_or(Ok(()), |problem| Err(precondition_failed("HAS_BOOKINGS", vec![problem])));
     }
     let here = state
         .bookings_from(0)

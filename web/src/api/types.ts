@@ -10,7 +10,7 @@ export type QuotaStatus = "active" | "locked" | "exceeded";
 export type Rule = "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit";
 export type Enforcement = "enforce" | "warn" | "shadow" | "off";
 export type OnReduce = "refuse" | "freeze" | "drain";
-export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark";
+export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark" | "cost_alert";
 
 export interface Scope {
   path: string;

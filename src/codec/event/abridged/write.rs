@@ -211,7 +211,8 @@ fn is_usual(body: &Body) -> bool {
             | Released { .. }
             | Expired { .. }
             | Renewed { .. }
-            | Resized { .. } | Body::Consumed(_)
+            | Resized { .. }
+            | Body::Consumed(_)
             | Rejected { .. }
     )
 }

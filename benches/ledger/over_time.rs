@@ -1,0 +1,150 @@
+//! What periods, rates and bookings cost, each against a plain case of the same run.
+//!
+//! An entry is measured from its bytes to the bytes of its events, as every node applies it.
+
+use std::time::Duration;
+use std::time::Instant;
+
+use quorate::codec::batch;
+use quorate::codec::command::Message;
+use quorate::codec::command::decode;
+use quorate::codec::event::Position;
+use quorate::ledger::RequestId;
+use quorate::ledger::Stamp;
+use quorate::ledger::State;
+use quorate::proto::v1;
+use quorate::raft::decide::decide;
+
+const MIDNIGHT_MS: u64 = 1_767_225_600_000;
+const HOUR_MS: u64 = 3_600_000;
+const ENTRY: usize = 1_000;
+const TEAMS: usize = 10;
+const CALLS: &str = "api_calls";
+const GPUS: &str = "concurrent_gpus";
+
+struct Ledger {
+    state: State,
+    now: u64,
+    requests: u128,
+    users: usize,
+}
+
+impl Ledger {
+    /// Three levels, each with a quota.
+    fn new(users: usize, resource: &str, policy: &v1::Policy) -> Self {
+        let mut ledger = Self { state: State::default(), now: MIDNIGHT_MS, requests: 0, users };
+        ledger.apply([Message::UpgradeCluster(v1::UpgradeClusterRequest {
+            version: 13,
+            ..Default::default()
+        })]);
+        let limit = Some(v1::Limit { limit: Some(v1::limit::Limit::Amount("1000000000000".into())) });
+        let teams = (0..TEAMS).map(|team| format!("org/t{team}"));
+        for path in ["org".to_owned()].into_iter().chain(teams).chain((0..users).map(user)) {
+            let policy = Some(v1::Policy { limit: limit.clone(), ..policy.clone() });
+            let set = v1::SetQuotaRequest {
+                scope: path.clone(),
+                resource: resource.into(),
+                policy,
+                ..Default::default()
+            };
+            ledger.apply([
+                Message::CreateScope(v1::CreateScopeRequest { path, ..Default::default() }),
+                Message::SetQuota(Box::new(set)),
+            ]);
+        }
+        ledger
+    }
+
+    fn apply(&mut self, messages: impl IntoIterator<Item = Message>) -> Duration {
+        let request = |message| {
+            self.requests += 1;
+            let command = decode(message).expect("it is well-formed");
+            batch::Prepared::new(
+                RequestId::made_at(self.now, self.requests),
+                "bench".into(),
+                "".into(),
+                command,
+            )
+            .request
+        };
+        let requests: Vec<_> = messages.into_iter().map(request).collect();
+        let stamp = Stamp::from(self.now);
+        let bytes = batch::encode(&stamp, &requests);
+        let began = Instant::now();
+        let reader = batch::Reader::open(&bytes, None).expect("it was just written");
+        let decided =
+            decide(&mut self.state, stamp, reader, Position::default()).expect("it was just written");
+        let taken = began.elapsed();
+        assert!(decided.outcomes.iter().all(|outcome| outcome.verdict.is_ok()), "everything is granted");
+        self.state.take_changes();
+        taken
+    }
+
+    /// One entry, for users all over the tree.
+    fn entry(&mut self, command: impl Fn(String) -> Message) -> Duration {
+        self.now += 1;
+        let (first, users) = (self.requests as usize, self.users);
+        self.apply((first..first + ENTRY).map(|number| command(user(number * 7_919 % users))))
+    }
+
+    /// The fastest of some entries.
+    fn best(&mut self, entries: usize, command: impl Fn(String) -> Message) -> Duration {
+        (0..entries).map(|_| self.entry(&command)).min().expect("there is an entry")
+    }
+}
+
+fn user(number: usize) -> String {
+    format!("org/t{}/u{number}", number % TEAMS)
+}
+
+fn one(scope: String, resource: &str) -> Vec<v1::HoldAmount> {
+    vec![v1::HoldAmount { scope, resource: resource.into(), amount: "1".into() }]
+}
+
+fn consume(scope: String) -> Message {
+    Message::Consume(v1::ConsumeRequest { lines: one(scope, CALLS), ..Default::default() })
+}
+
+fn reserve(scope: String) -> Message {
+    let line = v1::Line { scope, resource: GPUS.into(), amount: "1".into(), ..Default::default() };
+    Message::Reserve(v1::ReserveRequest { lines: vec![line], ..Default::default() })
+}
+
+pub fn measure(quick: bool) {
+    let (users, entries, budgets, bookings) =
+        if quick { (100, 1, 1_000, 10) } else { (1_000, 100, 1_000_000, 1_000) };
+    let timed = v1::Policy { period: "day".into(), rate: "1000000000/1s".into(), ..Default::default() };
+    let plain = Ledger::new(users, GPUS, &v1::Policy::default()).best(entries, reserve);
+    let spending = Ledger::new(users, CALLS, &timed).best(entries, consume);
+    println!(
+        "consume with a period and a rate against a plain reserve: {:.2} of the speed",
+        plain.div_duration_f64(spending)
+    );
+
+    let [few, many] = [bookings, 10 * bookings].map(|count| {
+        let mut ledger = Ledger::new(users, GPUS, &v1::Policy::default());
+        ledger.apply((1..=count).map(|number| {
+            let start_ms = MIDNIGHT_MS + number as u64 * HOUR_MS;
+            Message::CreateBooking(v1::CreateBookingRequest {
+                lines: one(user(number % users), GPUS),
+                start_ms,
+                end_ms: start_ms + 5 * HOUR_MS / 2,
+                ..Default::default()
+            })
+        }));
+        ledger.best(entries, reserve)
+    });
+    println!(
+        "a reserve beside {} bookings against {bookings}: {:.2} of the time",
+        10 * bookings,
+        many.div_duration_f64(few)
+    );
+
+    let mut ledger = Ledger::new(budgets, CALLS, &v1::Policy { period: "day".into(), ..Default::default() });
+    let before = ledger.best(entries, consume);
+    ledger.now = MIDNIGHT_MS + 24 * HOUR_MS - 1;
+    let after = ledger.entry(consume);
+    println!(
+        "an entry of {ENTRY} spends as {budgets} budgets turn: {after:.1?}, against {before:.1?} before"
+    );
+}

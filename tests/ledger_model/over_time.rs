@@ -1,0 +1,419 @@
+//! Periods, rates, prices and bookings under random commands: against arithmetic that takes every step of time, and
+//! against the same ledger reloaded from its rows, rolled back, and folded from its encoded events.
+
+use quorate::codec::batch::Prepared;
+use quorate::codec::command::Message;
+use quorate::codec::command::decode;
+use quorate::codec::digest::StateDigest;
+use quorate::codec::event;
+use quorate::codec::rows;
+use quorate::ledger;
+use quorate::ledger::Body;
+use quorate::ledger::Name;
+use quorate::ledger::Path;
+use quorate::ledger::RequestId;
+use quorate::ledger::ResourceId;
+use quorate::ledger::State;
+use quorate::proto::v1;
+use rand::RngExt;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+
+/// The default anchor, and so a boundary of every period.
+const START: u64 = 978_307_200_000;
+const LEVELS: [&str; 3] = ["a", "a/b", "a/b/c"];
+const GPUS: &str = "concurrent_gpus";
+const MINUTE: u64 = 60_000;
+
+struct Run {
+    state: State,
+    /// Folded from the encoded events.
+    follower: State,
+    now: u64,
+    requests: u128,
+    rng: StdRng,
+}
+
+impl Run {
+    fn new(seed: u64) -> Self {
+        let mut run = Self {
+            state: State::default(),
+            follower: State::default(),
+            now: START,
+            requests: 0,
+            rng: StdRng::seed_from_u64(seed),
+        };
+        run.must(Message::UpgradeCluster(v1::UpgradeClusterRequest {
+            version: 13,
+            new_ledger: true,
+            ..Default::default()
+        }));
+        for path in LEVELS.into_iter().chain(["a/d"]) {
+            let mut request = v1::CreateScopeRequest { path: path.into(), ..Default::default() };
+            if path == "a" {
+                request.set_child_policy(v1::ChildPolicy::Unchecked);
+            }
+            run.must(Message::CreateScope(request));
+        }
+        run
+    }
+
+    fn request(&mut self, message: Message) -> ledger::Request {
+        self.requests += 1;
+        let id = RequestId::made_at(self.now, self.requests);
+        Prepared::new(id, "test".into(), "".into(), decode(message).unwrap()).request
+    }
+
+    fn apply(&mut self, request: &ledger::Request) -> ledger::Applied {
+        let applied = ledger::apply(&mut self.state, self.now, std::slice::from_ref(request));
+        for happened in &applied.events {
+            let decimals = |id: ResourceId| {
+                self.follower.resources().get(id.0 as usize).map(|resource| resource.decimals)
+            };
+            let read = event::decode(event::encode(happened, event::Position::default()), &decimals).unwrap();
+            self.follower.evolve(&read);
+        }
+        applied
+    }
+
+    fn run(&mut self, message: Message) -> ledger::outcome::Verdict {
+        let request = self.request(message);
+        self.apply(&request).outcomes.remove(0).verdict
+    }
+
+    fn must(&mut self, message: Message) {
+        self.run(message).unwrap();
+    }
+
+    fn upto(&mut self, most: u64) -> u64 {
+        self.rng.random_range(1..=most)
+    }
+
+    fn is(&mut self, one_in: u32) -> bool {
+        self.rng.random_ratio(1, one_in)
+    }
+
+    fn pick<T: Copy>(&mut self, of: &[T]) -> T {
+        of[self.rng.random_range(0..of.len())]
+    }
+
+    fn reloaded(&self) -> State {
+        let decimals =
+            |id: ResourceId| self.state.resources().get(id.0 as usize).map(|resource| resource.decimals);
+        State::from_rows(
+            self.state.rows().flat_map(|row| rows::decode(&rows::encode([&row]), &decimals).unwrap()),
+        )
+        .unwrap()
+    }
+}
+
+fn set(scope: &str, resource: &str, limit: u64, policy: v1::Policy) -> Message {
+    let limit = Some(v1::Limit { limit: Some(v1::limit::Limit::Amount(limit.to_string())) });
+    let policy = Some(v1::Policy { limit, ..policy });
+    Message::SetQuota(Box::new(v1::SetQuotaRequest {
+        scope: scope.into(),
+        resource: resource.into(),
+        policy,
+        ..Default::default()
+    }))
+}
+
+fn amounts(scope: &str, resource: &str, amount: u64) -> Vec<v1::HoldAmount> {
+    vec![v1::HoldAmount { scope: scope.into(), resource: resource.into(), amount: amount.to_string() }]
+}
+
+/// One quota, a second at a time.
+struct Budget {
+    limit: u64,
+    seconds: u64,
+    cap: u64,
+    carries: bool,
+    used: u64,
+    credit: u64,
+    /// Tokens count in tenths, and so many come each second.
+    refill: u64,
+    size: u64,
+    tokens: u64,
+}
+
+#[test]
+fn spends_under_periods_and_rates_are_decided_as_a_clock_that_ticks_would() {
+    let mut decisions = [0; 2];
+    for seed in 0..30 {
+        let mut run = Run::new(seed);
+        let mut budgets = LEVELS.map(|scope| {
+            let (limit, seconds, cap, carries) =
+                (10 + run.upto(40), run.upto(20), run.upto(60) - 1, run.is(2));
+            let (refill, burst) = (run.upto(50), 5 + run.upto(30));
+            let policy = v1::Policy {
+                period: format!("{seconds}s"),
+                anchor: "2001-01-01".into(),
+                rollover: cap.to_string(),
+                carry_overage: carries,
+                rate: format!("{refill}/10s"),
+                rate_burst: burst.to_string(),
+                ..Default::default()
+            };
+            run.must(set(scope, "api_calls", limit, policy));
+            Budget {
+                limit,
+                seconds,
+                cap,
+                carries,
+                used: 0,
+                credit: 0,
+                refill,
+                size: 10 * burst,
+                tokens: 10 * burst,
+            }
+        });
+        let mut debts = [0u64; 3];
+        for step in 0..300 {
+            for _ in 1..if run.is(20) { run.upto(100) } else { run.upto(3) } {
+                run.now += 1000;
+                for (budget, debt) in budgets.iter_mut().zip(&mut debts) {
+                    let paid = budget.refill.min(*debt);
+                    *debt -= paid;
+                    budget.tokens = budget.size.min(budget.tokens + budget.refill - paid);
+                    if ((run.now - START) / 1000).is_multiple_of(budget.seconds) {
+                        let had = budget.limit + budget.credit;
+                        budget.credit = had.saturating_sub(budget.used).min(budget.cap);
+                        budget.used = if budget.carries { budget.used.saturating_sub(had) } else { 0 };
+                    }
+                }
+            }
+            let (depth, force) = (run.pick(&[0, 1, 2]), run.is(25));
+            let amount = run.upto(if force { 90 } else { 12 });
+            let fits = |budget: &Budget| {
+                budget.used + amount <= budget.limit + budget.credit && 10 * amount <= budget.tokens
+            };
+            let expected = force || budgets[..=depth].iter().all(fits);
+            let verdict = run.run(Message::Consume(v1::ConsumeRequest {
+                lines: amounts(LEVELS[depth], "api_calls", amount),
+                force,
+                ..Default::default()
+            }));
+            assert_eq!(verdict.is_ok(), expected, "seed {seed}, step {step}: {verdict:?}");
+            decisions[usize::from(expected)] += 1;
+            for (budget, debt) in budgets[..=depth].iter_mut().zip(&mut debts).filter(|_| expected) {
+                budget.used += amount;
+                *debt += (10 * amount).saturating_sub(budget.tokens);
+                budget.tokens = budget.tokens.saturating_sub(10 * amount);
+            }
+        }
+    }
+    assert!(decisions.iter().all(|count| *count > 1000), "{decisions:?}");
+}
+
+/// `strict`: nothing is forced, so that every booking must stay whole.
+fn random_command(run: &mut Run, strict: bool) -> Message {
+    let scope = run.pick(&["a", "a/b", "a/b/c", "a/d", "a/d/c"]);
+    let resource = run.pick(&[GPUS, GPUS, "gpu_hours"]);
+    let holds: Vec<u64> = run.state.holds_from(0).map(|hold| hold.id).chain([1]).collect();
+    let bookings: Vec<u64> = run.state.bookings_from(0).map(|booking| booking.id).chain([1]).collect();
+    let (hold_id, booking_id, amount) = (run.pick(&holds), run.pick(&bookings), run.upto(6));
+    let of_hold = run.state.hold(hold_id).map_or_else(
+        || amounts(scope, resource, amount),
+        |hold| {
+            let line = hold.lines[0];
+            amounts(
+                run.state.scope(line.scope).path.as_str(),
+                run.state.resource(line.resource).name.as_str(),
+                amount,
+            )
+        },
+    );
+    let (later, span, force) = (run.now + run.upto(90) * MINUTE, run.upto(90) * MINUTE, !strict && run.is(4));
+    match run.upto(22) {
+        1..=6 => {
+            let line = v1::Line {
+                scope: scope.into(),
+                resource: resource.into(),
+                amount: amount.to_string(),
+                ..Default::default()
+            };
+            let mut request = v1::ReserveRequest {
+                lines: vec![line],
+                ttl_ms: (!run.is(4)).then_some(span),
+                booking_id: if run.is(3) { booking_id } else { 0 },
+                ..Default::default()
+            };
+            if force {
+                request.set_mode(v1::Mode::Force);
+            } else if run.is(3) {
+                request.set_mode(v1::Mode::Partial);
+                request.lines[0].minimum = "1".into();
+            }
+            Message::Reserve(request)
+        }
+        7 | 8 => Message::Commit(v1::CommitRequest {
+            hold_id,
+            lines: if run.is(2) { of_hold } else { Vec::new() },
+            close: run.is(2),
+            force,
+            ..Default::default()
+        }),
+        9..=11 => Message::Release(v1::ReleaseRequest { hold_id, ..Default::default() }),
+        12 => Message::Renew(v1::RenewRequest { hold_id, ttl_ms: span, ..Default::default() }),
+        13 => Message::Resize(v1::ResizeRequest { hold_id, lines: of_hold, ..Default::default() }),
+        14 => Message::Consume(v1::ConsumeRequest {
+            lines: amounts(scope, "gpu_hours", amount),
+            force,
+            ..Default::default()
+        }),
+        15 => Message::Refund(v1::RefundRequest {
+            lines: amounts(scope, "gpu_hours", amount),
+            ..Default::default()
+        }),
+        16 | 17 => {
+            let mut request = v1::CreateBookingRequest {
+                lines: amounts(scope, GPUS, amount),
+                start_ms: later,
+                end_ms: later + span,
+                lapse_after_ms: if run.is(3) { 20 * MINUTE } else { 0 },
+                ..Default::default()
+            };
+            if run.is(5) {
+                request.set_repeat(v1::Recurrence::Daily);
+                request.count = 2;
+            }
+            Message::CreateBooking(request)
+        }
+        18 if run.is(2) => {
+            Message::CancelBooking(v1::CancelBookingRequest { booking_id, ..Default::default() })
+        }
+        18 => Message::UpdateResource(v1::UpdateResourceRequest {
+            resource: run.pick(&["gpu_hours", "cost_usd"]).into(),
+            decimals: 10,
+            ..Default::default()
+        }),
+        19 => Message::SetPrice(v1::SetPriceRequest {
+            resource: resource.into(),
+            amount: run.pick(&["0", "0.07", "1", "2.5", "inherit"]).into(),
+            per_hour: resource == GPUS,
+            into: if resource == GPUS && run.is(2) { "gpu_hours" } else { "" }.into(),
+            scope: if run.is(2) { scope } else { "" }.into(),
+            effective_at_ms: if run.is(2) { later } else { 0 },
+            ..Default::default()
+        }),
+        20 => {
+            let (path, to) = run.pick(&[("a/b/c", "a/d/c"), ("a/d/c", "a/b/c")]);
+            Message::MoveScope(v1::MoveScopeRequest {
+                path: path.into(),
+                to: to.into(),
+                force,
+                ..Default::default()
+            })
+        }
+        21 => {
+            let policy =
+                v1::Policy { period: run.pick(&["", "hour", "100m", "day"]).into(), ..Default::default() };
+            set(scope, run.pick(&["cost_usd", "gpu_hours"]), 10 * amount, policy)
+        }
+        _ => {
+            let Message::SetQuota(mut request) = set(scope, GPUS, 4 + 2 * amount, v1::Policy::default())
+            else {
+                unreachable!()
+            };
+            request.force = force;
+            Message::SetQuota(request)
+        }
+    }
+}
+
+/// At each start of a window, what is booked and what may still be held fits every limit. It visits everything.
+fn check_guarantee(state: &State, now: u64) {
+    let gpus = state.resource_id(&Name::parse(GPUS).unwrap()).unwrap();
+    let times =
+        state.bookings_from(0).flat_map(|booking| &booking.windows).map(|window| window.start.max(now));
+    for time in times {
+        for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
+            let Some(limit) = scope.account(gpus).and_then(|account| account.limit()) else { continue };
+            let is_open = |booking: &&ledger::booking::Booking| {
+                booking.windows.iter().any(|window| (window.start..window.end).contains(&time))
+            };
+            let booked = state.bookings_from(0).filter(is_open).flat_map(|booking| &booking.lines);
+            let booked: i128 = booked
+                .filter(|line| state.is_within(line.scope, scope.id))
+                .map(|line| line.amount.units())
+                .sum();
+            let mut held = 0;
+            for hold in state.holds_from(0) {
+                let line = hold.lines[0];
+                let is_covered = state.booking_of(hold.id).is_some_and(|booking| {
+                    let top = booking.lines[0].scope;
+                    time < booking.windows[0].end
+                        && state.is_within(top, scope.id)
+                        && state.is_within(line.scope, top)
+                });
+                if line.resource == gpus && state.is_within(line.scope, scope.id) && !is_covered {
+                    held += if hold.is_expired(time) { line.used } else { line.live() }.units();
+                }
+            }
+            assert!(
+                booked == 0 || booked + held <= limit.units(),
+                "{} at {time}: {booked} + {held} > {limit}",
+                scope.path
+            );
+        }
+    }
+}
+
+#[test]
+fn prices_and_bookings_survive_reloads_rollbacks_and_replays_and_keep_their_promises() {
+    let mut kinds = std::collections::BTreeSet::new();
+    for seed in 0..24 {
+        let (mut run, strict) = (Run::new(seed), seed % 2 == 0);
+        run.must(set("a", GPUS, 16, v1::Policy::default()));
+        run.must(set("a", "gpu_hours", 1_000, v1::Policy::default()));
+        let mut charged = rust_decimal::Decimal::ZERO;
+        let cost = run.state.resource_id(&Name::parse("cost_usd").unwrap()).unwrap();
+        for step in 0..400 {
+            run.now += if run.is(60) { 600 * MINUTE } else { (run.upto(3) - 1) * run.upto(5 * MINUTE) };
+            let (message, tried) = (random_command(&mut run, strict), random_command(&mut run, false));
+            let (request, tried) = (run.request(message), run.request(tried));
+            let mut reloaded = run.reloaded();
+            ledger::preview(&mut run.state, run.now + 200 * MINUTE, &tried);
+            assert_eq!(run.state.next_deadline(), reloaded.next_deadline(), "seed {seed}, step {step}");
+            let applied = run.apply(&request);
+            assert_eq!(
+                applied,
+                ledger::apply(&mut reloaded, run.now, &[request]),
+                "seed {seed}, step {step}"
+            );
+            for happened in &applied.events {
+                kinds.insert(event::filter::kind(
+                    &event::encode(happened, event::Position::default()).body.unwrap(),
+                ));
+                if let Body::Annotated(annotated) = &happened.body {
+                    let charges = annotated.cost.iter().flat_map(|cost| &cost.charges);
+                    charged += charges
+                        .filter(|charge| charge.key.budget == cost)
+                        .map(|charge| charge.amount)
+                        .sum::<rust_decimal::Decimal>();
+                }
+            }
+            let root = run.state.scope_at(&Path::parse("a").unwrap()).unwrap().account(cost);
+            let billed = run
+                .state
+                .holds_from(0)
+                .filter_map(|hold| run.state.billing(hold.id))
+                .flat_map(|billing| &billing.lines);
+            let held = billed.filter(|line| line.key.budget == cost).map(|line| line.held.number()).sum();
+            assert_eq!(
+                root.map(|root| (root.used.number(), root.held.number())).unwrap_or_default(),
+                (charged, held),
+                "seed {seed}, step {step}"
+            );
+            if strict {
+                check_guarantee(&run.state, run.now);
+            }
+        }
+        assert_eq!(StateDigest::of(&run.state), StateDigest::of(&run.follower), "seed {seed}");
+    }
+    for kind in
+        ["consumed", "refunded", "accrued", "budget_exhausted", "booking_ended", "scope_moved", "renewed"]
+    {
+        assert!(kinds.contains(kind), "no {kind}");
+    }
+}
