@@ -61,6 +61,15 @@ impl Arguments {
         }
     }
 
+    /// As [`Self::replace`], for the value of a key.
+    pub fn replace_value(&mut self, name: &str, named: &BTreeMap<String, Revision>) {
+        if let Some((_, value)) = self.keys.iter_mut().find(|(key, _)| key == name)
+            && let Some(revision) = named.get(value)
+        {
+            *value = revision.to_string();
+        }
+    }
+
     /// A mistake in a script must not go unnoticed.
     pub fn check_keys(&self, known: &[&str]) -> Result<()> {
         let common = ["as", "id", "made", "named", "key", "hold_key"];
@@ -196,6 +205,12 @@ pub fn duration_text(mut ms: u64) -> String {
         }
     }
     text
+}
+
+/// Reads "2026-03-08T12:00Z".
+pub fn date(text: &str) -> Result<LogTime> {
+    let time: jiff::Timestamp = text.parse().map_err(|error| format!("{text:?}: {error}"))?;
+    Ok(time.as_millisecond().try_into()?)
 }
 
 /// Reads "1h_ago" or "1h_ahead" as a time.

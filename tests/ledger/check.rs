@@ -1,6 +1,7 @@
 //! What holds after every command of every script, whatever it is about.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use quorate::ledger::export::export;
 use quorate::ledger::quota::Clock;
@@ -17,12 +18,15 @@ use super::Result;
 pub struct Replica {
     by_events: State,
     by_rows: BTreeMap<RowKey, Row>,
+    /// The budgets of which something was refunded, so that holds may have used more than is counted.
+    refunded: BTreeSet<ResourceId>,
 }
 
 impl Replica {
     pub fn of(state: &mut State) -> Self {
         state.take_changed();
-        Self { by_events: state.clone(), by_rows: state.rows().map(|row| (row.key(), row)).collect() }
+        let by_rows = state.rows().map(|row| (row.key(), row)).collect();
+        Self { by_events: state.clone(), by_rows, refunded: BTreeSet::new() }
     }
 
     /// Folds events one by one; `look` sees the state after each.
@@ -32,6 +36,10 @@ impl Replica {
         mut look: impl FnMut(&State, &Event) -> Result<()>,
     ) -> Result<()> {
         for event in events {
+            check_spend(&self.by_events, event);
+            if let Body::Refunded { .. } = event.body.plain() {
+                self.refunded.extend(event.touched.iter().map(|touched| touched.resource));
+            }
             self.by_events.evolve(event);
             look(&self.by_events, event)?;
         }
@@ -51,7 +59,7 @@ impl Replica {
         assert!(state.rows().eq(self.by_rows.values().cloned()), "a row changed that was not told");
         let loaded = State::from_rows(state.rows()).expect("the rows of a state make a state");
         assert!(state.rows().eq(loaded.rows()), "loading the rows gives another state");
-        check_counters(state);
+        check_counters(state, &self.refunded);
         check_clocks(state);
         for other in [&self.by_events, &loaded] {
             assert_eq!(state.next_deadline(), other.next_deadline(), "a deadline was moved");
@@ -59,9 +67,39 @@ impl Replica {
     }
 }
 
-/// What is counted at a scope is what the holds at and below it take; of a budget, what is spent may
-/// be more.
-fn check_counters(state: &State) {
+/// A spend without a hold, a refund or an accrual changes `used` by its lines and their cost, at every level.
+fn check_spend(before: &State, event: &Event) {
+    let (lines, sign) = match event.body.plain() {
+        Body::Consumed(spend) if spend.hold.is_none() => (&spend.lines[..], Decimal::ONE),
+        Body::Refunded { spend, .. } => (&spend.lines[..], Decimal::NEGATIVE_ONE),
+        Body::Accrued { .. } => (&[][..], Decimal::ONE),
+        _ => return,
+    };
+    let mut changes: Vec<_> =
+        lines.iter().map(|line| (line.scope, line.resource, sign * line.used.number())).collect();
+    if let Body::Annotated(annotated) = &event.body {
+        let charges = annotated.cost.iter().flat_map(|cost| &cost.charges);
+        changes.extend(charges.map(|charge| (charge.key.scope, charge.key.budget, charge.amount)));
+    }
+    let mut expected: BTreeMap<(ScopeId, ResourceId), Decimal> = BTreeMap::new();
+    for (scope, resource, change) in changes {
+        before.path_up(scope).for_each(|scope| *expected.entry((scope.id, resource)).or_default() += change);
+    }
+    for touched in &event.touched {
+        let change = expected.remove(&(touched.scope, touched.resource)).unwrap_or_default();
+        let used = used(before.scope(touched.scope), touched.resource);
+        assert_eq!(touched.used.number(), used + change, "used after {event:?}");
+    }
+    assert!(expected.values().all(Decimal::is_zero), "{expected:?} is not counted by {event:?}");
+}
+
+fn used(scope: &Scope, resource: ResourceId) -> Decimal {
+    scope.account(resource).map_or(Decimal::ZERO, |account| account.used.number())
+}
+
+/// What is counted at a scope is what the holds at and below it take, with their cost; of a budget, what
+/// is spent may be more, and is never less than what the children have spent.
+fn check_counters(state: &State, refunded: &BTreeSet<ResourceId>) {
     let mut taken: BTreeMap<(ScopeId, ResourceId), (Decimal, Decimal)> = BTreeMap::new();
     for hold in state.holds_from(0) {
         for line in &hold.lines {
@@ -71,13 +109,21 @@ fn check_counters(state: &State) {
                 *used += line.used.number();
             }
         }
+        for line in state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines) {
+            for scope in state.path_up(line.key.scope).filter(|_| !line.held.is_zero()) {
+                taken.entry((scope.id, line.key.budget)).or_default().0 += line.held.number();
+            }
+        }
     }
     for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
         for account in scope.accounts() {
+            let children = scope.children.values().map(|child| used(state.scope(*child), account.resource));
+            assert!(account.used.number() >= children.sum::<Decimal>(), "used below {}", scope.path);
             let (held, used) = taken.remove(&(scope.id, account.resource)).unwrap_or_default();
             assert_eq!(account.held.number(), held, "held at {}", scope.path);
             match state.resource(account.resource).kind {
                 ResourceKind::Capacity => assert_eq!(account.used.number(), used, "used at {}", scope.path),
+                ResourceKind::Budget if refunded.contains(&account.resource) => {}
                 ResourceKind::Budget => assert!(account.used.number() >= used, "used at {}", scope.path),
             }
         }
@@ -94,6 +140,16 @@ fn check_clocks(state: &State) {
             let Some(quota) = account.quota.as_ref() else {
                 continue;
             };
+            // The clocks are those of the period that is stored.
+            let period = quota.meter().period;
+            if period.is_some_and(|period| period.end <= state.time()) {
+                let clocks = quota.clocks_now(state.time());
+                assert!(clocks.grace.is_none() && clocks.burst.is_none(), "clocks at {}", scope.path);
+                continue;
+            }
+            let taken = period.map_or(account.taken().number(), |period| {
+                period.used.number() + account.held.number() - period.rolled_over.number()
+            });
             let (terms, clocks) = (quota.policy.terms(), quota.clocks());
             let runs = quota.active_override().is_none();
             let grace = terms.soft.filter(|_| runs && terms.grace_ms.is_some());
@@ -101,7 +157,7 @@ fn check_clocks(state: &State) {
             for (line, clock, kind) in
                 [(grace, clocks.grace, ClockKind::Grace), (burst, clocks.burst, ClockKind::Burst)]
             {
-                let over = line.is_some_and(|line| account.taken() > line);
+                let over = line.is_some_and(|line| taken > line.number());
                 assert_eq!(clock.is_some(), over, "{kind:?} at {}", scope.path);
                 if let (Some(Clock { ended, .. }), Some(end), true) = (clock, quota.ends(kind), all_done) {
                     assert_eq!(ended, state.time() >= end, "{kind:?} at {}", scope.path);

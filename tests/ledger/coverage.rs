@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate::ledger::booking::BookingEnd;
 use quorate::ledger::command::Mode;
 use quorate::ledger::event::OverrunReason;
 use quorate::ledger::event::Reserved;
@@ -58,7 +59,8 @@ kinds! {
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
         ApplyAndPrune
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
-        UpdateClusterSettings ClaimKey ByHoldKey Keyed;
+        UpdateClusterSettings ClaimKey ByHoldKey Keyed
+        Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -69,13 +71,15 @@ kinds! {
         UnknownSchedule ScopeExists ResourceExists HoldClosed HoldTooSmall HasChildren InUse OnLoan Locked
         VersionMismatch TemplateVersionMismatch SequenceMismatch SchemaConflict ScheduleConflict
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
-        RequestIdExpired PreconditionFailed PartFailed;
-    Rule: HardLimit BurstLimit BurstEnded SoftLimit;
+        RequestIdExpired PreconditionFailed Unbookable PartFailed;
+    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked;
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
-        ClusterSettingsUpdated;
+        ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
+        BookingCreated BookingEnded Annotated;
+    BookingEnd: Elapsed Lapsed Cancelled;
     ClockKind: Grace Burst;
     Planned: Change Override;
     OverrunReason: Warn Shadow Forced Soft;
@@ -108,6 +112,7 @@ impl Seen {
         match command {
             Command::Reserve(reserve) => self.note(&reserve.mode),
             Command::Keyed(keyed) => self.command(keyed.command()),
+            Command::Forced(forced) => self.command(forced.command()),
             Command::Batch(batch) => batch.commands().iter().for_each(|command| self.command(command)),
             _ => {}
         }
@@ -135,6 +140,8 @@ impl Seen {
                 self.note(&policy.terms().on_reduce);
             }
             Body::QuotaScheduled { item, .. } => self.note(&item.plan),
+            Body::Annotated(annotated) => self.event(&annotated.body),
+            Body::BookingEnded { cause, .. } => self.note(cause),
             Body::ClockEnded { clock, .. } => self.note(clock),
             Body::Reserved(Reserved { overruns, .. })
             | Body::Committed { overruns, .. }

@@ -37,24 +37,35 @@
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
-//! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep]             keep: final=false
+//!   [booking=BOOKING]
+//! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
 //! renew HOLD DURATION
 //! resize HOLD PATH@RESOURCE=AMOUNT …
+//! consume PATH@RESOURCE=AMOUNT … [force] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
+//! refund PATH@RESOURCE=AMOUNT … [spent=DURATION_ago] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
+//! reset PATH RESOURCE [if_version=N]
+//! count_denials                     what the leader sends of the denials that have no events
+//! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
+//! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
+//!   [repeat=daily|weekly count=N [tz=ZONE]]
+//! cancel_booking BOOKING
 //! batch, commands, end                                    all or nothing
 //! plan, commands (resource, template, scope, quota, apply_template), end
 //! ```
 //!
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
-//! max_ttl= allow_transfer=true|false`; `patch` changes what it names and takes `none`. A LINE is
+//! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
+//! rate=AMOUNT/DURATION rate_burst= count_denials=true|false`; `patch` changes what it names and takes
+//! `none`. With `force`, a change of a limit may break bookings. A LINE is
 //! `PATH@RESOURCE=AMOUNT [min=AMOUNT] [if_sequence=N]`. A DURATION is like `1h30m` (`d h m s ms`);
 //! `…_in` counts from now.
 //!
 //! Each of these may have `as=ACTOR`, `id=NAME` (the request id made at the first use of that name:
 //! a second use is a repeat) and `made=1h_ago` or `made=1h_ahead` (how far the clock of the client
 //! that made the id is off). For a batch or a plan they stand at its `end`. With `named=NAME` the
-//! hold or schedule that is made can be named so later, instead of by its number. With `preview`
+//! hold, booking or schedule that is made can be named so later, instead of by its number. With `preview`
 //! before it, a command is only looked at. `key=TEXT` is an idempotency key; `hold_key=TEXT` names a
 //! hold whose number is given as 0.
 //!
@@ -62,12 +73,14 @@
 //!
 //! ```text
 //! wait DURATION                     log time goes on; nothing happens by itself until an entry
+//! wait_until "2026-03-08T12:00Z"    the same, to a date; every script begins with 2026 in UTC
 //! tick                              a log entry without a command
 //! many N COMMAND                    N requests in one log entry; _N in it is the number of each
 //! refused DURATION_ago|_ahead node=N   the same, and a clock that far off was not believed
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks and schedule
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
+//! show bookings
 //! show drift PATH                   where quotas are not what the template of the scope says
 //! show holders PATH RESOURCE N      the holds that take most
 //! ```
@@ -81,11 +94,13 @@ mod check;
 mod coverage;
 mod much;
 mod parse;
+mod parse_time;
 mod precedence;
 mod print;
 #[path = "../requests/mod.rs"]
 mod requests;
 mod script;
+mod trace;
 mod wide;
 
 use script::Script;
@@ -183,6 +198,18 @@ scripts! {
     a_root_is_renamed_with_its_holds: "rename_root",
     decimals_rise_and_no_amount_changes: "update_resource",
     a_new_ledger_counts_to_the_byte: "new_ledger",
+    a_budget_is_spent_and_refunded_without_a_hold: "spending",
+    a_budget_is_whole_again_in_each_period: "periods",
+    periods_follow_the_local_calendar: "calendar",
+    what_is_left_or_overspent_goes_into_the_next_period: "rollover",
+    a_rate_is_a_token_bucket: "rates",
+    denials_can_be_counted_instead_of_recorded: "counted_denials",
+    a_priced_budget_costs_per_unit: "cost_per_unit",
+    a_priced_capacity_costs_per_hour: "cost_per_hour",
+    a_booking_is_accepted_only_if_it_always_fits: "bookings",
+    a_hold_draws_on_a_booking: "booking_draws",
+    a_limit_stays_above_what_is_booked: "booking_limits",
+    spends_periods_rates_prices_and_bookings_need_version_13: "time_needs_13",
 }
 
 #[test]

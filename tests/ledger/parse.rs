@@ -22,13 +22,14 @@ use super::arguments::Arguments;
 use super::arguments::decimal;
 use super::arguments::duration;
 use super::arguments::name_of;
+use super::parse_time;
 
 /// An inner error is what a command refuses when it is made; an outer one, of [`Result`], is a
 /// mistake in the script.
-type Made<T> = std::result::Result<T, Malformed>;
+pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 10] = [
+const TERMS: [(&str, PolicyField); 18] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -39,6 +40,14 @@ const TERMS: [(&str, PolicyField); 10] = [
     ("default_ttl", PolicyField::DefaultTtl),
     ("max_ttl", PolicyField::MaxTtl),
     ("allow_transfer", PolicyField::AllowTransfer),
+    ("period", PolicyField::Period),
+    ("anchor", PolicyField::Anchor),
+    ("tz", PolicyField::Zone),
+    ("rollover", PolicyField::Rollover),
+    ("carry_overage", PolicyField::CarryOverage),
+    ("rate", PolicyField::Rate),
+    ("rate_burst", PolicyField::RateBurst),
+    ("count_denials", PolicyField::CountDenials),
 ];
 
 /// What a client would send.
@@ -54,6 +63,10 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 )?)))
             }))
         }
+        "consume" | "refund" => parse_time::spend(name, arguments, now),
+        "price" => parse_time::price(arguments, now),
+        "book" => parse_time::booking(arguments, now),
+        "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
             arguments.check_keys(&["request_capacity", "key_window", "key_capacity"])?;
             let values = [
@@ -85,7 +98,15 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 if_template_version: arguments.number("if_template_version")?,
             })))
         }
-        _ => quota(name, arguments, now),
+        _ => Ok(quota(name, arguments, now)?.and_then(|command| forced(command, arguments))),
+    }
+}
+
+/// With force, if the script says so.
+fn forced(command: Command, arguments: &Arguments) -> Made<Command> {
+    match arguments.has_word("force") {
+        true => command::Forced::new(command).map(Box::new).map(Command::Forced),
+        false => Ok(command),
     }
 }
 
@@ -232,6 +253,7 @@ fn terms(arguments: &Arguments) -> Result<NewPolicy> {
         default_ttl_ms: time("default_ttl")?,
         max_ttl_ms: time("max_ttl")?,
         allow_transfer: said("allow_transfer") == Some("true"),
+        timing: parse_time::timing(arguments)?,
     })
 }
 
@@ -273,6 +295,7 @@ fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command
         "adjust" => command::AdjustQuota::new(scope, resource, decimal(arguments.word(2)?)?, if_version)
             .map(Command::AdjustQuota),
         "delete_quota" => Ok(Command::DeleteQuota(command::DeleteQuota { scope, resource, if_version })),
+        "reset" => Ok(Command::ResetQuota(command::ResetQuota { scope, resource, if_version })),
         "lock" => command::LockQuota::new(scope, resource, reason, if_version).map(Command::LockQuota),
         "unlock" => Ok(Command::UnlockQuota(command::UnlockQuota { scope, resource, if_version })),
         "override" => {
@@ -333,21 +356,24 @@ fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
     let hold: HoldId = arguments.word(0)?.parse()?;
     let lines = arguments.hold_amounts()?;
     Ok(match name {
-        "commit" => command::Commit::new(hold, lines, !arguments.has_word("keep")).map(Command::Commit),
+        "commit" => command::Commit::new(hold, lines, !arguments.has_word("keep"))
+            .map(if arguments.has_word("close") { Command::CommitAndClose } else { Command::Commit })
+            .and_then(|command| forced(command, arguments)),
         "release" => command::Release::new(hold, lines).map(Command::Release),
         "resize" => command::Resize::new(hold, lines).map(Command::Resize),
         _ => command::Renew::new(hold, duration(arguments.word(1)?)?).map(Command::Renew),
     })
 }
 
-fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
-    arguments.check_keys(&["@", "label.", "min", "if_sequence", "ttl", "job", "consumer"])?;
-    let labels = match Labels::new("labels", arguments.labels()) {
-        Ok(labels) => labels,
-        Err(malformed) => return Ok(Err(malformed)),
-    };
+pub fn tags(arguments: &Arguments) -> Made<Tags> {
     let (job, consumer) = (arguments.key("job").unwrap_or(""), arguments.key("consumer").unwrap_or(""));
-    let tags = match Tags::new(job, consumer, labels) {
+    Tags::new(job, consumer, Labels::new("labels", arguments.labels())?)
+}
+
+fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
+    arguments.check_keys(&["@", "label.", "min", "if_sequence", "ttl", "job", "consumer", "booking"])?;
+    let booking = arguments.number("booking")?;
+    let tags = match tags(arguments) {
         Ok(tags) => tags,
         Err(malformed) => return Ok(Err(malformed)),
     };
@@ -358,6 +384,10 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         (true, true) => return Err("one mode, please".into()),
     };
     let (lines, ttl) = (arguments.lines()?, arguments.duration("ttl")?);
-    Ok(command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags)))
-        .map(Command::Reserve))
+    Ok(command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags))).map(
+        |reserve| match booking {
+            Some(booking) => Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking })),
+            None => Command::Reserve(reserve),
+        },
+    ))
 }

@@ -9,6 +9,7 @@ use quorate::ledger::*;
 
 use super::Result;
 use super::arguments::Arguments;
+use super::arguments::date;
 use super::arguments::duration;
 use super::arguments::off;
 use super::check::Replica;
@@ -72,7 +73,7 @@ impl goldenscript::Runner for Script {
         let preview = command.name == "preview";
         let name = if preview { arguments.shift()? } else { command.name.clone() };
         let place = match name.as_str() {
-            "commit" | "release" | "renew" | "resize" => Some(0),
+            "commit" | "release" | "renew" | "resize" | "cancel_booking" => Some(0),
             "cancel" => Some(2),
             "show" if arguments.word(0)? == "hold" => Some(1),
             _ => None,
@@ -80,6 +81,7 @@ impl goldenscript::Runner for Script {
         if let Some(place) = place {
             arguments.replace(place, &self.named);
         }
+        arguments.replace_value("booking", &self.named);
         if self.block.is_some() && name != "end" {
             return self.gather(&name, &arguments);
         }
@@ -88,6 +90,15 @@ impl goldenscript::Runner for Script {
                 self.time += duration(arguments.word(0)?)?;
                 Ok(format!("time is {}\n", time(self.time)))
             }
+            "wait_until" => {
+                let time = date(arguments.word(0)?)?;
+                self.time = Some(time).filter(|time| *time >= self.time).ok_or("time does not go back")?;
+                Ok(format!("time is {}\n", print::time(time)))
+            }
+            "count_denials" => match self.state.unrecorded_denials() {
+                Some(counts) => self.propose(Command::CountDenials(counts), &arguments),
+                None => Ok("no denial is unrecorded\n".into()),
+            },
             "tick" => self.enter(self.time.into(), &[]),
             "refused" => {
                 let clock = off(arguments.word(0)?, self.time)?;

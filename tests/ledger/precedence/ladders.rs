@@ -43,6 +43,28 @@ pub const LADDERS: &[Ladder] = &[
         ],
     },
     Ladder {
+        of: "CreateBooking",
+        setup: "upgrade 13
+            scope acme
+            quota acme vcpus 4
+            lock acme vcpus reason=audit",
+        rungs: &[
+            ("UnknownScopes", "book acme/ml@vcpus=5 acme@memory_gb=1 end_in=1h"),
+            (
+                "UnknownQuotas",
+                "scope acme/ml
+                book acme/ml@vcpus=5 acme@memory_gb=1 end_in=1h",
+            ),
+            ("Locked", "book acme/ml@vcpus=5 end_in=1h"),
+            (
+                "Unbookable",
+                "unlock acme vcpus
+                book acme/ml@vcpus=5 end_in=1h",
+            ),
+            ("granted", "book acme/ml@vcpus=4 end_in=1h"),
+        ],
+    },
+    Ladder {
         of: "UpdateResource",
         setup: "upgrade 13
             scope acme

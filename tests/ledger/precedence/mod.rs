@@ -19,7 +19,7 @@ use ladders::LADDERS;
 use ladders::Ladder;
 
 /// All reasons, the first first.
-const ORDER: [&str; 31] = [
+const ORDER: [&str; 32] = [
     "RequestIdReused",
     "RequestIdExpired",
     "Malformed",
@@ -49,6 +49,7 @@ const ORDER: [&str; 31] = [
     "BelowUse",
     "Uncountable",
     "Denied",
+    "Unbookable",
     // Not in the table: it wraps one of the others.
     "PartFailed",
     // Nothing stands in the way.

@@ -19,6 +19,7 @@ use super::labelled;
 use super::limit;
 use super::outcome::blocked;
 use super::outcome::explain;
+use super::over_time;
 use super::place;
 use super::policy_text;
 use super::ruled;
@@ -30,7 +31,7 @@ pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
     let part = event.part.map_or(String::new(), |part| format!(", part {} of {}", part.index + 1, part.of));
     let time = if event.cause == Cause::Time { " by time" } else { "" };
     writeln!(output, "event {}{time}{part}: {}", event.revision, body(state, event))?;
-    if let Body::QuotaTransferred { from, to, resource, .. } = &event.body {
+    if let Body::QuotaTransferred { from, to, resource, .. } = event.body.plain() {
         writeln!(output, "    {}", side(state, from, *resource))?;
         writeln!(output, "    {}", side(state, to, *resource))?;
     }
@@ -38,7 +39,12 @@ pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
         let (head, lines) = explain(rejection);
         writeln!(output, "    {head}: {}", lines.join("; "))?;
     }
-    for overrun in overruns(&event.body) {
+    if let Body::Annotated(annotated) = &event.body {
+        over_time::annotations(state, annotated)
+            .iter()
+            .try_for_each(|line| writeln!(output, "    {line}"))?;
+    }
+    for overrun in overruns(event.body.plain()) {
         writeln!(output, "    {}", over(state, overrun))?;
     }
     for touched in &event.touched {
@@ -61,6 +67,7 @@ fn overruns(body: &Body) -> &[Overrun] {
         Body::Reserved(reserved) => &reserved.overruns,
         Body::Committed { overruns, .. } | Body::Resized { overruns, .. } => overruns,
         Body::ScopeMoved { overruns, .. } => overruns,
+        Body::Consumed(spend) => &spend.overruns,
         _ => &[],
     }
 }
@@ -77,7 +84,7 @@ fn over(state: &State, overrun: &Overrun) -> String {
 }
 
 fn body(state: &State, event: &Event) -> String {
-    match &event.body {
+    match event.body.plain() {
         Body::ScopeCreated { scope, path, kind, labels, rules } => {
             format!("scope {} made: {path}, {kind}{}{}", scope.0, labelled(labels), ruled(rules.as_ref()))
         }
@@ -123,13 +130,14 @@ fn body(state: &State, event: &Event) -> String {
         Body::EventsCompacted { through, previous } => {
             format!("events up to {through} removed; up to {previous} they were before")
         }
-        Body::ClusterUpgraded { version, previous, reopened_from_ms, raised } => {
+        Body::ClusterUpgraded { version, previous, reopened_from_ms, raised, monthly_tiers } => {
             let raised: String = raised
                 .iter()
                 .map(|raised| format!("; {} at {} decimals", raised.name, raised.decimals))
                 .collect();
             let reopened = reopened_from_ms.map(|ms| format!("; request ids reopened from {}", time(ms)));
-            format!("cluster version {previous} → {version}{raised}{}", reopened.unwrap_or_default())
+            let tiers = if *monthly_tiers { "; tiers cost by the month" } else { "" };
+            format!("cluster version {previous} → {version}{raised}{tiers}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
         Body::Rejected { command, .. } => format!("{command} rejected"),
@@ -140,12 +148,12 @@ fn body(state: &State, event: &Event) -> String {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::Resized { .. } => hold_body(event),
-        _ => policy_body(state, event),
+        body => over_time::body(state, body).unwrap_or_else(|| policy_body(state, event)),
     }
 }
 
 fn policy_body(state: &State, event: &Event) -> String {
-    match &event.body {
+    match event.body.plain() {
         Body::QuotaSet { scope, resource, policy, version, previous, drain, scheduled } => {
             let before = previous.as_ref().map_or("no quota".into(), policy_text);
             let scheduled = scheduled.map_or(String::new(), |id| format!(" as scheduled by {id}"));
@@ -220,7 +228,7 @@ fn side(state: &State, side: &TransferSide, resource: ResourceId) -> String {
 }
 
 fn hold_body(event: &Event) -> String {
-    match &event.body {
+    match event.body.plain() {
         Body::Reserved(reserved) => {
             let word = if reserved.committed { "reserved and committed" } else { "reserved" };
             let force = if reserved.forced { " by force" } else { "" };

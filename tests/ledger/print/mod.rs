@@ -4,12 +4,14 @@
 //! |---|---|
 //! | `outcome` | what a client is told |
 //! | `event` | what happened |
+//! | `over_time` | periods, rates, cost and bookings |
 //! | `show` | what can be looked up |
 //!
 //! What more than one of them speaks of stands here.
 
 mod event;
 mod outcome;
+mod over_time;
 mod show;
 
 use std::fmt::Write;
@@ -126,8 +128,16 @@ fn ruled(rules: Option<&TreeRules>) -> String {
 /// One line on a (scope, resource): counters, then what limits them now.
 fn counters(state: &State, scope: ScopeId, account: &Account, now: LogTime) -> String {
     let place = place(state, scope, account.resource);
-    let mut line =
-        format!("{place}: used {}, held {}, sequence {}", account.used, account.held, account.sequence);
+    let standing = state.standing(scope, account, now);
+    let mut line = format!("{place}: used {}", standing.used);
+    if standing.used != account.used {
+        let _ = write!(line, " ({} in all)", account.used);
+    }
+    let _ = write!(line, ", held {}", account.held);
+    if !standing.accruing.is_zero() {
+        let _ = write!(line, ", accruing {}", standing.accruing);
+    }
+    let _ = write!(line, ", sequence {}", account.sequence);
     let Some(quota) = account.quota.as_ref() else {
         line.push_str("; no quota");
         return line;
@@ -143,16 +153,17 @@ fn counters(state: &State, scope: ScopeId, account: &Account, now: LogTime) -> S
     if let Some(lock) = &quota.lock {
         let _ = write!(line, ", locked by {:?}: {}", lock.actor, lock.reason);
     }
-    if let Some(available) = account.available() {
+    if let Some(available) = standing.available() {
         let _ = write!(line, "; available {available}");
     }
-    if let Some(over_by) = account.over_by().filter(|over_by| !over_by.is_zero()) {
+    if let Some(over_by) = standing.over_by().filter(|over_by| !over_by.is_zero()) {
         let _ = write!(line, ", over by {over_by}");
     }
     if quota.would_deny() > 0 {
         let _ = write!(line, "; would have denied {}", quota.would_deny());
     }
-    let clocks = quota.clocks();
+    line.push_str(&over_time::meter(quota, now));
+    let clocks = quota.clocks_now(now);
     for (name, clock, kind) in
         [("grace", clocks.grace, ClockKind::Grace), ("burst", clocks.burst, ClockKind::Burst)]
     {
@@ -198,6 +209,7 @@ fn policy_text(policy: &Policy) -> String {
         OnReduce::Drain => Some("DRAIN".into()),
     });
     said.extend(terms.allow_transfer.then(|| "children may transfer".into()));
+    said.extend(over_time::timing(policy.timing()));
     match said.is_empty() {
         true => limit(policy.limit),
         false => format!("{} ({})", limit(policy.limit), said.join(", ")),

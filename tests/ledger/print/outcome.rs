@@ -14,6 +14,7 @@ use super::super::Result;
 use super::super::arguments::duration_text;
 use super::ALIKE;
 use super::joined;
+use super::over_time;
 use super::time;
 
 pub fn outcomes(output: &mut String, outcomes: &[Outcome]) -> Result<()> {
@@ -53,6 +54,7 @@ fn granted(grant: &Grant) -> String {
             format!("{word}: hold {hold} until {}", time(end.get()))
         }
         Granted::Version(version) => format!("{word}: version {version}"),
+        Granted::Booking(id) => format!("{word}: booking {id}"),
         Granted::Done => format!("{word}: done"),
     };
     if let Some(lines) = &details.granted {
@@ -143,6 +145,7 @@ pub fn explain(rejection: &Rejection) -> (String, Vec<String>) {
             )],
         ),
         Rejection::Denied(blocking) => ("denied".into(), blocking.iter().map(blocked).collect()),
+        Rejection::Unbookable { conflicts, earliest } => over_time::unbookable(conflicts, *earliest),
         Rejection::Uncountable(quotas) => ("uncountable".into(), quotas.iter().map(quota).collect()),
         Rejection::RequestIdReused { first } => {
             head(format!("request id reused: it was decided at revision {first}"))
@@ -158,7 +161,7 @@ pub fn explain(rejection: &Rejection) -> (String, Vec<String>) {
     }
 }
 
-fn quota(name: &QuotaName) -> String {
+pub fn quota(name: &QuotaName) -> String {
     format!("{} {}", name.scope, name.resource)
 }
 
@@ -171,6 +174,9 @@ pub fn blocked(line: &Blocking) -> String {
         Rule::HardLimit => format!("limit {}", line.limit),
         Rule::BurstLimit => format!("burst limit {}", line.limit),
         Rule::BurstEnded => format!("limit {} (burst ended)", line.limit),
+        Rule::PeriodLimit => format!("period limit {}", line.limit),
+        Rule::Rate => format!("rate with a burst of {}", line.limit),
+        Rule::Booked => format!("limit {} beside bookings", line.limit),
         Rule::SoftLimit => format!("soft limit {}", line.limit),
     };
     let waiting = match (line.fits_at, line.waiting_can_help) {

@@ -16,6 +16,7 @@ use super::super::arguments::Arguments;
 use super::counters;
 use super::deadline;
 use super::labelled;
+use super::over_time;
 use super::place;
 use super::policy_text;
 use super::ruled;
@@ -28,6 +29,7 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
     let mut output = String::new();
     match arguments.word(0)? {
         "deadline" => writeln!(output, "{}", deadline(state, now))?,
+        "bookings" => output = over_time::bookings(state),
         "transfers" => {
             for row in state.rows() {
                 if let Row::Transfer(transfer) = row {
@@ -80,7 +82,7 @@ fn show_quota(output: &mut String, state: &State, scope: &Scope, id: ResourceId,
     let Some(quota) = account.quota.as_ref() else {
         return Ok(());
     };
-    if quota.policy.terms() != Policy::new(Limit::Inherit, Default::default()).terms() {
+    if quota.policy != Policy::new(quota.policy.limit, Default::default()) {
         writeln!(output, "    policy: {}", policy_text(&quota.policy))?;
     }
     for item in quota.schedule() {

@@ -1,0 +1,93 @@
+//! What scripts say of periods, rates, spends, prices and bookings.
+
+use quorate::ledger::calendar::Anchor;
+use quorate::ledger::calendar::Every;
+use quorate::ledger::calendar::Zone;
+use quorate::ledger::timing::Rate;
+use quorate::ledger::timing::Timing;
+use quorate::ledger::*;
+use rust_decimal::Decimal;
+
+use super::Result;
+use super::arguments::Arguments;
+use super::arguments::decimal;
+use super::arguments::duration;
+use super::arguments::name_of;
+use super::arguments::off;
+use super::parse::Made;
+use super::parse::tags;
+
+/// The zones of scripts, with the rules that a node would look up.
+const ZONES: [(&str, &str); 3] =
+    [("America/New_York", "EST5EDT,M3.2.0,M11.1.0"), ("Asia/Karachi", "PKT-5"), ("Asia/Tokyo", "JST-9")];
+
+fn zone(name: &str) -> Result<Zone> {
+    let (_, rule) =
+        ZONES.iter().find(|(known, _)| *known == name).ok_or_else(|| format!("no zone {name:?}"))?;
+    Ok(Zone::new(name, rule)?)
+}
+
+/// Reads "100/1s".
+fn rate(text: &str) -> Result<Rate<Decimal>> {
+    let (amount, per) = text.split_once('/').ok_or("a rate is like 100/1s")?;
+    Ok(Rate { amount: decimal(amount)?, per_ms: duration(per)? })
+}
+
+pub fn timing(arguments: &Arguments) -> Result<Timing<Decimal>> {
+    let said = |key: &str| arguments.key(key).filter(|value| *value != "none");
+    Ok(Timing {
+        period: said("period").map(Every::parse).transpose()?,
+        anchor: said("anchor").map(Anchor::parse).transpose()?,
+        zone: said("tz").map(zone).transpose()?,
+        rollover: said("rollover").map(decimal).transpose()?,
+        carry_overage: said("carry_overage") == Some("true"),
+        rate: said("rate").map(rate).transpose()?,
+        rate_burst: said("rate_burst").map(decimal).transpose()?,
+        count_denials: said("count_denials") == Some("true"),
+    })
+}
+
+pub fn spend(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    arguments.check_keys(&["@", "label.", "job", "consumer", "spent"])?;
+    let lines = arguments.hold_amounts()?;
+    let spent_at = arguments.key("spent").map(|text| off(text, now)).transpose()?;
+    Ok(tags(arguments).and_then(|tags| match name {
+        "consume" => command::Consume::new(lines, tags, arguments.has_word("force")).map(Command::Consume),
+        _ => command::Refund::new(lines, tags, spent_at).map(Command::Refund),
+    }))
+}
+
+pub fn price(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    arguments.check_keys(&["scope", "into", "at"])?;
+    let price = command::SetPrice::new(
+        arguments.name(0)?,
+        arguments.key("scope").map(Path::parse).transpose()?,
+        arguments.key("into").map(name_of).transpose()?,
+        Some(arguments.word(1)?).filter(|amount| *amount != "inherit").map(decimal).transpose()?,
+        arguments.has_word("per_hour"),
+        arguments.key("at").map(|text| off(text, now)).transpose()?,
+    );
+    Ok(price.map(Box::new).map(Command::SetPrice))
+}
+
+pub fn booking(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    arguments.check_keys(&["@", "start_in", "end_in", "purpose", "lapse_after", "repeat", "count", "tz"])?;
+    let repeat = match arguments.key("repeat") {
+        None => None,
+        Some(every @ ("daily" | "weekly")) => Some(command::Repeat {
+            weekly: every == "weekly",
+            count: arguments.required("count")?.parse()?,
+            zone: arguments.key("tz").map(zone).transpose()?,
+        }),
+        Some(other) => return Err(format!("nothing repeats {other:?}").into()),
+    };
+    let booking = command::CreateBooking::new(
+        arguments.hold_amounts()?,
+        arguments.time_in("start_in", now)?,
+        arguments.time_in("end_in", now)?.ok_or("end_in= is missing")?,
+        arguments.key("purpose").unwrap_or(""),
+        arguments.duration("lapse_after")?,
+        repeat,
+    );
+    Ok(booking.map(Box::new).map(Command::CreateBooking))
+}
