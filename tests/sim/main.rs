@@ -13,7 +13,7 @@
 //! | `quotas`, `workload` | what clients do, whose quotas are counted once more |
 //! | `archive` | who keeps all events, and lets the cluster let go of old ones |
 //! | `small` | small histories of one quota |
-//! | `zoo` | every other command |
+//! | `zoo`, `fair` | every other command; those about spending, periods, rates, prices and bookings |
 //! | `check/` | what must hold of what was decided |
 //! | `deadlines/` | what must hold of time |
 //! | `wrong_majority` | a run of its own: most clocks are wrong, and then right |
@@ -32,6 +32,7 @@ mod archive;
 mod check;
 mod cluster;
 mod deadlines;
+mod fair;
 mod faults;
 mod net;
 mod operator;

@@ -246,6 +246,7 @@ async fn keep(seed: u64, nodes: Vec<usize>, shared: Shared) -> turmoil::Result {
     while !shared.faults_over.get() {
         keeper.work().await;
     }
+    keeper.finish().await;
     shared.working.set(shared.working.get() - 1);
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Somebody who uses every command there is, on trees of his own, where nobody minds what becomes of it:
 //! many are rejected. What holds of the commands is shown by replaying them; that each takes effect once,
-//! and is answered as it was decided, is looked at here as everywhere.
+//! and is answered as it was decided, is looked at here as everywhere. Those about time are in `fair`; only
+//! the counting of denials is left out.
 
 use std::time::Duration;
 
@@ -18,6 +19,8 @@ use tokio::time::sleep;
 use tokio::time::timeout;
 use uuid::Uuid;
 
+use crate::fair::FAIR;
+use crate::fair::Fair;
 use crate::net::channels;
 use crate::quotas::amount;
 use crate::trace;
@@ -82,6 +85,8 @@ pub struct Keeper {
     put_off: u64,
     /// Whether a command of cluster version 13 was decided: from then on reservations and claims have idempotency keys.
     has_keys: bool,
+    /// It needs cluster version 13, so it opens when `put_off` has run out.
+    fair: Option<Fair>,
 }
 
 impl Keeper {
@@ -104,17 +109,40 @@ impl Keeper {
             schedules: Vec::new(),
             put_off: 1 + seed / 2 % 3,
             has_keys: false,
+            fair: None,
         }
     }
 
     /// Sends a few commands together, until each is answered.
     pub async fn work(&mut self) {
-        let now_ms = u64::try_from(turmoil::since_epoch().expect("on a simulated host").as_millis());
-        let now_ms = now_ms.expect("not that far in the future");
-        let base = uuid::Builder::from_unix_timestamp_millis(now_ms, &self.random.random()).into_uuid();
+        if self.put_off == 0 && self.fair.is_none() {
+            for command in Fair::opening() {
+                assert_eq!(self.send(vec![command]).await, 1, "the fair opens");
+            }
+            self.fair = Some(Fair::default());
+        }
         let count = self.random.random_range(1..4);
+        let mut commands: Vec<Command> = (0..count).map(|_| self.next(now_ms())).collect();
+        if let Some(fair) = &self.fair {
+            commands.extend((0..count).map(|_| fair.next(&mut self.random, now_ms())));
+        }
+        self.send(commands).await;
+        let pause = self.random.random_range(PAUSE_MS);
+        sleep(Duration::from_millis(pause)).await;
+    }
+
+    /// Leaves nothing behind that writes events for ever.
+    pub async fn finish(mut self) {
+        let commands = self.fair.as_ref().map(Fair::closing).unwrap_or_default();
+        self.send(commands).await;
+    }
+
+    /// Returns how many were granted.
+    async fn send(&mut self, commands: Vec<Command>) -> usize {
+        let base = uuid::Builder::from_unix_timestamp_millis(now_ms(), &self.random.random()).into_uuid();
         let mut commands: Vec<BatchCommand> =
-            (0..count).map(|tag| BatchCommand { tag, command: Some(self.next(now_ms)) }).collect();
+            (0..).zip(commands).map(|(tag, command)| BatchCommand { tag, command: Some(command) }).collect();
+        let mut granted = 0;
         number_commands(base, 0, &mut commands);
         for command in commands.iter_mut().filter(|_| self.has_keys) {
             match &mut command.command {
@@ -136,7 +164,10 @@ impl Keeper {
                         self.upgrade().await;
                         commands.push(command);
                     }
-                    Some(result) => self.note(base, command, result, invoked),
+                    Some(result) => {
+                        granted += usize::from(result.code == 0);
+                        self.note(base, command, result, invoked);
+                    }
                     None => commands.push(command),
                 }
             }
@@ -144,8 +175,7 @@ impl Keeper {
                 sleep(AGAIN).await;
             }
         }
-        let pause = self.random.random_range(PAUSE_MS);
-        sleep(Duration::from_millis(pause)).await;
+        granted
     }
 
     /// Works only while every member answers, so it waits out the faults that are under way.
@@ -186,8 +216,11 @@ impl Keeper {
     fn note(&mut self, base: Uuid, command: BatchCommand, result: &BatchResult, invoked: Duration) {
         trace::line(format_args!("keeper is told {result:?}"));
         let made = result.code == 0;
+        if let (Some(fair), Some(command)) = (&mut self.fair, &command.command) {
+            fair.note(command, made.then_some(result.revision));
+        }
         match command.command {
-            Some(Command::Reserve(reserve)) if made => {
+            Some(Command::Reserve(reserve)) if made && !reserve.lines[0].scope.starts_with(FAIR) => {
                 let line = reserve.lines.into_iter().next().expect("it reserves one line");
                 self.holds.push(Held { id: result.revision, scope: line.scope, resource: line.resource });
             }
@@ -410,6 +443,12 @@ impl Keeper {
             }),
         }
     }
+}
+
+/// Since the Unix epoch.
+fn now_ms() -> u64 {
+    let now = turmoil::since_epoch().expect("on a simulated host");
+    u64::try_from(now.as_millis()).expect("not that far in the future")
 }
 
 fn pick<T: Copy>(random: &mut SmallRng, from: &[T]) -> T {

@@ -6,6 +6,7 @@
 //! | `real_time`, `linear` | S1, of commands as the log shows it, and as a search finds it that knows no log; of reads in `../reads/` |
 //! | `once` | S2 no acknowledged command is lost, S3 each takes effect once and is answered as it was decided |
 //! | `counters`, `clock` | S4 conservation and ceilings, counted once more |
+//! | `rate` | S4 over time: no more is granted than a rate and a period allow |
 //! | `agreement` | S5 equal digests at equal revision, on every node and at all times |
 //! | `raft`, `forward` | S6 what Raft promises, of the logs on the disks, and of what nodes say of themselves |
 //! | `stream`, `proofs` | S7 the stream of events has no gap, its decisions follow, its tree is what nodes sign; of watchers in `../watchers` |
@@ -25,6 +26,7 @@ mod once;
 pub mod progress;
 pub mod proofs;
 pub mod raft;
+mod rate;
 mod real_time;
 pub mod stops;
 mod stream;
@@ -39,6 +41,7 @@ use quorate::codec::event;
 use quorate::ledger::ResourceId;
 use quorate::ledger::State;
 
+use crate::fair::FAIR;
 use crate::workload::Asked;
 use crate::workload::Operation;
 use counters::Ledger;
@@ -52,6 +55,7 @@ pub fn check_history(events: &[Event], history: &[Operation]) -> Verdict {
     stream::check(events)?;
     once::check(events, history)?;
     real_time::check(events, history)?;
+    rate::check(events)?;
     let mut ledger = Ledger::default();
     let by_id = operations(history);
     let elsewhere = elsewhere(events, &by_id);
@@ -89,7 +93,9 @@ pub fn operations(history: &[Operation]) -> BTreeMap<String, &Operation> {
 /// The events that came of commands to trees of which nobody keeps account here, at once or by time.
 pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTreeSet<u64> {
     let mut elsewhere = BTreeSet::new();
+    let mut fair = None;
     for event in events {
+        fair = fair.or_else(|| event.touched.iter().find(|it| it.scope == FAIR).map(|it| it.scope_id));
         let is_asked =
             by_id.get(&event.request_id).is_some_and(|operation| operation.asked == Asked::Elsewhere);
         let made = match &event.body {
@@ -99,9 +105,12 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             Some(Body::ScheduleFailed(failed)) => Some(failed.schedule_id),
             Some(Body::QuotaSet(set)) => Some(set.schedule_id),
             Some(Body::TransferReturned(returned)) => Some(returned.transfer_id),
+            Some(Body::Accrued(accrued)) => Some(accrued.hold_id),
+            Some(Body::BookingEnded(ended)) => Some(ended.booking_id),
             _ => None,
         };
-        if is_asked || is_upgrade(event) || made.is_some_and(|made| elsewhere.contains(&made)) {
+        let is_dry = matches!(&event.body, Some(Body::BudgetExhausted(dry)) if Some(dry.scope_id) == fair);
+        if is_asked || is_dry || is_upgrade(event) || made.is_some_and(|made| elsewhere.contains(&made)) {
             elsewhere.insert(event.revision);
         }
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate::client::Read;
+use quorate::client::v1::Counters;
 use quorate::client::v1::Event;
 use quorate::client::v1::Hold;
 use quorate::client::v1::Quota;
@@ -193,16 +194,28 @@ fn check_content(events: &[Event], replies: &[Reply]) -> Verdict {
             fold(&mut state, event)?;
         }
         for (reply, shown) in shown {
-            let expected = match shown {
-                Shown::Quotas(_) => Shown::Quotas(quotas(&state)),
-                Shown::Holds(_) => Shown::Holds(holds(&state)),
+            let (shown, expected) = match shown {
+                Shown::Quotas(shown) => (timeless(shown.clone()), timeless(quotas(&state))),
+                Shown::Holds(shown) => (Shown::Holds(shown.clone()), Shown::Holds(holds(&state))),
             };
-            if *shown != expected {
+            if shown != expected {
                 return Err(format!("revision {revision}: {reply} shows {shown:?}, it must be {expected:?}"));
             }
         }
     }
     Ok(())
+}
+
+/// A node shows a period and a bucket as of its own clock, which may be wrong here. So of a quota with a period, only
+/// the lifetime total and what is held are compared, beside its terms.
+fn timeless(mut quotas: Vec<Quota>) -> Shown {
+    for quota in &mut quotas {
+        let Some(period) = quota.period.take() else { continue };
+        let held = quota.counters.take().unwrap_or_default().held;
+        quota.counters = Some(Counters { used: period.lifetime_used, held, ..Default::default() });
+        quota.bucket = None;
+    }
+    Shown::Quotas(quotas)
 }
 
 fn quotas(state: &State) -> Vec<Quota> {

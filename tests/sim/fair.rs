@@ -1,0 +1,227 @@
+//! The keeper's commands about time: spending, periods, rates, prices and bookings. They have a tree and resources of
+//! their own, and every price has a scope, so that no other workload is charged.
+
+use quorate::client::v1::batch_command::Command;
+use quorate::client::v1::*;
+use rand::RngExt as _;
+use rand::rngs::SmallRng;
+
+use crate::quotas::amount;
+
+/// The root of the tree, where the quotas and prices are.
+pub const FAIR: &str = "fair";
+
+/// Below it.
+const STALL: &str = "fair/stall";
+
+/// A budget with a rate and a period. It is never forced, refunded or reset, so that `check/rate` can bound it.
+pub const TICKETS: &str = "tickets";
+
+/// The terms of [`TICKETS`]. The period divides a day, so periods begin at its multiples.
+pub const PER_SECOND: u64 = 3;
+pub const BURST: u64 = 5;
+pub const PERIOD_MS: u64 = 3_000;
+pub const LIMIT: u64 = 6;
+pub const ROLLOVER: u64 = 3;
+
+/// A budget with a price per unit, to which anything is done.
+const SNACKS: &str = "snacks";
+
+/// A capacity that is booked, and has a price per hour.
+const RIDES: &str = "rides";
+
+/// The budget that [`RIDES`] accrue, and run dry.
+const COINS: &str = "coins";
+
+/// How long holds and windows last, in milliseconds.
+const LENGTH_MS: std::ops::Range<u64> = 500..3_000;
+
+/// What the keeper remembers of the fair.
+#[derive(Default)]
+pub struct Fair {
+    /// Of [`SNACKS`]; some are closed.
+    orders: Vec<u64>,
+    /// Of [`RIDES`], until they are closed by a command.
+    riders: Vec<u64>,
+    /// Some have ended.
+    bookings: Vec<u64>,
+}
+
+impl Fair {
+    /// What makes the tree; each command needs those before it.
+    pub fn opening() -> Vec<Command> {
+        let register = |name: &str, kind: ResourceKind| {
+            let resource =
+                Resource { name: name.into(), unit: "piece".into(), kind: kind.into(), ..Default::default() };
+            Command::RegisterResource(RegisterResourceRequest {
+                resource: Some(resource),
+                ..Default::default()
+            })
+        };
+        let create = |path: &str| {
+            Command::CreateScope(CreateScopeRequest {
+                path: path.into(),
+                kind: "tent".into(),
+                ..Default::default()
+            })
+        };
+        let periodic =
+            |limit, period_ms: u64| Policy { period: format!("{}s", period_ms / 1_000), ..up_to(limit) };
+        let tickets = Policy {
+            rollover: ROLLOVER.to_string(),
+            rate: format!("{PER_SECOND}/1s"),
+            rate_burst: BURST.to_string(),
+            ..periodic(LIMIT, PERIOD_MS)
+        };
+        let snacks = Policy { rollover: "4".into(), carry_overage: true, ..periodic(8, 2_000) };
+        vec![
+            register(TICKETS, ResourceKind::Budget),
+            register(SNACKS, ResourceKind::Budget),
+            register(COINS, ResourceKind::Budget),
+            register(RIDES, ResourceKind::Capacity),
+            create(FAIR),
+            create(STALL),
+            set(TICKETS, tickets, false),
+            set(SNACKS, snacks, false),
+            set(COINS, periodic(20, 4_000), false),
+            set(RIDES, up_to(10), false),
+            set("cost_usd", periodic(5, 5_000), false),
+            snack_price(2, 0),
+            ride_price(1, 0),
+        ]
+    }
+
+    /// What ends the holds that would go on accruing: in the end the cluster must be idle.
+    pub fn closing(&self) -> Vec<Command> {
+        let release = |&hold_id| Command::Release(ReleaseRequest { hold_id, ..Default::default() });
+        self.riders.iter().map(release).collect()
+    }
+
+    /// Notes a command that was decided, at a revision if it was granted.
+    pub fn note(&mut self, command: &Command, granted: Option<u64>) {
+        match command {
+            Command::Reserve(reserve) if reserve.lines[0].resource == SNACKS => self.orders.extend(granted),
+            Command::Reserve(reserve) if reserve.lines[0].resource == RIDES => self.riders.extend(granted),
+            Command::CreateBooking(_) => self.bookings.extend(granted),
+            Command::Commit(commit) if commit.close && granted.is_some() => {
+                self.riders.retain(|hold| *hold != commit.hold_id);
+            }
+            _ => {}
+        }
+    }
+
+    /// The next command. `now` is in milliseconds since the Unix epoch.
+    pub fn next(&self, random: &mut SmallRng, now: u64) -> Command {
+        let units = random.random_range(1..5u64);
+        let length_ms = random.random_range(LENGTH_MS);
+        let lines = |resource: &str| {
+            vec![HoldAmount { scope: STALL.into(), resource: resource.into(), amount: units.to_string() }]
+        };
+        let reserve = |resource: &str| ReserveRequest {
+            lines: vec![Line {
+                scope: STALL.into(),
+                resource: resource.into(),
+                amount: units.to_string(),
+                ..Default::default()
+            }],
+            ttl_ms: Some(length_ms),
+            ..Default::default()
+        };
+        let order = recent(random, &self.orders);
+        let rider = recent(random, &self.riders);
+        let booking = recent(random, &self.bookings);
+        match (random.random_range(0..22), order, rider, booking) {
+            (0, ..) => Command::Consume(ConsumeRequest {
+                lines: lines(SNACKS),
+                force: random.random(),
+                ..Default::default()
+            }),
+            (1, ..) => Command::Refund(RefundRequest {
+                lines: lines(SNACKS),
+                spent_at_ms: if random.random() { now - length_ms } else { 0 },
+                ..Default::default()
+            }),
+            (2 | 3, ..) => Command::Reserve(reserve(SNACKS)),
+            (4 | 5, Some(hold_id), ..) => Command::Commit(CommitRequest {
+                hold_id,
+                lines: lines(SNACKS),
+                close: random.random(),
+                force: random.random(),
+                ..Default::default()
+            }),
+            (6, ..) => Command::ResetQuota(ResetQuotaRequest {
+                scope: FAIR.into(),
+                resource: if random.random() { SNACKS } else { COINS }.into(),
+                ..Default::default()
+            }),
+            (7, ..) => {
+                let price = if random.random() { snack_price } else { ride_price };
+                price(units, if random.random() { now + length_ms } else { 0 })
+            }
+            (8, ..) => Command::Reserve(reserve(RIDES)),
+            (9, ..) => Command::Reserve(ReserveRequest { ttl_ms: None, commit: true, ..reserve(RIDES) }),
+            (10 | 11, _, Some(hold_id), _) => {
+                Command::Commit(CommitRequest { hold_id, close: true, ..Default::default() })
+            }
+            (12 | 13, ..) => {
+                let start_ms = now + random.random_range(100..600);
+                Command::CreateBooking(CreateBookingRequest {
+                    lines: lines(RIDES),
+                    start_ms,
+                    end_ms: start_ms + length_ms,
+                    lapse_after_ms: if random.random() { length_ms / 2 } else { 0 },
+                    ..Default::default()
+                })
+            }
+            (14 | 15, .., Some(booking_id)) => {
+                Command::Reserve(ReserveRequest { booking_id, ..reserve(RIDES) })
+            }
+            (16, .., Some(booking_id)) => {
+                Command::CancelBooking(CancelBookingRequest { booking_id, ..Default::default() })
+            }
+            (17, ..) => set(RIDES, up_to(units * units), random.random()),
+            _ => Command::Consume(ConsumeRequest { lines: lines(TICKETS), ..Default::default() }),
+        }
+    }
+}
+
+/// One of the last two: the others are mostly over.
+fn recent(random: &mut SmallRng, ids: &[u64]) -> Option<u64> {
+    (!ids.is_empty()).then(|| ids[random.random_range(ids.len().saturating_sub(2)..ids.len())])
+}
+
+fn up_to(limit: u64) -> Policy {
+    Policy { limit: Some(amount(limit)), ..Default::default() }
+}
+
+fn set(resource: &str, policy: Policy, force: bool) -> Command {
+    Command::SetQuota(Box::new(SetQuotaRequest {
+        scope: FAIR.into(),
+        resource: resource.into(),
+        policy: Some(policy),
+        force,
+        ..Default::default()
+    }))
+}
+
+fn snack_price(dimes: u64, effective_at_ms: u64) -> Command {
+    Command::SetPrice(SetPriceRequest {
+        resource: SNACKS.into(),
+        scope: FAIR.into(),
+        amount: format!("0.{dimes}"),
+        effective_at_ms,
+        ..Default::default()
+    })
+}
+
+fn ride_price(coins_per_second: u64, effective_at_ms: u64) -> Command {
+    Command::SetPrice(SetPriceRequest {
+        resource: RIDES.into(),
+        scope: FAIR.into(),
+        amount: (coins_per_second * 3_600).to_string(),
+        per_hour: true,
+        into: COINS.into(),
+        effective_at_ms,
+        ..Default::default()
+    })
+}
