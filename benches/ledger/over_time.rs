@@ -3,7 +3,6 @@
 //! An entry is measured from its bytes to the bytes of its events, as every node applies it.
 
 use std::time::Duration;
-use std::time::Instant;
 
 use quorate::codec::batch;
 use quorate::codec::command::Message;
@@ -14,6 +13,8 @@ use quorate::ledger::Stamp;
 use quorate::ledger::State;
 use quorate::proto::v1;
 use quorate::raft::decide::decide;
+
+use crate::tree::processor_time;
 
 const MIDNIGHT_MS: u64 = 1_767_225_600_000;
 const HOUR_MS: u64 = 3_600_000;
@@ -70,11 +71,11 @@ impl Ledger {
         let requests: Vec<_> = messages.into_iter().map(request).collect();
         let stamp = Stamp::from(self.now);
         let bytes = batch::encode(&stamp, &requests);
-        let began = Instant::now();
+        let began = processor_time();
         let reader = batch::Reader::open(&bytes, None).expect("it was just written");
         let decided =
             decide(&mut self.state, stamp, reader, Position::default()).expect("it was just written");
-        let taken = began.elapsed();
+        let taken = processor_time() - began;
         assert!(decided.outcomes.iter().all(|outcome| outcome.verdict.is_ok()), "everything is granted");
         self.state.take_changes();
         taken

@@ -184,6 +184,6 @@ impl Tree {
 }
 
 /// How long this thread has run: other work on the machine does not count.
-fn processor_time() -> Duration {
+pub fn processor_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).expect("time is not negative")
 }

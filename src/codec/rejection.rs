@@ -176,7 +176,14 @@ pub fn shorten(rejection: &mut v1::Rejection, bytes: usize) {
         Some(Reason::OnLoan(reason)) => cut(&mut reason.transfer_ids, bytes, |_| MAX_VARINT),
         Some(Reason::Locked(reason)) => cut_messages(&mut reason.locks, bytes),
         Some(Reason::SequenceMismatch(reason)) => cut_messages(&mut reason.found, bytes),
-        Some(Reason::Unbookable(reason)) => cut_messages(&mut reason.conflicts, bytes),
+        Some(Reason::Unbookable(reason)) => {
+            let omitted = cut_messages(&mut reason.conflicts, bytes);
+            // The first conflict stays even without room, but not its lists.
+            for conflict in reason.conflicts.iter_mut().filter(|conflict| conflict.encoded_len() > bytes) {
+                (conflict.booking_ids, conflict.hold_ids) = Default::default();
+            }
+            omitted
+        }
         Some(Reason::Denied(reason)) => cut_blocking(&mut reason.blocking, bytes),
         Some(Reason::PreconditionFailed(reason)) => cut(&mut reason.violations, bytes, String::len),
         Some(Reason::PartFailed(reason)) => {

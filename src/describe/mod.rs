@@ -224,12 +224,19 @@ fn policy_reason(reason: &Reason) -> String {
 
 /// What a denial comes down to, in one line.
 pub fn denial_headline(denied: &v1::rejection::Denied) -> String {
+    fn quota(blocking: &v1::Blocking) -> (&str, &str) {
+        (&blocking.scope, &blocking.resource)
+    }
     match denied.blocking.as_slice() {
         [] => "there is no room; nothing was done".to_owned(),
-        [one] => {
+        // A quota can deny by its limit and by its rate.
+        [one, rest @ ..] if rest.iter().all(|other| quota(other) == quota(one)) => {
             format!("{} has no room for {} {}; nothing was done", one.scope, one.requested, one.resource)
         }
-        many => format!("{} quotas have no room; nothing was done", many.len()),
+        many => format!(
+            "{} quotas have no room; nothing was done",
+            many.iter().map(quota).collect::<std::collections::BTreeSet<_>>().len()
+        ),
     }
 }
 
@@ -295,8 +302,8 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::BurstEnded => "limit after the end of its burst",
         v1::Rule::SoftLimit => "soft limit",
         v1::Rule::PeriodLimit => "period limit",
-        v1::Rule::Rate => "rate, with a burst of",
-        v1::Rule::Booked => "limit beside what is booked",
+        v1::Rule::Rate => "rate burst",
+        v1::Rule::Booked => "unbooked limit",
         v1::Rule::Unspecified => "limit",
     }
 }

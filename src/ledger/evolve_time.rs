@@ -76,7 +76,7 @@ impl State {
             }
             Body::QuotaReset { scope, resource, used, version } => {
                 self.change_quota(*scope, *resource, *version, |quota| {
-                    quota.reset(event.time, used.clamped(0))
+                    quota.reset(event.time, used.clamped(0));
                 });
             }
             Body::DenialsCounted { counts } => {

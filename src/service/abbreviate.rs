@@ -101,7 +101,8 @@ pub(super) mod tests {
             }
             (
                 Kind::String,
-                "limit" | "used" | "held" | "requested" | "shortfall" | "asked" | "live" | "over_by",
+                "limit" | "booked" | "holds" | "used" | "held" | "requested" | "shortfall" | "asked" | "live"
+                | "over_by",
             ) => Value::String("9".repeat(30)),
             (Kind::String, _) => Value::String("𝄞".repeat(512)),
             (Kind::Uint64, _) => Value::U64(u64::MAX),

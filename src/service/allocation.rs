@@ -17,6 +17,7 @@ use crate::codec::command::Message;
 use crate::codec::number;
 use crate::describe;
 use crate::ledger;
+use crate::ledger::Amount;
 use crate::ledger::LogTime;
 use crate::ledger::Malformed;
 use crate::ledger::Name;
@@ -156,7 +157,7 @@ fn available(state: &State, line: &v1::Line, granted: &[v1::Line], now: LogTime)
         let tokens =
             level.quota(resource).filter(|quota| quota.is_enforced()).and_then(|quota| quota.tokens_at(now));
         let bounds = [room(state, level, resource, now), tokens.map(|tokens| tokens.available())];
-        let left = bounds.into_iter().flatten().map(|amount| amount.number()).min()?;
+        let left = bounds.into_iter().flatten().map(Amount::number).min()?;
         let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
         Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))
     });

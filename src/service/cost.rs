@@ -13,6 +13,7 @@ use super::page;
 use super::size;
 use crate::codec::command;
 use crate::codec::number;
+use crate::ledger::Amount;
 use crate::ledger::LogTime;
 use crate::ledger::Malformed;
 use crate::ledger::Path;
@@ -57,7 +58,7 @@ impl Period {
         let limit = scope.account(cost).and_then(|account| state.standing(scope.id, account, now).limit);
         Ok(Self {
             window: nearest.unwrap_or_else(|| Calendar::new(Every::Month, None, None).period_at(now)),
-            limit: limit.map(|limit| limit.number()),
+            limit: limit.map(Amount::number),
             decimals: state.resource(cost).decimals,
         })
     }

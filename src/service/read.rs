@@ -55,8 +55,13 @@ impl Service {
         caller: &Caller,
         read: Option<v1::Read>,
     ) -> Result<(View<'_>, LogTime), Failure> {
-        let earliest = self.time_of(read);
-        let view = self.view(caller, read).await?;
+        let (earliest, view) = if is_linearizable(read) {
+            // By the leader's time, as a command would be decided: this node's clock may be wrong.
+            let time = self.reach_present(caller, read).await?;
+            (time, self.node.view(Read::AtLeast(0), caller.deadline).await?)
+        } else {
+            (self.time_of(read), self.view(caller, read).await?)
+        };
         let now = earliest.max(view.time());
         Ok((view, now))
     }

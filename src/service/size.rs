@@ -57,6 +57,8 @@ fn make_brief(result: &mut v1::BatchResult) {
         Some(Answer::Reserve(done)) => (&mut done.warnings, &mut done.warnings_omitted),
         Some(Answer::Commit(done)) => (&mut done.warnings, &mut done.warnings_omitted),
         Some(Answer::Resize(done)) => (&mut done.warnings, &mut done.warnings_omitted),
+        Some(Answer::Consume(done)) => (&mut done.warnings, &mut done.warnings_omitted),
+        Some(Answer::Price(done)) => return done.zero_limits.clear(),
         Some(Answer::Scope(done)) => {
             done.name_warnings.clear();
             (&mut done.warnings, &mut done.warnings_omitted)

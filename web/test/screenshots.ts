@@ -54,7 +54,7 @@ try {
   await visit("tree", "tree");
   await page.getByRole("button", { name: "Children of demo/" }).first().click();
   await shoot("tree");
-  for (const name of ["quotas", "events", "templates", "cluster"]) await visit(name, name);
+  for (const name of ["quotas", "cost", "bookings", "events", "templates", "cluster"]) await visit(name, name);
   assert.deepEqual(
     problems.filter((problem) => !problem.includes("status of 4")),
     [],

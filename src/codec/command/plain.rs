@@ -226,7 +226,7 @@ mod tests {
             // A tag, the reservation once more, a field of a newer version, and a mode of more than 32 bits.
             behind(&[8, 1]),
             behind(&plain),
-            with_length(behind(&[0x50, 1])),
+            with_length(behind(&[0x70, 1])),
             with_length(behind(&[0x18, 0x82, 0x80, 0x80, 0x80, 0x10])),
         ];
         for bytes in unusual {

@@ -26,6 +26,7 @@ const LABELS: &[(&str, &[&str])] = &[
         ],
     ),
     ("exists_already", &["exists"]),
+    ("cannot_be_booked", &["unbookable"]),
     ("closed", &["hold_closed"]),
     ("too_small", &["hold_too_small"]),
     ("not_empty", &["has_children"]),

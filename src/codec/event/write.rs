@@ -176,7 +176,7 @@ pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
             bytes.message(CONSUMED, |bytes| {
                 write_change(bytes, spend.hold.unwrap_or_default(), &spend.origin, None);
                 write_lines(bytes, 5, &spend.lines);
-            })
+            });
         }
         _ => encode_body(event).encode(bytes.0),
     }

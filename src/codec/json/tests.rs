@@ -177,5 +177,16 @@ fn nearly_all_fields_are_known() {
     let fields = RECORD.messages.iter().flatten().filter(|field| field.kind == Kind::Other);
     let other: BTreeSet<_> = fields.map(|field| field.name.as_str()).collect();
     // Which fields are changed, and lists of numbers.
-    assert_eq!(other, BTreeSet::from(["below", "change_mask", "transfer_ids", "update_mask"]));
+    assert_eq!(
+        other,
+        BTreeSet::from([
+            "below",
+            "booking_ids",
+            "broken_booking_ids",
+            "change_mask",
+            "hold_ids",
+            "transfer_ids",
+            "update_mask"
+        ])
+    );
 }

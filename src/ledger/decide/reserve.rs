@@ -168,7 +168,7 @@ fn hold_lines(lines: &[Found<'_>], commit: bool) -> Vec<HoldLine> {
         };
         match merged.iter_mut().find(is_same) {
             Some(line) => {
-                (line.held, line.used) = (line.held.saturating_add(held), line.used.saturating_add(used))
+                (line.held, line.used) = (line.held.saturating_add(held), line.used.saturating_add(used));
             }
             None => merged.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used }),
         }

@@ -231,7 +231,7 @@ impl Projection for Costs {
             Happened::ScopeMoved(moved) => self.note_move(event.revision, &moved.from, &moved.to),
             Happened::ScopeDeleted(deleted) => self.note_move(event.revision, &deleted.path, ""),
             Happened::Reserved(origin) | Happened::Spent(origin) => {
-                self.fold_spend(event, None, origin.consumer)?
+                self.fold_spend(event, None, origin.consumer)?;
             }
             Happened::Changed(hold, origin) => self.fold_spend(event, Some(*hold), origin.consumer)?,
             Happened::Closed(hold, origin) => {

@@ -206,8 +206,8 @@ fn check_content(events: &[Event], replies: &[Reply]) -> Verdict {
     Ok(())
 }
 
-/// A node shows a period and a bucket as of its own clock, which may be wrong here. So of a quota with a period, only
-/// the lifetime total and what is held are compared, beside its terms.
+/// A period and a bucket are shown as of the time of the read, which no event records. So of a quota with a period,
+/// only the lifetime total and what is held are compared, beside its terms.
 fn timeless(mut quotas: Vec<Quota>) -> Shown {
     for quota in &mut quotas {
         let Some(period) = quota.period.take() else { continue };

@@ -44,6 +44,14 @@ export const resources = pager<api.Resource>("/resources", "resources", {});
 export const templates = pager<api.Template>("/quotas/templates", "templates", {});
 export const drift = pager<api.Drift>("/drift", "drifts", {});
 
+export const prices = (scope: string) => pager<api.Price>("/prices", "prices", { scope });
+
+export const bookings = (filter: { scope: string; resource: string; from: string; to: string }) =>
+  pager<api.Booking>("/bookings", "bookings", filter);
+
+export const cost = (scope: string, params: { by: string; from?: string }, signal: AbortSignal) =>
+  read<api.GetCostReportResponse>(`/scopes/${encodeURIComponent(scope)}/cost`, params, signal);
+
 export const overview = (scope: string, signal: AbortSignal) =>
   read<api.GetOverviewResponse>("/quotas/overview", { scope }, signal);
 

@@ -7,7 +7,7 @@ export type Amount = string;
 export type Time = string;
 
 export type QuotaStatus = "active" | "locked" | "exceeded";
-export type Rule = "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit";
+export type Rule = "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit" | "period_limit" | "rate" | "booked";
 export type Enforcement = "enforce" | "warn" | "shadow" | "off";
 export type OnReduce = "refuse" | "freeze" | "drain";
 export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark" | "cost_alert";
@@ -68,6 +68,16 @@ export interface Quota {
   on_reduce?: OnReduce;
   default_ttl_ms?: number;
   max_ttl_ms?: number;
+  period?: string;
+  anchor?: string;
+  tz?: string;
+  rollover?: Amount;
+  carry_overage: boolean;
+  rate?: string;
+  rate_burst?: Amount;
+  current_period?: CurrentPeriod;
+  bucket?: TokenBucket;
+  accruing?: Amount;
   used: Amount;
   held: Amount;
   effective_limit?: Amount;
@@ -93,6 +103,75 @@ export interface Policy {
   default_ttl_ms: number;
   max_ttl_ms: number;
   allow_transfer: boolean;
+  period: string;
+  anchor: string;
+  tz: string;
+  rollover: Amount;
+  carry_overage: boolean;
+  rate: string;
+  rate_burst: Amount;
+}
+
+export interface CurrentPeriod {
+  start?: Time;
+  end?: Time;
+  rolled_over: Amount;
+  lifetime_used: Amount;
+}
+
+export interface TokenBucket {
+  tokens: Amount;
+  full_at?: Time;
+}
+
+export interface GetCostReportResponse {
+  rows: CostRow[];
+  total: Amount;
+  omitted_cost?: Amount;
+  period?: CostProjection;
+}
+
+export interface CostRow {
+  group: string;
+  cost: Amount;
+}
+
+export interface CostProjection {
+  start?: Time;
+  end?: Time;
+  spent: Amount;
+  projected: Amount;
+  limit?: Amount;
+}
+
+export interface Price {
+  resource: string;
+  scope: string;
+  into: string;
+  amount?: Amount;
+  per_hour: boolean;
+  effective_at?: Time;
+  current: boolean;
+}
+
+export interface Booking {
+  booking_id: number;
+  lines: BookingLine[];
+  windows: Window[];
+  purpose: string;
+  actor: string;
+}
+
+export interface BookingLine {
+  scope: string;
+  resource: string;
+  amount: Amount;
+  drawn: Amount;
+}
+
+export interface Window {
+  start?: Time;
+  end?: Time;
 }
 
 export interface Lock {
@@ -163,6 +242,7 @@ export interface UsageHistory {
 
 export interface UsagePoint {
   start?: Time;
+  last: Amount;
   peak: Amount;
   average: Amount;
 }
@@ -223,6 +303,7 @@ export interface Blocking {
   shortfall: Amount;
   waiting_can_help: boolean;
   fits_at?: Time;
+  booking_ids: number[];
 }
 
 export interface Rejection {
@@ -235,6 +316,7 @@ export interface Rejection {
   limit_conflict?: { problem: string };
   ttl_too_long?: { quota?: QuotaName; maximum_ms: number; asked_ms: number };
   precondition_failed?: { violations: string[] };
+  unbookable?: { conflicts: { quota?: QuotaName }[] };
   part_failed?: { rejection?: Rejection };
 }
 

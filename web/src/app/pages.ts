@@ -1,6 +1,8 @@
 import type { ComponentType } from "preact";
 import type { IconName } from "../components/Icon";
+import { BookingsPage } from "../pages/BookingsPage";
 import { ClusterPage } from "../pages/ClusterPage";
+import { CostPage } from "../pages/CostPage";
 import { EventPage } from "../pages/EventPage";
 import { EventsPage } from "../pages/EventsPage";
 import { JobsPage } from "../pages/JobsPage";
@@ -26,6 +28,8 @@ export const PAGES: Page[] = [
   { path: "quotas", component: QuotasPage, menu: { title: "Quotas", icon: "bars", key: "q" } },
   { path: "quota", component: QuotaPage, under: "quotas" },
   { path: "jobs", component: JobsPage, menu: { title: "Jobs", icon: "job", key: "j" } },
+  { path: "cost", component: CostPage, menu: { title: "Cost", icon: "cost", key: "m" } },
+  { path: "bookings", component: BookingsPage, menu: { title: "Bookings", icon: "calendar", key: "b" } },
   { path: "events", component: EventsPage, menu: { title: "Events", icon: "events", key: "e" } },
   { path: "event", component: EventPage, under: "events" },
   { path: "templates", component: TemplatesPage, menu: { title: "Templates", icon: "template", key: "p" } },

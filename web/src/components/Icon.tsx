@@ -6,6 +6,8 @@ const PATHS = {
   events: "M2 10h3.5L8 4l4 12 2.5-6H18",
   template: "M7 7h10v10H7zM13 4.5V3H3v10h1.5",
   cluster: "M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.01M6 14h.01",
+  cost: "M10 2v16M14 5.5H8.5a2.25 2.25 0 0 0 0 4.5h3a2.25 2.25 0 0 1 0 4.5H6",
+  calendar: "M3 4.5h14V17H3zM3 8.5h14M7 2.5v4M13 2.5v4",
   keyboard: "M2 5h16v10H2zM6 12h8M5.5 8.5h.01M8.5 8.5h.01M11.5 8.5h.01M14.5 8.5h.01",
   theme: "M16.5 11.5a7 7 0 1 1-8-8 5.7 5.7 0 0 0 8 8z",
   lock: "M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3",

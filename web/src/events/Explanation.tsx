@@ -11,6 +11,9 @@ const RULES: Record<Rule, [name: string, why?: string]> = {
   burst_limit: ["burst limit"],
   burst_ended: ["limit", "Its burst time was used up."],
   soft_limit: ["soft limit", "Its grace period was over."],
+  period_limit: ["period limit"],
+  rate: ["rate's burst", "Used stands for the tokens that were missing from its bucket."],
+  booked: ["limit", "Bookings need the room while the hold would live."],
 };
 
 /** Why a command was rejected, with everything that stood in its way. */
@@ -61,7 +64,9 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
       </span>
       <p class="muted">
         {amount(blocking.used)} used + {amount(blocking.held)} held + {amount(blocking.requested)} requested is over the{" "}
-        {rule} of {amount(blocking.limit)}. {why} <Outlook blocking={blocking} at={at} />
+        {rule} of {amount(blocking.limit)}. {why}{" "}
+        {blocking.booking_ids.length > 0 && `In the way: booking ${blocking.booking_ids.join(", ")}. `}
+        <Outlook blocking={blocking} at={at} />
       </p>
     </div>
   );
@@ -93,6 +98,8 @@ export function briefly(rejection: Rejection): string {
   if (denied)
     return denied.blocking.map((blocking) => `${name(blocking)} short by ${amount(blocking.shortfall)}`).join("; ");
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
+  if (rejection.unbookable)
+    return `No room to book at ${rejection.unbookable.conflicts.map(({ quota }) => name(quota)).join(", ")}`;
   if (malformed) return `${malformed.field}: ${malformed.problem}`;
   if (ttl)
     return `A TTL of ${duration(ttl.asked_ms)} is over the ${duration(ttl.maximum_ms)} that ${name(ttl.quota)} allows`;

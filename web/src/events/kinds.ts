@@ -4,7 +4,7 @@ import { quotaId } from "../lib/encoding";
 import { amount, words } from "../lib/format";
 
 /** The fields of an event beside its body. Whatever else is there names its kind, also one that is newer than this list. */
-const ENVELOPE = new Set(["touched", "part", "command", "batch"]);
+const ENVELOPE = new Set(["touched", "part", "command", "batch", "cost", "broken_booking_ids"]);
 
 export function kindOf(event: Event): string {
   return (
@@ -37,7 +37,7 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.rejected) return isDenial(event) ? ["Denied", "danger"] : ["Rejected", "warning"];
   if (event.reserved) return [event.reserved.committed ? "Allocated" : "Reserved", "ok"];
   const kind = kindOf(event);
-  if (["quota_locked", "clock_ended", "schedule_failed", "time_refused"].includes(kind))
+  if (["quota_locked", "clock_ended", "schedule_failed", "time_refused", "budget_exhausted"].includes(kind))
     return [words(kind), "warning"];
   return [words(kind), /^(quota|template|override)_/.test(kind) ? "info" : "neutral"];
 }

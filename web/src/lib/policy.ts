@@ -6,6 +6,13 @@ export function settings(policy: Partial<Policy>): [name: string, value: string]
   const optional = (value: string | undefined) => (value ? amount(value) : "");
   return [
     ["limit", optional(policy.limit)],
+    ["period", policy.period ?? ""],
+    ["anchor", policy.anchor ?? ""],
+    ["time zone", policy.tz ?? ""],
+    ["rollover", optional(policy.rollover)],
+    ["overage", policy.carry_overage ? "carried" : ""],
+    ["rate", policy.rate ?? ""],
+    ["rate burst", optional(policy.rate_burst)],
     ["overcommit", policy.overcommit && policy.overcommit !== "1" ? `×${policy.overcommit}` : ""],
     ["soft limit", optional(policy.soft)],
     ["grace", duration(policy.grace_ms)],

@@ -76,10 +76,10 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
         }
         (Happened::ScopeDeleted(seen), Body::ScopeDeleted(body)) => assert_eq!(*seen, *body),
         (Happened::Changed(hold, seen), Body::Accrued(body)) => {
-            changed(hold, seen, body.hold_id, &body.origin)
+            changed(hold, seen, body.hold_id, &body.origin);
         }
         (Happened::Closed(hold, seen), Body::Consumed(body)) => {
-            changed(hold, seen, body.hold_id, &body.origin)
+            changed(hold, seen, body.hold_id, &body.origin);
         }
         (Happened::Spent(seen), Body::Consumed(body)) => changed(0, seen, body.hold_id, &body.origin),
         (Happened::Spent(seen), Body::Refunded(body)) => changed(0, seen, 0, &body.origin),

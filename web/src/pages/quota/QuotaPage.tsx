@@ -11,7 +11,9 @@ import { Loaded, Notice } from "../../components/States";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { amount, percent } from "../../lib/format";
+import { BurnDown } from "./BurnDown";
 import { Clocks } from "./Clocks";
+import { OverTime } from "./OverTime";
 import { History, Holders, Holds, LimitsAbove, PolicyCard, RecentDenials } from "./panels";
 import { UsageCard } from "./UsageCard";
 
@@ -81,10 +83,12 @@ function Details({ quota }: { quota: Quota }) {
       </div>
       <div class="columns uneven">
         <div class="stack">
+          <BurnDown quota={quota} />
           <UsageCard quota={quota} usage={usage} />
           <RecentDenials name={name} />
         </div>
         <div class="stack">
+          <OverTime quota={quota} />
           <Clocks quota={quota} />
           <Holders name={name} />
           <LimitsAbove name={name} />

@@ -26,7 +26,9 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
   const span = RANGES.get(range) ?? HOUR;
   const stored = useQuery([quota.id, span], (signal) => usageHistory(quota, span, signal), { everyMs: 30_000 });
   const connected = useStore(connection) !== "disconnected";
-  const live = useLiveSamples(usage, connected);
+  // The series counts lifetime totals, to which neither the counters nor the limits of a period compare.
+  const lifetime = quota.current_period?.lifetime_used;
+  const live = useLiveSamples(lifetime ? { ...usage, used: lifetime, held: quota.held } : usage, connected);
   useStore(seconds);
   const aside = (
     <>
@@ -43,12 +45,12 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
     </>
   );
   return (
-    <Card title="Usage" aside={aside}>
+    <Card title={lifetime ? "Lifetime usage" : "Usage"} aside={aside}>
       <Loaded query={stored}>
         {({ points, period }) => (
           <UsageChart
             samples={combine(points, period === "minute" ? live : live.slice(-1), now() - span, connected)}
-            limits={{ limit: usage.limit, soft: quota.soft, burst: quota.burst }}
+            limits={lifetime ? {} : { limit: usage.limit, soft: quota.soft, burst: quota.burst }}
           />
         )}
       </Loaded>

@@ -1,0 +1,104 @@
+import { bookings } from "../api/reads";
+import type { Booking } from "../api/types";
+import { param, setParams } from "../app/router";
+import { Filter, ResourceFilter } from "../components/Fields";
+import { Card, PageHeader } from "../components/Layout";
+import { QuotaLink } from "../components/Links";
+import { Empty, Loaded, More } from "../components/States";
+import { useList } from "../hooks/useList";
+import { now } from "../lib/clock";
+import { amount } from "../lib/format";
+
+/** Local midnight. It goes by the calendar, because a day may have 23 or 25 hours. */
+const daysAfter = (day: Date, days: number) => new Date(day.getFullYear(), day.getMonth(), day.getDate() + days);
+const isoDate = (day: Date) =>
+  new Date(Date.UTC(day.getFullYear(), day.getMonth(), day.getDate())).toISOString().slice(0, 10);
+const clock = (time: number) => new Date(time).toLocaleTimeString(undefined, { hourCycle: "h23", timeStyle: "short" });
+
+export function BookingsPage() {
+  const asked = new Date(`${param("week")}T00:00`);
+  const day = Number.isNaN(asked.getTime()) ? new Date(now()) : asked;
+  const monday = daysAfter(day, -((day.getDay() + 6) % 7));
+  const filter = {
+    scope: param("scope").trim(),
+    resource: param("resource"),
+    from: monday.toISOString(),
+    to: daysAfter(monday, 7).toISOString(),
+  };
+  const list = useList(filter, bookings(filter), 200);
+  const go = (text: string, week: string) => (
+    <button type="button" class="small" onClick={() => setParams({ week })}>
+      {text}
+    </button>
+  );
+  const aside = (
+    <>
+      {go("Previous", isoDate(daysAfter(monday, -7)))}
+      {go("Today", "")}
+      {go("Next", isoDate(daysAfter(monday, 7)))}
+    </>
+  );
+  return (
+    <>
+      <PageHeader title="Bookings" subtitle={`Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`} />
+      <div class="fields filters">
+        <Filter name="scope" label="At and below scope" placeholder="Everywhere" type="search" />
+        <ResourceFilter />
+      </div>
+      <Card title={`Week of ${monday.toLocaleDateString(undefined, { dateStyle: "medium" })}`} aside={aside}>
+        <Loaded query={list}>
+          {({ items }) => (
+            <>
+              <div class="week">
+                {Array.from({ length: 7 }, (_, index) => (
+                  <Day key={index} day={daysAfter(monday, index)} all={items} />
+                ))}
+              </div>
+              {items.length === 0 && (
+                <Empty>Nothing is booked in this week. Windows that have ended are not shown.</Empty>
+              )}
+              <More query={list} />
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+function Day({ day, all }: { day: Date; all: Booking[] }) {
+  const [from, to] = [day.getTime(), daysAfter(day, 1).getTime()];
+  const name = day.toLocaleDateString(undefined, { weekday: "short", month: "short", day: "numeric" });
+  const windows = all
+    .flatMap((booking) =>
+      booking.windows.map(({ start = "", end = "" }) => ({ booking, start: Date.parse(start), end: Date.parse(end) })),
+    )
+    .filter(({ start, end }) => start < to && end > from)
+    .sort((a, b) => a.start - b.start);
+  return (
+    <div role="group" aria-label={name} aria-current={from <= now() && now() < to ? "date" : undefined}>
+      <h3>{name}</h3>
+      {windows.map(({ booking, start, end }) => {
+        const open = start <= now() && now() < end;
+        return (
+          <article key={`${booking.booking_id} ${start}`} class={open ? "ok" : "info"}>
+            <strong>
+              {clock(Math.max(start, from))}–{end >= to ? "24:00" : clock(end)}
+            </strong>
+            {booking.purpose && <p>{booking.purpose}</p>}
+            {booking.lines.map((line, index) => (
+              <p key={index}>
+                {amount(line.amount)} at <QuotaLink quota={line} row />
+                {open && `, ${amount(line.drawn)} drawn`}
+              </p>
+            ))}
+            <p class="muted">
+              Booking {booking.booking_id}
+              {booking.actor && ` by ${booking.actor}`}
+            </p>
+          </article>
+        );
+      })}
+    </div>
+  );
+}
