@@ -40,6 +40,7 @@ usage 3 9e19ada6489d14c6
 history 4 4f820929e31e6b32
 holders 3 991209bbf4ed2777
 denials 1 23fa932902edc09d
+costs 1 867e4833aac1b37c
 ";
 
 #[tokio::test]

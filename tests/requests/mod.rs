@@ -3,6 +3,7 @@
 use quorate::ledger::Command;
 use quorate::ledger::Request;
 use quorate::ledger::RequestId;
+use quorate::ledger::command::NewPolicy;
 use sha2::Digest;
 use sha2::Sha256;
 
@@ -17,7 +18,9 @@ pub fn request_id(time_ms: u64, number: u64) -> RequestId {
 
 /// A request as the server makes it: commands that mean the same have the same fingerprint.
 pub fn request(id: RequestId, actor: &str, command: Command) -> Request {
-    let digest = Sha256::digest(format!("{command:?}"));
+    // A policy without a period or a rate keeps the fingerprint that pinned digests were made with.
+    let no_timing = format!(", timing: {:?}", NewPolicy::default().timing);
+    let digest = Sha256::digest(format!("{command:?}").replace(&no_timing, ""));
     let fingerprint = digest[..16].try_into().expect("16 bytes");
     Request { id, fingerprint, actor: actor.into(), reason: "".into(), command }
 }
