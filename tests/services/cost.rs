@@ -132,7 +132,10 @@ async fn a_read_shows_the_period_and_the_bucket_of_its_own_time() {
     };
     assert_eq!(shown(bench.budget("api_calls", None).await), ["30", "30", "20"]);
     clock.0.store(400 * DAY_MS, Ordering::Relaxed);
-    assert_eq!(shown(bench.budget("api_calls", None).await), ["0", "30", "50"]);
+    // The leader does not believe such a jump, so a linearizable read does not either.
+    assert_eq!(shown(bench.budget("api_calls", None).await), ["30", "30", "20"]);
+    let local = Some(v1::read::Kind::AtLeast(spent));
+    assert_eq!(shown(bench.budget("api_calls", local).await), ["0", "30", "50"]);
     let past = Some(v1::read::Kind::AtRevision(spent));
     assert_eq!(shown(bench.budget("api_calls", past).await), ["30", "30", "20"]);
 }
