@@ -142,6 +142,8 @@ pub fn measure(quick: bool) {
     );
 
     let mut ledger = Ledger::new(budgets, CALLS, &v1::Policy { period: "day".into(), ..Default::default() });
+    // The jump makes the ledger forget the requests of the set-up, which is not the cost of a boundary.
+    ledger.now = MIDNIGHT_MS + 24 * HOUR_MS - 1_000;
     let before = ledger.best(entries, consume);
     ledger.now = MIDNIGHT_MS + 24 * HOUR_MS - 1;
     let after = ledger.entry(consume);
