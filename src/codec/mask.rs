@@ -8,7 +8,7 @@ use crate::proto::v1;
 
 /// The mask that names these fields.
 pub(super) fn encode(fields: &[PolicyField]) -> FieldMask {
-    let named = PolicyField::ALL.into_iter().filter(|(field, _)| fields.contains(field));
+    let named = PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| fields.contains(field));
     FieldMask { paths: named.map(|(_, name)| name.to_owned()).collect() }
 }
 
@@ -18,9 +18,9 @@ pub(super) fn decode(what: &str, mask: Option<&FieldMask>) -> Result<Option<Vec<
         return Ok(None);
     };
     let field = |path: &String| {
-        let known = PolicyField::ALL.into_iter().find(|(_, name)| name == path);
+        let known = PolicyField::WITH_TIMING.into_iter().find(|(_, name)| name == path);
         known.map(|(field, _)| field).ok_or_else(|| {
-            let names: Vec<_> = PolicyField::ALL.into_iter().map(|(_, name)| name).collect();
+            let names: Vec<_> = PolicyField::WITH_TIMING.into_iter().map(|(_, name)| name).collect();
             let problem = format!("names {path:?}, which is not one of {}", names.join(", "));
             Malformed::new(what, problem)
         })

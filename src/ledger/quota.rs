@@ -218,8 +218,24 @@ pub enum PolicyField {
 }
 
 impl PolicyField {
-    /// All of them, with their names in the protocol.
-    pub const ALL: [(Self, &str); 19] = [
+    /// Those that every cluster version has, with their names in the protocol. Programs use it as a mask, so it never
+    /// grows.
+    pub const ALL: [(Self, &str); 11] = [
+        (Self::Limit, "limit"),
+        (Self::Soft, "soft"),
+        (Self::Grace, "grace_ms"),
+        (Self::Burst, "burst"),
+        (Self::MaxBurst, "max_burst_ms"),
+        (Self::Overcommit, "overcommit"),
+        (Self::Enforcement, "enforcement"),
+        (Self::OnReduce, "on_reduce"),
+        (Self::DefaultTtl, "default_ttl_ms"),
+        (Self::MaxTtl, "max_ttl_ms"),
+        (Self::AllowTransfer, "allow_transfer"),
+    ];
+
+    /// The same with the fields of periods and rates.
+    pub const WITH_TIMING: [(Self, &str); 19] = [
         (Self::Limit, "limit"),
         (Self::Soft, "soft"),
         (Self::Grace, "grace_ms"),

@@ -251,8 +251,10 @@ impl World {
             Wish::Set { target, policy: new, mask, at, guess } => {
                 let place = self.place_at(*target);
                 let chosen = |mask: &u16| -> Vec<PolicyField> {
-                    let fields =
-                        PolicyField::ALL.iter().filter(|(field, _)| *field < PolicyField::Period).enumerate();
+                    let fields = PolicyField::WITH_TIMING
+                        .iter()
+                        .filter(|(field, _)| *field < PolicyField::Period)
+                        .enumerate();
                     fields.filter(|(bit, _)| mask & (1 << bit) != 0).map(|(_, (field, _))| *field).collect()
                 };
                 let fields = mask.as_ref().map(chosen).filter(|fields| !fields.is_empty());

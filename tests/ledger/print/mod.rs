@@ -217,7 +217,7 @@ fn policy_text(policy: &Policy) -> String {
 }
 
 fn field_names(fields: &[PolicyField]) -> String {
-    let named = PolicyField::ALL.into_iter().filter(|(field, _)| fields.contains(field));
+    let named = PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| fields.contains(field));
     named.map(|(_, name)| name).collect::<Vec<_>>().join(", ")
 }
 

@@ -435,7 +435,7 @@ impl Asker<'_, '_> {
         let (scope, resource, if_version) = self.quota();
         let mask = u16::from_be_bytes([self.source.byte(), self.source.byte()]);
         // Sequences stay at the oldest cluster version, which has no periods or rates.
-        let known = PolicyField::ALL.into_iter().filter(|(field, _)| *field < PolicyField::Period);
+        let known = PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| *field < PolicyField::Period);
         let fields = (0..).zip(known).filter(|(bit, _)| mask & 1 << bit != 0);
         let fields: Vec<PolicyField> = fields.map(|(_, (field, _))| field).collect();
         let effective_at = if self.source.one_in(8) { Some(self.time()) } else { None };
