@@ -18,6 +18,7 @@
 //! | `pair` | the two side by side |
 //! | `rules` | what holds of the ledger alone |
 //! | `encoding` | what is written reads back |
+//! | `over_time/` | periods, rates, prices and bookings, which have oracles of their own |
 
 mod command;
 mod encoding;

@@ -1,209 +1,21 @@
-//! Periods, rates, prices and bookings under random commands: against arithmetic that takes every step of time, and
-//! against the same ledger reloaded from its rows, rolled back, and folded from its encoded events.
+//! Prices and bookings together, against the same ledger reloaded from its rows, rolled back, and folded from its
+//! encoded events.
 
-use quorate::codec::batch::Prepared;
 use quorate::codec::command::Message;
-use quorate::codec::command::decode;
 use quorate::codec::digest::StateDigest;
 use quorate::codec::event;
-use quorate::codec::rows;
 use quorate::ledger;
 use quorate::ledger::Body;
 use quorate::ledger::Name;
 use quorate::ledger::Path;
-use quorate::ledger::RequestId;
-use quorate::ledger::ResourceId;
 use quorate::ledger::State;
 use quorate::proto::v1;
-use rand::RngExt;
-use rand::SeedableRng;
-use rand::rngs::StdRng;
 
-/// The default anchor, and so a boundary of every period.
-const START: u64 = 978_307_200_000;
-const LEVELS: [&str; 3] = ["a", "a/b", "a/b/c"];
-const GPUS: &str = "concurrent_gpus";
-const MINUTE: u64 = 60_000;
-
-struct Run {
-    state: State,
-    /// Folded from the encoded events.
-    follower: State,
-    now: u64,
-    requests: u128,
-    rng: StdRng,
-}
-
-impl Run {
-    fn new(seed: u64) -> Self {
-        let mut run = Self {
-            state: State::default(),
-            follower: State::default(),
-            now: START,
-            requests: 0,
-            rng: StdRng::seed_from_u64(seed),
-        };
-        run.must(Message::UpgradeCluster(v1::UpgradeClusterRequest {
-            version: 13,
-            new_ledger: true,
-            ..Default::default()
-        }));
-        for path in LEVELS.into_iter().chain(["a/d"]) {
-            let mut request = v1::CreateScopeRequest { path: path.into(), ..Default::default() };
-            if path == "a" {
-                request.set_child_policy(v1::ChildPolicy::Unchecked);
-            }
-            run.must(Message::CreateScope(request));
-        }
-        run
-    }
-
-    fn request(&mut self, message: Message) -> ledger::Request {
-        self.requests += 1;
-        let id = RequestId::made_at(self.now, self.requests);
-        Prepared::new(id, "test".into(), "".into(), decode(message).unwrap()).request
-    }
-
-    fn apply(&mut self, request: &ledger::Request) -> ledger::Applied {
-        let applied = ledger::apply(&mut self.state, self.now, std::slice::from_ref(request));
-        for happened in &applied.events {
-            let decimals = |id: ResourceId| {
-                self.follower.resources().get(id.0 as usize).map(|resource| resource.decimals)
-            };
-            let read = event::decode(event::encode(happened, event::Position::default()), &decimals).unwrap();
-            self.follower.evolve(&read);
-        }
-        applied
-    }
-
-    fn run(&mut self, message: Message) -> ledger::outcome::Verdict {
-        let request = self.request(message);
-        self.apply(&request).outcomes.remove(0).verdict
-    }
-
-    fn must(&mut self, message: Message) {
-        self.run(message).unwrap();
-    }
-
-    fn upto(&mut self, most: u64) -> u64 {
-        self.rng.random_range(1..=most)
-    }
-
-    fn is(&mut self, one_in: u32) -> bool {
-        self.rng.random_ratio(1, one_in)
-    }
-
-    fn pick<T: Copy>(&mut self, of: &[T]) -> T {
-        of[self.rng.random_range(0..of.len())]
-    }
-
-    fn reloaded(&self) -> State {
-        let decimals =
-            |id: ResourceId| self.state.resources().get(id.0 as usize).map(|resource| resource.decimals);
-        State::from_rows(
-            self.state.rows().flat_map(|row| rows::decode(&rows::encode([&row]), &decimals).unwrap()),
-        )
-        .unwrap()
-    }
-}
-
-fn set(scope: &str, resource: &str, limit: u64, policy: v1::Policy) -> Message {
-    let limit = Some(v1::Limit { limit: Some(v1::limit::Limit::Amount(limit.to_string())) });
-    let policy = Some(v1::Policy { limit, ..policy });
-    Message::SetQuota(Box::new(v1::SetQuotaRequest {
-        scope: scope.into(),
-        resource: resource.into(),
-        policy,
-        ..Default::default()
-    }))
-}
-
-fn amounts(scope: &str, resource: &str, amount: u64) -> Vec<v1::HoldAmount> {
-    vec![v1::HoldAmount { scope: scope.into(), resource: resource.into(), amount: amount.to_string() }]
-}
-
-/// One quota, a second at a time.
-struct Budget {
-    limit: u64,
-    seconds: u64,
-    cap: u64,
-    carries: bool,
-    used: u64,
-    credit: u64,
-    /// Tokens count in tenths, and so many come each second.
-    refill: u64,
-    size: u64,
-    tokens: u64,
-}
-
-#[test]
-fn spends_under_periods_and_rates_are_decided_as_a_clock_that_ticks_would() {
-    let mut decisions = [0; 2];
-    for seed in 0..30 {
-        let mut run = Run::new(seed);
-        let mut budgets = LEVELS.map(|scope| {
-            let (limit, seconds, cap, carries) =
-                (10 + run.upto(40), run.upto(20), run.upto(60) - 1, run.is(2));
-            let (refill, burst) = (run.upto(50), 5 + run.upto(30));
-            let policy = v1::Policy {
-                period: format!("{seconds}s"),
-                anchor: "2001-01-01".into(),
-                rollover: cap.to_string(),
-                carry_overage: carries,
-                rate: format!("{refill}/10s"),
-                rate_burst: burst.to_string(),
-                ..Default::default()
-            };
-            run.must(set(scope, "api_calls", limit, policy));
-            Budget {
-                limit,
-                seconds,
-                cap,
-                carries,
-                used: 0,
-                credit: 0,
-                refill,
-                size: 10 * burst,
-                tokens: 10 * burst,
-            }
-        });
-        let mut debts = [0u64; 3];
-        for step in 0..300 {
-            for _ in 1..if run.is(20) { run.upto(100) } else { run.upto(3) } {
-                run.now += 1000;
-                for (budget, debt) in budgets.iter_mut().zip(&mut debts) {
-                    let paid = budget.refill.min(*debt);
-                    *debt -= paid;
-                    budget.tokens = budget.size.min(budget.tokens + budget.refill - paid);
-                    if ((run.now - START) / 1000).is_multiple_of(budget.seconds) {
-                        let had = budget.limit + budget.credit;
-                        budget.credit = had.saturating_sub(budget.used).min(budget.cap);
-                        budget.used = if budget.carries { budget.used.saturating_sub(had) } else { 0 };
-                    }
-                }
-            }
-            let (depth, force) = (run.pick(&[0, 1, 2]), run.is(25));
-            let amount = run.upto(if force { 90 } else { 12 });
-            let fits = |budget: &Budget| {
-                budget.used + amount <= budget.limit + budget.credit && 10 * amount <= budget.tokens
-            };
-            let expected = force || budgets[..=depth].iter().all(fits);
-            let verdict = run.run(Message::Consume(v1::ConsumeRequest {
-                lines: amounts(LEVELS[depth], "api_calls", amount),
-                force,
-                ..Default::default()
-            }));
-            assert_eq!(verdict.is_ok(), expected, "seed {seed}, step {step}: {verdict:?}");
-            decisions[usize::from(expected)] += 1;
-            for (budget, debt) in budgets[..=depth].iter_mut().zip(&mut debts).filter(|_| expected) {
-                budget.used += amount;
-                *debt += (10 * amount).saturating_sub(budget.tokens);
-                budget.tokens = budget.tokens.saturating_sub(10 * amount);
-            }
-        }
-    }
-    assert!(decisions.iter().all(|count| *count > 1000), "{decisions:?}");
-}
+use super::run::GPUS;
+use super::run::MINUTE;
+use super::run::Run;
+use super::run::amounts;
+use super::run::set;
 
 /// `strict`: nothing is forced, so that every booking must stay whole.
 fn random_command(run: &mut Run, strict: bool) -> Message {

@@ -1,0 +1,18 @@
+//! Periods, rates, prices and bookings under random commands. The oracles follow docs/time.md, docs/cost.md and
+//! docs/bookings.md, take every step of time, and share no code with the ledger.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `run` | the ledger under test |
+//! | `tally` | what the random commands have reached |
+//! | `periods` | periods and rates |
+//! | `prices/` | prices, accrual, refunds, and commits that close or force |
+//! | `bookings/` | bookings beside holds and changing limits |
+//! | `invariants` | all of it across reloads, rollbacks and replays |
+
+mod bookings;
+mod invariants;
+mod periods;
+mod prices;
+mod run;
+mod tally;
