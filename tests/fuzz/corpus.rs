@@ -25,10 +25,12 @@ use quorate::raft::types::Vote;
 use quorate::raft::wire;
 
 use super::TARGETS;
+use super::drive::corpus;
 use super::drive::folder;
 use super::drive::is_new;
 use super::harness::seen;
 use super::harness::sequence::Sequence;
+use super::harness::sequence::TIMED;
 use super::harness::state::Records;
 use super::mutate::Form;
 use super::mutate::Mutator;
@@ -40,7 +42,7 @@ const TRIED: usize = 60_000;
 const MOST_BYTES: usize = 400;
 
 /// Most bytes of all kept inputs.
-const MOST_KEPT: usize = 400_000;
+const MOST_KEPT: usize = 600_000;
 
 #[test]
 #[ignore = "writes the corpus"]
@@ -80,10 +82,37 @@ fn the_kept_inputs_are_made_anew() {
     assert!(kept < MOST_KEPT, "{kept} bytes are too much to keep");
 }
 
+#[test]
+fn the_kept_sequences_reach_spends_periods_rates_prices_and_bookings() {
+    corpus("sequence").iter().for_each(|input| drop(Sequence::of(input)));
+    let seen = seen::take();
+    let expected = [
+        "Consumed annotated",
+        "Refunded",
+        "QuotaReset",
+        "DenialsCounted",
+        "PriceSet",
+        "Accrued",
+        "BudgetExhausted",
+        "Expired annotated",
+        "BookingCreated",
+        "BookingEnded Lapsed",
+        "Reserved annotated true true",
+        "Rejected Consume Denied Some((PeriodLimit",
+        "Rejected Consume Denied Some((Rate",
+        "Rejected Reserve Denied Some((Booked",
+        "Rejected SetQuota BELOW_BOOKED",
+    ];
+    let missing =
+        Vec::from_iter(expected.iter().filter(|start| !seen.iter().any(|text| text.starts_with(*start))));
+    assert!(missing.is_empty(), "no kept sequence leads to {missing:?}");
+}
+
 /// Sequences of which each leads to something that those before did not lead to.
 fn sequences() -> Vec<Vec<u8>> {
     let mut mutator = Mutator::new(1);
-    let mut known: Vec<Vec<u8>> = vec![(0..=255).collect()];
+    let mut known: Vec<Vec<u8>> =
+        vec![(0..=255).collect(), [TIMED.start + 1, 0xFF].into_iter().chain(0..=255).collect()];
     let mut seen = BTreeSet::new();
     for _ in 0..TRIED {
         let (one, other) = (mutator.below(known.len()), mutator.below(known.len()));

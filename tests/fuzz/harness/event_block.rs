@@ -71,6 +71,7 @@ fn reason(rejection: &Rejection) -> String {
             format!("LimitConflict {}", other.scope.is_within(&quota.scope))
         }
         Rejection::PartFailed { rejection, .. } => format!("PartFailed {}", seen::variant(rejection)),
+        Rejection::PreconditionFailed { reason, .. } => reason.to_string(),
         rejection => seen::variant(rejection),
     }
 }
@@ -80,10 +81,14 @@ pub fn note(event: &Event) {
     for touched in &event.touched {
         let ended = |clock: Option<Clock>| clock.map(|clock| clock.ended);
         let clocks = (ended(touched.clocks.grace), ended(touched.clocks.burst));
-        seen::note(format!("{} {clocks:?}", seen::variant(&event.body)));
+        seen::note(format!("{} {clocks:?}", seen::variant(event.body.plain())));
     }
-    let body = seen::variant(&event.body);
-    seen::note(match &event.body {
+    let body = seen::variant(event.body.plain());
+    if let Body::Annotated(annotated) = &event.body {
+        seen::note(format!("{body} annotated {} {}", annotated.cost.is_some(), annotated.booking.is_some()));
+    }
+    seen::note(match event.body.plain() {
+        Body::BookingEnded { cause, .. } => format!("{body} {cause:?}"),
         Body::Rejected { command, rejection } => {
             format!("{body} {command} {}", reason(rejection))
         }

@@ -4,8 +4,10 @@
 //!   when they were encoded. Folding them gives the rows of the ledger that decided.
 //! - A row that changed is told; it means the same when it was encoded.
 //! - What is refused, and what already was, changes nothing but the ledger row and its request.
-//! - What is counted is what live holds take at and below, and what was spent of budgets.
-//! - Nothing grows over a limit that is enforced, nor under a lock, unless by force.
+//! - What is counted is what live holds take at and below, with their cost, and what was spent of budgets.
+//! - Nothing grows under a lock, nor over a limit or a rate that is enforced unless by force. Only the cost of a
+//!   hold that is admitted already does.
+//! - What grows counts in the period that runs, takes its tokens, and leaves the room of bookings.
 //! - A clock runs exactly while use is over its line; limits fit those above them.
 
 use std::collections::BTreeMap;
@@ -20,6 +22,7 @@ use quorate::codec::view;
 use quorate::ledger::Applied;
 use quorate::ledger::Body;
 use quorate::ledger::Cause;
+use quorate::ledger::Command;
 use quorate::ledger::Event;
 use quorate::ledger::Limit;
 use quorate::ledger::LogTime;
@@ -31,12 +34,15 @@ use quorate::ledger::Scope;
 use quorate::ledger::ScopeId;
 use quorate::ledger::Stamp;
 use quorate::ledger::State;
+use quorate::ledger::command::Mode;
 use quorate::ledger::drift::drift;
 use quorate::ledger::event::Overrun;
 use quorate::ledger::event::OverrunReason;
 use quorate::ledger::event::Touched;
 use quorate::ledger::hold::HoldLine;
 use quorate::ledger::quota::ClockKind;
+use quorate::ledger::quota::Clocks;
+use quorate::ledger::rejection::Rule;
 use quorate::ledger::rows::Row;
 use quorate::ledger::rows::RowKey;
 use quorate::ledger::scope::Account;
@@ -44,14 +50,18 @@ use quorate::ledger::tree::ChildPolicy;
 use quorate::proto::storage::v1 as storage;
 use rust_decimal::Decimal;
 
+use super::booked;
+use super::spent::Spent;
+use super::spent::charges;
 use crate::harness::event_block;
+
+const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 
 /// Follows a ledger as others do: by its events, and by the rows that it says have changed.
 pub struct Follower {
     by_events: State,
     by_rows: BTreeMap<RowKey, Row>,
-    /// What was spent of budgets, where it was taken.
-    spent: BTreeMap<(ScopeId, ResourceId), Decimal>,
+    spent: Spent,
     /// The framed blocks of the events.
     pub blocks: Vec<Vec<u8>>,
 }
@@ -61,7 +71,7 @@ impl Follower {
         Self {
             by_events: state.clone(),
             by_rows: state.rows().map(|row| (row.key(), row)).collect(),
-            spent: BTreeMap::new(),
+            spent: Spent::default(),
             blocks: Vec::new(),
         }
     }
@@ -97,7 +107,10 @@ impl Follower {
         let late = check_clocks(state);
         assert!(late.is_none() || !requests.is_empty(), "a clock was not told that it has ended");
         let left = state.next_deadline().filter(|deadline| *deadline <= now && Some(*deadline) != late);
-        assert_eq!(left, None, "something due was left");
+        // A command or an expiry can make an accrual due, or run a budget dry: the next entry tells that.
+        let expired = applied.events.iter().any(|event| matches!(event.body.plain(), Body::Expired { .. }));
+        let may_accrue = state.prices_from(None).next().is_some() && (expired || !requests.is_empty());
+        assert!(left.is_none() || may_accrue, "something due at {left:?} was left");
         assert_eq!(state.next_deadline(), self.by_events.next_deadline(), "a deadline was moved");
         self.check_counters(state);
         check_places(state);
@@ -106,6 +119,7 @@ impl Follower {
     /// Folds an event, and looks at what it changed.
     fn fold(&mut self, event: &Event) {
         assert_eq!(event.revision, self.by_events.revision() + 1, "revisions have no gap");
+        let mut grown = Vec::new();
         for touched in &event.touched {
             let row = self.by_events.row(RowKey::Account(touched.scope, touched.resource));
             let before = row.and_then(|row| match row {
@@ -115,6 +129,13 @@ impl Follower {
             let sequence = before.as_ref().map_or(0, |account| account.sequence);
             assert_eq!(touched.sequence, self.by_events.floors().next_sequence(sequence));
             check_touched(event, touched, before.as_ref());
+            if takes_more(&self.by_events, event, touched) {
+                assert!(matches!(event.cause, Cause::Request { .. }), "time takes something: {event:?}");
+                grown.extend(before.map(|account| (touched, account)));
+            }
+        }
+        for (touched, before) in &grown {
+            check_limit(&self.by_events, event, touched, before);
         }
         let hold = hold_of(event);
         let lines = |state: &State| -> Vec<HoldLine> {
@@ -122,11 +143,11 @@ impl Follower {
             hold.map_or_else(Vec::new, |hold| hold.lines.to_vec())
         };
         let before = lines(&self.by_events);
+        self.spent.inherit(&self.by_events, event);
         self.by_events.evolve(event);
-        let after = lines(&self.by_events);
-        if !corrects(&self.by_events, event) {
-            self.spend(&before, &after);
-        }
+        self.spent.follow(&self.by_events, event, &before, &lines(&self.by_events));
+        grown.iter().for_each(|(touched, before)| check_meter(&self.by_events, event, touched, before));
+        booked::check(&self.by_events, event);
         let changes_nothing = matches!(event.body, Body::Rejected { .. } | Body::Unchanged { .. });
         for key in self.by_events.take_changed() {
             let is_account_of_the_request = matches!(key, RowKey::Ledger | RowKey::Request(_));
@@ -138,19 +159,6 @@ impl Follower {
                 "{:?} changes {key:?}",
                 event.body
             );
-        }
-    }
-
-    /// What of a budget is used and then given back stays spent.
-    fn spend(&mut self, before: &[HoldLine], after: &[HoldLine]) {
-        for line in before {
-            if self.by_events.resource(line.resource).kind == ResourceKind::Capacity {
-                continue;
-            }
-            let same = |other: &&HoldLine| (other.scope, other.resource) == (line.scope, line.resource);
-            let used = after.iter().find(same).map_or(Decimal::ZERO, |line| line.used.number());
-            let spent = (line.used.number() - used).max(Decimal::ZERO);
-            *self.spent.entry((line.scope, line.resource)).or_default() += spent;
         }
     }
 
@@ -177,10 +185,18 @@ impl Follower {
                 *sum = (sum.0 + held, sum.1 + used);
             }
         };
-        for line in state.holds_from(0).flat_map(|hold| &hold.lines) {
-            count(line.scope, line.resource, line.held.number(), line.used.number());
+        for hold in state.holds_from(0) {
+            for line in &hold.lines {
+                let is_budget = state.resource(line.resource).kind == ResourceKind::Budget;
+                let used = if is_budget { Decimal::ZERO } else { line.used.number() };
+                count(line.scope, line.resource, line.held.number(), used);
+            }
+            let costs = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
+            for line in costs.filter(|line| !line.held.is_zero()) {
+                count(line.key.scope, line.key.budget, line.held.number(), Decimal::ZERO);
+            }
         }
-        for ((scope, resource), spent) in &self.spent {
+        for ((scope, resource), spent) in &self.spent.0 {
             if !spent.is_zero() {
                 count(*scope, *resource, Decimal::ZERO, *spent);
             }
@@ -202,6 +218,7 @@ impl Follower {
         assert_eq!(state.next_deadline(), loaded.next_deadline(), "loading the rows moves a deadline");
         for (scope, account) in accounts(state) {
             view::quota(state, scope, account.resource);
+            view::quota_at(state, scope, account.resource, state.time() + YEAR_MS);
             let holders = state.largest_holders(&[(scope.id, account.resource)], 3);
             holders.iter().flatten().for_each(|holder| drop(view::holder(state, holder)));
         }
@@ -210,21 +227,11 @@ impl Follower {
             drift(state, scope.id).iter().for_each(|found| drop(view::drift(state, found)));
         }
         state.holds_from(0).for_each(|hold| drop(view::hold(state, hold)));
-        state.templates().for_each(|template| drop(view::template(state, template)));
-    }
-}
-
-/// Whether an event takes back committed budget: a resize does, and is a release when it leaves nothing.
-fn corrects(state: &State, event: &Event) -> bool {
-    let returns_budget = |touched: &Touched| {
-        touched.used_change < Decimal::ZERO && state.resource(touched.resource).kind == ResourceKind::Budget
-    };
-    match event.body {
-        Body::Resized { .. } => state.version() >= 13,
-        Body::Released { after: None, .. } => {
-            state.version() >= 13 && event.touched.iter().any(returns_budget)
+        state.bookings_from(0).for_each(|booking| drop(view::booking(state, booking)));
+        for (key, steps) in state.prices_from(None) {
+            steps.iter().for_each(|step| drop(view::price(state, key, step, false)));
         }
-        _ => false,
+        state.templates().for_each(|template| drop(view::template(state, template)));
     }
 }
 
@@ -238,8 +245,11 @@ fn accounts(state: &State) -> impl Iterator<Item = (&Scope, &Account)> {
 
 /// The hold that an event is about.
 fn hold_of(event: &Event) -> Option<u64> {
-    match &event.body {
+    match event.body.plain() {
+        Body::Reserved(reserved) => Some(reserved.hold),
+        Body::Consumed(spend) => spend.hold,
         Body::Committed { hold, .. }
+        | Body::Accrued { hold, .. }
         | Body::Released { hold, .. }
         | Body::Expired { hold, .. }
         | Body::Renewed { hold, .. }
@@ -260,6 +270,10 @@ fn check_outcomes(state: &State, before: u64, requests: &[Request], applied: &Ap
             continue;
         };
         if decided.fingerprint == request.fingerprint {
+            let is_forced =
+                |event: &Event| event.touched.iter().any(|touched| forced_over(event, touched).count() > 0);
+            let forces = applied.events.iter().filter(of_request).any(is_forced);
+            assert!(!forces || asks_for_force(&request.command), "force was not asked for: {request:?}");
             assert_eq!(outcome.verdict, decided.verdict, "a repeat is told something else");
             assert_eq!(outcome.revision, decided.revision);
             assert_eq!(outcome.replayed, outcome.revision <= before, "a repeat is not told as one");
@@ -270,43 +284,112 @@ fn check_outcomes(state: &State, before: u64, requests: &[Request], applied: &Ap
     }
 }
 
-/// What an event says of an account follows from the account before it, and is allowed.
+fn asks_for_force(command: &Command) -> bool {
+    match command {
+        Command::Reserve(reserve) => reserve.mode == Mode::Force,
+        Command::ReserveBooked(booked) => booked.reserve.mode == Mode::Force,
+        Command::Consume(consume) => consume.force,
+        Command::MoveScope(moved) => moved.force,
+        Command::Batch(batch) => batch.commands().iter().any(asks_for_force),
+        command => matches!(command, Command::Forced(_)),
+    }
+}
+
+/// What an event says of an account follows from the account before it.
 fn check_touched(event: &Event, touched: &Touched, before: Option<&Account>) {
     let number = |before: Option<Decimal>| before.unwrap_or_default();
     let used = number(before.map(|account| account.used.number()));
     let held = number(before.map(|account| account.held.number()));
     assert_eq!(touched.used.number() - used, touched.used_change, "used at {}", touched.path);
     assert_eq!(touched.held.number() - held, touched.held_change, "held at {}", touched.path);
-    let clocks = before.and_then(|account| account.quota.as_ref()).map(Quota::clocks).unwrap_or_default();
+    let quota = before.and_then(|account| account.quota.as_ref());
+    let clocks = quota.map(|quota| quota.clocks_now(event.time)).unwrap_or_default();
     for (before, after) in [(clocks.grace, touched.clocks.grace), (clocks.burst, touched.clocks.burst)] {
         let goes_on = before.zip(after).is_none_or(|(before, after)| before.since == after.since);
         assert!(goes_on, "a clock that runs began at another time: {event:?}");
     }
-    if touched.used_change + touched.held_change <= Decimal::ZERO {
-        return;
-    }
-    assert!(matches!(event.cause, Cause::Request { .. }), "time takes something: {event:?}");
-    let Some(quota) = before.and_then(|account| account.quota.as_ref()) else {
+}
+
+/// Whether an account grows, and not by the cost of a hold that is live before the event.
+fn takes_more(before: &State, event: &Event, touched: &Touched) -> bool {
+    let is_cost = hold_of(event).filter(|hold| before.hold(*hold).is_some()).is_some_and(|hold| {
+        let after = match &event.body {
+            Body::Annotated(annotated) => annotated.cost.as_ref().and_then(|cost| cost.billing.as_ref()),
+            _ => None,
+        };
+        let billed = before.billing(hold).into_iter().chain(after).flat_map(|billing| &billing.lines);
+        let mut keys = billed.map(|line| line.key).chain(charges(event).iter().map(|charge| charge.key));
+        keys.any(|key| key.budget == touched.resource && before.is_within(key.scope, touched.scope))
+    });
+    touched.used_change + touched.held_change > Decimal::ZERO && !is_cost
+}
+
+/// An account that grows has room, before the event is folded.
+fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account) {
+    let Some(quota) = before.quota.as_ref() else {
         return;
     };
     assert!(quota.lock.is_none(), "something grows under a lock: {event:?}");
-    let taken = touched.used.number() + touched.held.number();
+    let standing = state.standing(touched.scope, before, event.time);
+    let moves_no_use = is_move(event) && standing.period.is_some();
+    let growth = touched.held_change + if moves_no_use { Decimal::ZERO } else { touched.used_change };
+    let taken = standing.taken().number() + growth;
     let over = quota.ceiling(event.time).is_some_and(|ceiling| taken > ceiling.amount.number());
-    if over && quota.is_enforced() {
-        let is_here = |overrun: &&Overrun| {
-            (overrun.scope, overrun.resource) == (touched.scope, touched.resource)
-                && overrun.reason == OverrunReason::Forced
-        };
-        assert!(overruns(event).iter().any(|overrun| is_here(&overrun)), "over a limit: {event:?}");
+    // An ended grace does not take away what is booked.
+    let draws = matches!(&event.body, Body::Annotated(annotated) if annotated.booking.is_some())
+        || hold_of(event).is_some_and(|hold| state.booking_of(hold).is_some());
+    let is_promised = draws && quota.effective().is_none_or(|limit| taken <= limit.number());
+    if over && growth > Decimal::ZERO && quota.is_enforced() && !is_promised {
+        let mut rules = forced_over(event, touched);
+        assert!(rules.any(|rule| !matches!(rule, Rule::Rate | Rule::Booked)), "over a limit: {event:?}");
     }
 }
 
-fn overruns(event: &Event) -> &[Overrun] {
-    match &event.body {
-        Body::Reserved(reserved) if reserved.forced => &reserved.overruns,
-        Body::ScopeMoved { forced: true, overruns, .. } => overruns,
-        _ => &[],
+/// An account that has grown counts that in its period and in its bucket, after the event is folded.
+fn check_meter(state: &State, event: &Event, touched: &Touched, before: &Account) {
+    let Some((before, after)) = before.quota.as_ref().zip(state.scope(touched.scope).quota(touched.resource))
+    else {
+        return;
+    };
+    let counted = |change: Decimal| if is_move(event) { Decimal::ZERO } else { change };
+    if touched.used_change >= Decimal::ZERO {
+        let used = |quota: &Quota| quota.period_at(event.time).map(|period| period.used.number());
+        let expected = used(before).map(|used| used + counted(touched.used_change));
+        assert_eq!(used(after), expected, "used in the period at {}: {event:?}", touched.path);
     }
+    let tokens = |quota: &Quota| quota.tokens_at(event.time).map(|tokens| tokens.available().number());
+    let Some(had) = tokens(before) else {
+        return;
+    };
+    let growth = counted(touched.used_change + touched.held_change);
+    let left = match (growth <= had, before.is_enforced()) {
+        (true, _) => had - growth,
+        (false, false) => had,
+        (false, true) => {
+            assert!(forced_over(event, touched).any(|rule| rule == Rule::Rate), "over a rate: {event:?}");
+            Decimal::ZERO
+        }
+    };
+    assert_eq!(tokens(after), Some(left), "tokens at {}: {event:?}", touched.path);
+}
+
+fn is_move(event: &Event) -> bool {
+    matches!(event.body, Body::ScopeMoved { .. })
+}
+
+/// The rules of an account that an event went over by force.
+fn forced_over<'a>(event: &'a Event, touched: &'a Touched) -> impl Iterator<Item = Rule> + 'a {
+    let overruns: &[Overrun] = match event.body.plain() {
+        Body::Reserved(reserved) if reserved.forced => &reserved.overruns,
+        Body::Consumed(spend) => &spend.overruns,
+        Body::Committed { overruns, .. } | Body::ScopeMoved { forced: true, overruns, .. } => overruns,
+        _ => &[],
+    };
+    let is_here = |overrun: &&Overrun| {
+        (overrun.scope, overrun.resource) == (touched.scope, touched.resource)
+            && overrun.reason == OverrunReason::Forced
+    };
+    overruns.iter().filter(is_here).map(|overrun| overrun.blocking.rule)
 }
 
 /// A clock runs exactly while use is over its line, and has ended exactly when its time is up. Only one that was given
@@ -317,6 +400,15 @@ fn check_clocks(state: &State) -> Option<LogTime> {
         let Some(quota) = account.quota.as_ref() else {
             continue;
         };
+        // The clocks are those of the period that is stored, and stop with it.
+        let period = quota.meter().period;
+        if period.is_some_and(|period| period.end <= state.time()) {
+            assert_eq!(quota.clocks_now(state.time()), Clocks::default(), "clocks at {}", scope.path);
+            continue;
+        }
+        let taken = period.map_or(account.taken().number(), |period| {
+            (period.used.number() + account.held.number() - period.rolled_over.number()).max(Decimal::ZERO)
+        });
         let (terms, clocks) = (quota.policy.terms(), quota.clocks());
         let runs = quota.active_override().is_none();
         let grace = terms.soft.filter(|_| runs && terms.grace_ms.is_some());
@@ -324,7 +416,7 @@ fn check_clocks(state: &State) -> Option<LogTime> {
             quota.effective().filter(|_| runs && terms.burst.is_some() && terms.max_burst_ms.is_some());
         let both = [(grace, clocks.grace, ClockKind::Grace), (burst, clocks.burst, ClockKind::Burst)];
         for (line, clock, kind) in both {
-            let over = line.is_some_and(|line| account.taken() > line);
+            let over = line.is_some_and(|line| taken > line.number());
             assert_eq!(clock.is_some(), over, "{kind:?} at {}", scope.path);
             if let (Some(clock), Some(end)) = (clock, quota.ends(kind)) {
                 let is_over = state.time() >= end;

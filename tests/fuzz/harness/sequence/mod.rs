@@ -2,11 +2,17 @@
 //! ledger does not panic, and everything in `check` holds after every entry.
 //!
 //! Every entry goes through its encoding, every event is folded from its encoding, and at times the
-//! ledger is loaded anew from its rows.
+//! ledger is loaded anew from its rows. The first byte says whether it stays at the oldest cluster
+//! version, or has periods, rates, prices and bookings.
 
+mod booked;
 mod check;
+mod over_time;
 mod source;
+mod spent;
 mod steps;
+
+use std::ops::Range;
 
 use quorate::codec::batch;
 use quorate::codec::keys;
@@ -28,6 +34,12 @@ use self::steps::Asker;
 
 /// Most steps of one sequence.
 const MOST_STEPS: usize = 120;
+
+/// A sequence ends after so many events: a step can lead to one for each hold and each period.
+const MOST_EVENTS: u64 = 1000;
+
+/// The first bytes of sequences that raise the cluster version.
+pub const TIMED: Range<u8> = 144..224;
 
 /// When sequences begin.
 const BEGIN_MS: u64 = 1_767_225_600_000;
@@ -61,8 +73,11 @@ impl Sequence {
         };
         let furniture = steps::furniture(&mut source);
         sequence.ask(furniture);
+        if bytes.first().is_some_and(|first| TIMED.contains(first)) {
+            sequence.ask(over_time::furniture(&mut source, BEGIN_MS));
+        }
         for _ in 0..MOST_STEPS {
-            if source.is_empty() {
+            if source.is_empty() || sequence.state.revision() > MOST_EVENTS {
                 break;
             }
             sequence.step(&mut source);

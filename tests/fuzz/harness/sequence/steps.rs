@@ -43,6 +43,7 @@ use quorate::ledger::hold::Tags;
 use quorate::ledger::quota::Enforcement;
 use quorate::ledger::quota::OnReduce;
 use quorate::ledger::quota::PolicyField;
+use quorate::ledger::timing::Timing;
 use quorate::ledger::tree::ChildPolicy;
 use quorate::ledger::tree::Schema;
 use rust_decimal::Decimal;
@@ -54,6 +55,19 @@ const PATHS: [&str; 10] = ["a", "a/x", "a/y", "a/x/p", "a/x/q", "a/y/p", "a/y/q"
 /// Some have a short list of their own, so that most commands are about few of them.
 const RESOURCES: [&str; 8] =
     ["memory_gb", "memory_gb", "memory_gb", "memory_gb", "cost_usd", "cost_usd", "dust", "nothing"];
+
+/// With a second budget, which can have a price.
+const TIMED_RESOURCES: [&str; 9] = [
+    "memory_gb",
+    "memory_gb",
+    "memory_gb",
+    "cost_usd",
+    "cost_usd",
+    "api_calls",
+    "api_calls",
+    "dust",
+    "nothing",
+];
 
 const TEMPLATES: [&str; 4] = ["small", "large", "free", "none"];
 
@@ -149,7 +163,8 @@ pub fn path(text: &str) -> Path {
     Path::parse(text).expect("a path")
 }
 
-fn name(text: &str) -> Name {
+/// A name of a list.
+pub fn name(text: &str) -> Name {
     Name::parse(text).expect("a name")
 }
 
@@ -195,7 +210,8 @@ fn with_lines(policy: NewPolicy) -> NewPolicy {
     }
 }
 
-fn set(
+/// Sets a quota, or patches some fields of it.
+pub fn set(
     scope: Path,
     resource: Name,
     policy: NewPolicy,
@@ -219,6 +235,9 @@ pub struct Asker<'a, 'b> {
 impl Asker<'_, '_> {
     /// A command; `None` when what was chosen is malformed.
     pub fn command(&mut self) -> Option<Command> {
+        if self.is_timed() && self.source.one_in(3) {
+            return self.timed_command();
+        }
         let kind = self.source.pick(&KINDS);
         self.of_kind(kind)
     }
@@ -276,16 +295,16 @@ impl Asker<'_, '_> {
         })
     }
 
-    fn path(&mut self) -> Path {
+    pub(super) fn path(&mut self) -> Path {
         path(self.source.pick(&PATHS))
     }
 
     fn resource(&mut self) -> Name {
-        name(self.source.pick(&RESOURCES))
+        name(self.source.pick(if self.is_timed() { &TIMED_RESOURCES } else { &RESOURCES }))
     }
 
     /// Mostly small and whole.
-    fn number(&mut self) -> Decimal {
+    pub(super) fn number(&mut self) -> Decimal {
         match self.source.byte() {
             small @ 0..=219 => Decimal::from(small % 22),
             large => NUMBERS[usize::from(large) % NUMBERS.len()].parse().expect("a number"),
@@ -301,7 +320,7 @@ impl Asker<'_, '_> {
         }
     }
 
-    fn quota(&mut self) -> (Path, Name, Option<u64>) {
+    pub(super) fn quota(&mut self) -> (Path, Name, Option<u64>) {
         let (scope, resource) = (self.path(), self.resource());
         let account = self.state.scope_at(&scope).zip(self.state.resource_id(&resource));
         let account = account.and_then(|(scope, resource)| scope.account(resource));
@@ -328,7 +347,7 @@ impl Asker<'_, '_> {
         Line { scope, resource, amount, minimum, if_sequence }
     }
 
-    fn reserve(&mut self) -> Option<Reserve> {
+    pub(super) fn reserve(&mut self) -> Option<Reserve> {
         let mode = self.source.pick(&[Mode::Strict, Mode::Strict, Mode::Strict, Mode::Partial, Mode::Force]);
         let count = self.source.pick(&[1, 1, 1, 2, 3]);
         let lines: Vec<_> = (0..count).map(|_| self.line(mode)).collect();
@@ -359,7 +378,7 @@ impl Asker<'_, '_> {
         (0..count).map(amount).collect()
     }
 
-    fn commit(&mut self) -> Option<Commit> {
+    pub(super) fn commit(&mut self) -> Option<Commit> {
         let hold = self.hold();
         if self.source.one_in(2) {
             return Some(Commit::all(hold));
@@ -386,10 +405,10 @@ impl Asker<'_, '_> {
 
     /// Mostly nothing but a limit; otherwise any terms.
     fn policy(&mut self) -> Option<NewPolicy> {
-        let policy = NewPolicy { limit: self.limit()?, ..NewPolicy::default() };
+        let policy = NewPolicy { limit: self.limit()?, timing: self.timing(), ..NewPolicy::default() };
         let said = self.source.byte();
         if said < 100 {
-            return Some(NewPolicy { allow_transfer: said % 2 == 1, ..policy });
+            return NewPolicy { allow_transfer: said % 2 == 1, ..policy }.checked("policy.").ok();
         }
         let mut say = |bit: u8| said & 1 << bit != 0 || self.source.one_in(5);
         let [soft, grace, burst, overcommit, default_ttl, max_ttl] = [0, 1, 2, 3, 4, 5].map(&mut say);
@@ -420,12 +439,12 @@ impl Asker<'_, '_> {
     }
 
     /// When something is to happen: mostly in a while.
-    fn time(&mut self) -> u64 {
+    pub(super) fn time(&mut self) -> u64 {
         let span = span(self.source);
         if self.source.one_in(8) { self.now.saturating_sub(span) } else { self.now.saturating_add(span) }
     }
 
-    fn set_quota(&mut self) -> Option<Command> {
+    pub(super) fn set_quota(&mut self) -> Option<Command> {
         let (scope, resource, if_version) = self.quota();
         let effective_at = if self.source.one_in(4) { Some(self.time()) } else { None };
         Some(set(scope, resource, self.policy()?, None, effective_at, if_version))
@@ -433,10 +452,11 @@ impl Asker<'_, '_> {
 
     fn patch_quota(&mut self) -> Option<Command> {
         let (scope, resource, if_version) = self.quota();
-        let mask = u16::from_be_bytes([self.source.byte(), self.source.byte()]);
-        // Sequences stay at the oldest cluster version, which has no periods or rates.
-        let known = PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| *field < PolicyField::Period);
-        let fields = (0..).zip(known).filter(|(bit, _)| mask & 1 << bit != 0);
+        let [high, low] = [self.source.byte(), self.source.byte()];
+        // The fields of periods and rates follow the eleven others.
+        let timed = if self.is_timed() { self.source.byte() } else { 0 };
+        let mask = u32::from(u16::from_be_bytes([high, low])) & 0x7FF | u32::from(timed) << 11;
+        let fields = (0..).zip(PolicyField::WITH_TIMING).filter(|(bit, _)| mask & 1 << bit != 0);
         let fields: Vec<PolicyField> = fields.map(|(_, (field, _))| field).collect();
         let effective_at = if self.source.one_in(8) { Some(self.time()) } else { None };
         let policy = only(&fields, self.policy()?);
@@ -444,13 +464,13 @@ impl Asker<'_, '_> {
         Some(set(scope, resource, policy, fields, effective_at, if_version))
     }
 
-    fn adjust_quota(&mut self) -> Option<Command> {
+    pub(super) fn adjust_quota(&mut self) -> Option<Command> {
         let (scope, resource, if_version) = self.quota();
         let delta = if self.source.one_in(2) { -self.number() } else { self.number() };
         AdjustQuota::new(scope, resource, delta, if_version).ok().map(Command::AdjustQuota)
     }
 
-    fn override_quota(&mut self) -> Option<Command> {
+    pub(super) fn override_quota(&mut self) -> Option<Command> {
         let (scope, resource, if_version) = self.quota();
         let (limit, start, end) = (self.limit()?, self.time(), self.time());
         let start = (start > self.now && start < end).then_some(start);
@@ -460,7 +480,7 @@ impl Asker<'_, '_> {
             .map(Command::OverrideQuota)
     }
 
-    fn cancel_schedule(&mut self) -> Command {
+    pub(super) fn cancel_schedule(&mut self) -> Command {
         let (scope, resource, if_version) = self.quota();
         let choice = usize::from(self.source.byte());
         let quota = self.state.scope_at(&scope).zip(self.state.resource_id(&resource));
@@ -470,7 +490,7 @@ impl Asker<'_, '_> {
         Command::CancelSchedule(CancelSchedule { scope, resource, id, if_version })
     }
 
-    fn transfer_quota(&mut self) -> Option<Command> {
+    pub(super) fn transfer_quota(&mut self) -> Option<Command> {
         let pairs = [("a/x", "a/y"), ("a/y", "a/x"), ("a/x/p", "a/x/q"), ("a/y/p", "a/y/q"), ("a/p", "a/x")];
         let (from, to) = self.source.pick(&pairs);
         let (resource, amount) = (self.resource(), self.number());
@@ -555,6 +575,15 @@ fn only(fields: &[PolicyField], said: NewPolicy) -> NewPolicy {
         default_ttl_ms: said.default_ttl_ms.filter(|_| keep(PolicyField::DefaultTtl)),
         max_ttl_ms: said.max_ttl_ms.filter(|_| keep(PolicyField::MaxTtl)),
         allow_transfer: said.allow_transfer && keep(PolicyField::AllowTransfer),
-        timing: nothing.timing,
+        timing: Timing {
+            period: said.timing.period.filter(|_| keep(PolicyField::Period)),
+            anchor: said.timing.anchor.filter(|_| keep(PolicyField::Anchor)),
+            zone: said.timing.zone.filter(|_| keep(PolicyField::Zone)),
+            rollover: said.timing.rollover.filter(|_| keep(PolicyField::Rollover)),
+            carry_overage: said.timing.carry_overage && keep(PolicyField::CarryOverage),
+            rate: said.timing.rate.filter(|_| keep(PolicyField::Rate)),
+            rate_burst: said.timing.rate_burst.filter(|_| keep(PolicyField::RateBurst)),
+            count_denials: said.timing.count_denials && keep(PolicyField::CountDenials),
+        },
     }
 }

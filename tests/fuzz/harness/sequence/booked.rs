@@ -1,0 +1,70 @@
+//! Whether what is admitted leaves the room of bookings, by adding up all bookings and holds.
+
+use quorate::ledger::Body;
+use quorate::ledger::Event;
+use quorate::ledger::LogTime;
+use quorate::ledger::ResourceId;
+use quorate::ledger::ScopeId;
+use quorate::ledger::State;
+use quorate::ledger::calendar::Window;
+use rust_decimal::Decimal;
+
+/// A new booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
+pub fn check(state: &State, event: &Event) {
+    let (lines, windows) = match event.body.plain() {
+        Body::BookingCreated { lines, windows, .. } => (lines, windows.clone()),
+        Body::Reserved(hold) if !hold.forced => {
+            if let Some(booking) = state.booking_of(hold.hold) {
+                let drawn = state.drawn(booking);
+                let is_drawn_on = |scope, resource| {
+                    hold.lines.iter().any(|line| (line.scope, line.resource) == (scope, resource))
+                };
+                for (line, drawn) in booking.lines.iter().zip(drawn) {
+                    let fits = drawn <= line.amount || !is_drawn_on(line.scope, line.resource);
+                    assert!(fits, "more is drawn than is booked: {event:?}");
+                }
+                return;
+            }
+            let end = hold.expires_at.map_or(LogTime::MAX, |end| end.get());
+            (&hold.lines, vec![Window { start: event.time, end }])
+        }
+        _ => return,
+    };
+    // What is taken rises only when a window opens.
+    let opens = state.bookings_from(0).flat_map(|booking| &booking.windows);
+    let times = opens.map(|window| window.start.max(event.time));
+    for time in times.filter(|time| windows.iter().any(|window| is_open(window, *time))) {
+        for line in lines {
+            state
+                .path_up(line.scope)
+                .for_each(|scope| check_room(state, scope.id, line.resource, time, event));
+        }
+    }
+}
+
+fn is_open(window: &Window, time: LogTime) -> bool {
+    (window.start..window.end).contains(&time)
+}
+
+/// Looks only at limits that are not going to rise, and leaves out the holds that draw.
+fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime, event: &Event) {
+    let quota =
+        state.scope(scope).quota(resource).filter(|quota| quota.is_enforced() && quota.schedule().is_empty());
+    let Some(limit) = quota.and_then(|quota| quota.effective()) else {
+        return;
+    };
+    let is_here = |at: ScopeId, of: ResourceId| of == resource && state.is_within(at, scope);
+    let open =
+        state.bookings_from(0).filter(|booking| booking.windows.iter().any(|window| is_open(window, time)));
+    let lines = open.flat_map(|booking| &booking.lines).filter(|line| is_here(line.scope, line.resource));
+    let booked: Decimal = lines.map(|line| line.amount.number()).sum();
+    let mut taken = Decimal::ZERO;
+    for hold in state.holds_from(0).filter(|hold| state.booking_of(hold.id).is_none()) {
+        for line in hold.lines.iter().filter(|line| is_here(line.scope, line.resource)) {
+            taken += if hold.is_expired(time) { line.used } else { line.live() }.number();
+        }
+    }
+    let path = &state.scope(scope).path;
+    let fits = booked.is_zero() || booked + taken <= limit.number();
+    assert!(fits, "{booked} booked and {taken} taken of {limit} at {path} at {time}: {event:?}");
+}

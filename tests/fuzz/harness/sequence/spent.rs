@@ -1,0 +1,93 @@
+//! What each scope has spent itself, summed from the lines and charges of events and never from their counters.
+
+use std::collections::BTreeMap;
+
+use quorate::ledger::Body;
+use quorate::ledger::Event;
+use quorate::ledger::ResourceId;
+use quorate::ledger::ResourceKind;
+use quorate::ledger::ScopeId;
+use quorate::ledger::State;
+use quorate::ledger::billing::Charged;
+use quorate::ledger::hold::HoldLine;
+use rust_decimal::Decimal;
+
+use super::over_time::SINCE;
+
+/// By scope and budget, with what live holds have committed.
+#[derive(Default)]
+pub struct Spent(pub BTreeMap<(ScopeId, ResourceId), Decimal>);
+
+impl Spent {
+    /// What a deleted scope has spent becomes its parent's. To be called before the event is folded.
+    pub fn inherit(&mut self, state: &State, event: &Event) {
+        let Body::ScopeDeleted { scope, .. } = event.body else {
+            return;
+        };
+        let gone: Vec<_> = self.0.extract_if(.., |(at, _), _| state.is_within(*at, scope)).collect();
+        if let Some(parent) = state.scope(scope).parent {
+            gone.into_iter().for_each(|((_, budget), amount)| self.add(parent, budget, amount));
+        }
+    }
+
+    /// Follows an event that is folded, by which the lines of its hold went from `before` to `after`.
+    pub fn follow(&mut self, state: &State, event: &Event, before: &[HoldLine], after: &[HoldLine]) {
+        let is_budget = |line: &&HoldLine| state.resource(line.resource).kind == ResourceKind::Budget;
+        let corrects = corrects(state, event, before);
+        // A hold gains no line after it is made.
+        for line in if before.is_empty() { after } else { before }.iter().filter(is_budget) {
+            let place = (line.scope, line.resource);
+            let used = |lines: &[HoldLine]| {
+                let same = lines.iter().find(|other| (other.scope, other.resource) == place);
+                same.map_or(Decimal::ZERO, |line| line.used.number())
+            };
+            // What is given back stays spent, and a correction takes back no more than refunds have left.
+            let most = self.0.get(&place).copied().filter(|_| corrects).unwrap_or_default();
+            self.add(line.scope, line.resource, (used(after) - used(before)).max(-most));
+        }
+        let (lines, sign) = match event.body.plain() {
+            Body::Consumed(spend) => (&spend.lines[..], Decimal::ONE),
+            Body::Refunded { spend, .. } => (&spend.lines[..], Decimal::NEGATIVE_ONE),
+            _ => (&[][..], Decimal::ZERO),
+        };
+        lines.iter().for_each(|line| self.add(line.scope, line.resource, sign * line.used.number()));
+        charges(event).iter().for_each(|charge| self.add(charge.key.scope, charge.key.budget, charge.amount));
+        assert!(
+            self.0.values().all(|spent| *spent >= Decimal::ZERO),
+            "more is taken back than was spent: {event:?}"
+        );
+    }
+
+    fn add(&mut self, scope: ScopeId, budget: ResourceId, amount: Decimal) {
+        *self.0.entry((scope, budget)).or_default() += amount;
+    }
+}
+
+/// What prices made used by an event.
+pub fn charges(event: &Event) -> &[Charged] {
+    match &event.body {
+        Body::Annotated(annotated) => annotated.cost.as_ref().map_or(&[], |cost| &cost.charges),
+        _ => &[],
+    }
+}
+
+/// Whether an event takes back committed budget: a resize does, and is a release when it leaves nothing.
+fn corrects(state: &State, event: &Event, before: &[HoldLine]) -> bool {
+    let returns_budget = |line: &HoldLine| {
+        let touched = event
+            .touched
+            .iter()
+            .filter(|touched| (touched.scope, touched.resource) == (line.scope, line.resource));
+        let charged = charges(event).iter().filter(|charge| {
+            charge.key.budget == line.resource && state.is_within(charge.key.scope, line.scope)
+        });
+        state.resource(line.resource).kind == ResourceKind::Budget
+            && touched.map(|touched| touched.used_change).sum::<Decimal>()
+                < charged.map(|charge| charge.amount).sum()
+    };
+    match event.body.plain() {
+        Body::Resized { .. } => state.version() >= SINCE,
+        Body::Released { after: None, .. } => state.version() >= SINCE && before.iter().any(returns_budget),
+        _ => false,
+    }
+}
