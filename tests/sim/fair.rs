@@ -6,6 +6,7 @@ use quorate::client::v1::*;
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
+use crate::cluster::EPOCH;
 use crate::quotas::amount;
 
 /// The root of the tree, where the quotas and prices are.
@@ -13,6 +14,9 @@ pub const FAIR: &str = "fair";
 
 /// Below it.
 const STALL: &str = "fair/stall";
+
+/// Below it too: it has a limit of 0 for [`PASSES`], and only `flood` asks there.
+pub const CLOSED: &str = "fair/closed";
 
 /// A budget with a rate and a period. It is never forced, refunded or reset, so that `check/rate` can bound it.
 pub const TICKETS: &str = "tickets";
@@ -23,6 +27,51 @@ pub const BURST: u64 = 5;
 pub const PERIOD_MS: u64 = 3_000;
 pub const LIMIT: u64 = 6;
 pub const ROLLOVER: u64 = 3;
+
+/// A budget with a rate whose denials are counted. It is spent one at a time.
+pub const PASSES: &str = "passes";
+
+/// The terms of [`PASSES`]: how long a token takes, and how many the bucket holds.
+pub const PASS_MS: u64 = 2_000;
+pub const PASS_BURST: u64 = 2;
+
+/// A budget under the [`CALENDARS`]. It is only spent.
+pub const STAMPS: &str = "stamps";
+
+/// A quota with a calendar period that turns once in a run.
+pub struct Calendar {
+    scope: &'static str,
+    period: &'static str,
+    anchor: &'static str,
+    tz: &'static str,
+    pub limit: u64,
+    /// Worked out without a calendar: a run begins at 2026-01-01T00:00Z.
+    pub turns_at_ms: u64,
+}
+
+/// The month is anchored on a 31st, and in daylight saving time.
+pub const CALENDARS: [Calendar; 2] = [
+    Calendar {
+        scope: FAIR,
+        period: "month",
+        anchor: "2025-07-31T19:00:22",
+        tz: NEW_YORK,
+        limit: 12,
+        turns_at_ms: (EPOCH.as_secs() + 22) * 1_000,
+    },
+    Calendar {
+        scope: STALL,
+        period: "day",
+        anchor: "2025-06-01T09:00:14",
+        tz: "Asia/Tokyo",
+        limit: 8,
+        turns_at_ms: (EPOCH.as_secs() + 14) * 1_000,
+    },
+];
+
+const NEW_YORK: &str = "America/New_York";
+
+pub const DAY_MS: u64 = 86_400_000;
 
 /// A budget with a price per unit, to which anything is done.
 const SNACKS: &str = "snacks";
@@ -45,6 +94,8 @@ pub struct Fair {
     riders: Vec<u64>,
     /// Some have ended.
     bookings: Vec<u64>,
+    /// Those of them that repeat, until they are cancelled.
+    series: Vec<u64>,
 }
 
 impl Fair {
@@ -74,13 +125,28 @@ impl Fair {
             ..periodic(LIMIT, PERIOD_MS)
         };
         let snacks = Policy { rollover: "4".into(), carry_overage: true, ..periodic(8, 2_000) };
+        let counting = |limit| Policy { count_denials: true, ..up_to(limit) };
+        let passes =
+            Policy { rate: format!("1/{PASS_MS}ms"), rate_burst: PASS_BURST.to_string(), ..counting(1_000) };
+        let [month, day] = CALENDARS.map(|Calendar { scope, period, anchor, tz, limit, .. }| {
+            let policy =
+                Policy { period: period.into(), anchor: anchor.into(), tz: tz.into(), ..up_to(limit) };
+            set_at(scope, STAMPS, policy, false)
+        });
         vec![
             register(TICKETS, ResourceKind::Budget),
+            register(PASSES, ResourceKind::Budget),
+            register(STAMPS, ResourceKind::Budget),
             register(SNACKS, ResourceKind::Budget),
             register(COINS, ResourceKind::Budget),
             register(RIDES, ResourceKind::Capacity),
             create(FAIR),
             create(STALL),
+            create(CLOSED),
+            month,
+            day,
+            set(PASSES, passes, false),
+            set_at(CLOSED, PASSES, counting(0), false),
             set(TICKETS, tickets, false),
             set(SNACKS, snacks, false),
             set(COINS, periodic(20, 4_000), false),
@@ -102,7 +168,11 @@ impl Fair {
         match command {
             Command::Reserve(reserve) if reserve.lines[0].resource == SNACKS => self.orders.extend(granted),
             Command::Reserve(reserve) if reserve.lines[0].resource == RIDES => self.riders.extend(granted),
-            Command::CreateBooking(_) => self.bookings.extend(granted),
+            Command::CreateBooking(booking) => {
+                self.bookings.extend(granted);
+                self.series.extend(granted.filter(|_| booking.count > 0));
+            }
+            Command::CancelBooking(cancel) => self.series.retain(|id| *id != cancel.booking_id),
             Command::Commit(commit) if commit.close && granted.is_some() => {
                 self.riders.retain(|hold| *hold != commit.hold_id);
             }
@@ -130,7 +200,7 @@ impl Fair {
         let order = recent(random, &self.orders);
         let rider = recent(random, &self.riders);
         let booking = recent(random, &self.bookings);
-        match (random.random_range(0..22), order, rider, booking) {
+        match (random.random_range(0..32), order, rider, booking) {
             (0, ..) => Command::Consume(ConsumeRequest {
                 lines: lines(SNACKS),
                 force: random.random(),
@@ -180,9 +250,51 @@ impl Fair {
                 Command::CancelBooking(CancelBookingRequest { booking_id, ..Default::default() })
             }
             (17, ..) => set(RIDES, up_to(units * units), random.random()),
-            _ => Command::Consume(ConsumeRequest { lines: lines(TICKETS), ..Default::default() }),
+            // Series would take all the room in the end.
+            (18 | 19, ..) if self.series.len() > 1 => Command::CancelBooking(CancelBookingRequest {
+                booking_id: self.series[0],
+                ..Default::default()
+            }),
+            (18 | 19, ..) => {
+                // The last of eleven weeks is in daylight saving time.
+                let (repeat, count, every) = if random.random() {
+                    (Recurrence::Daily, 3, DAY_MS)
+                } else {
+                    (Recurrence::Weekly, 11, 7 * DAY_MS)
+                };
+                let end_ms = now + length_ms;
+                // With a start that is nearly one repetition ago, the second window opens within the run.
+                let start_ms =
+                    if random.random() { end_ms + random.random_range(0..600) - every } else { now };
+                Command::CreateBooking(CreateBookingRequest {
+                    lines: lines(RIDES),
+                    start_ms,
+                    end_ms,
+                    lapse_after_ms: if random.random() { length_ms / 2 } else { 0 },
+                    repeat: repeat.into(),
+                    count,
+                    tz: NEW_YORK.into(),
+                    ..Default::default()
+                })
+            }
+            (20, ..) if !self.series.is_empty() => {
+                Command::Reserve(ReserveRequest { booking_id: self.series[0], ..reserve(RIDES) })
+            }
+            (21..24, ..) => consume(STALL, STAMPS, units),
+            (24..28, ..) => consume(STALL, PASSES, 1),
+            _ => consume(STALL, TICKETS, units),
         }
     }
+}
+
+pub fn consume(scope: &str, resource: &str, units: u64) -> Command {
+    let line = HoldAmount { scope: scope.into(), resource: resource.into(), amount: units.to_string() };
+    Command::Consume(ConsumeRequest { lines: vec![line], ..Default::default() })
+}
+
+/// Whether a denial of it is counted, and leaves no event.
+pub fn is_counted(command: &Command) -> bool {
+    matches!(command, Command::Consume(consume) if consume.lines[0].resource == PASSES)
 }
 
 /// One of the last two: the others are mostly over.
@@ -195,8 +307,12 @@ fn up_to(limit: u64) -> Policy {
 }
 
 fn set(resource: &str, policy: Policy, force: bool) -> Command {
+    set_at(FAIR, resource, policy, force)
+}
+
+fn set_at(scope: &str, resource: &str, policy: Policy, force: bool) -> Command {
     Command::SetQuota(Box::new(SetQuotaRequest {
-        scope: FAIR.into(),
+        scope: scope.into(),
         resource: resource.into(),
         policy: Some(policy),
         force,

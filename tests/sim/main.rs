@@ -14,6 +14,7 @@
 //! | `archive` | who keeps all events, and lets the cluster let go of old ones |
 //! | `small` | small histories of one quota |
 //! | `zoo`, `fair` | every other command; those about spending, periods, rates, prices and bookings |
+//! | `flood` | denials that are counted exactly |
 //! | `check/` | what must hold of what was decided |
 //! | `deadlines/` | what must hold of time |
 //! | `wrong_majority` | a run of its own: most clocks are wrong, and then right |
@@ -34,6 +35,7 @@ mod cluster;
 mod deadlines;
 mod fair;
 mod faults;
+mod flood;
 mod net;
 mod operator;
 mod parts;

@@ -14,6 +14,7 @@ use quorate::client::v1::NodeStatus;
 use quorate::client::v1::Role;
 use quorate::ledger::version::NEWEST;
 use quorate::ledger::version::OLDEST;
+use quorate::ledger::version::Version;
 use tokio::time::sleep;
 
 use crate::archive::Archive;
@@ -36,6 +37,7 @@ use crate::deadlines::spans::Spans;
 use crate::faults::Clocks;
 use crate::faults::Fault;
 use crate::faults::Faults;
+use crate::flood::Flood;
 use crate::net::channels;
 use crate::operator::Operator;
 use crate::parts::check_parts;
@@ -156,6 +158,8 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
         watchers: Watchers::new(shape.watchers),
         ..Shared::default()
     };
+    // Every other run begins at the oldest version, and is upgraded under faults by the keeper.
+    let version = if seed % 2 == 1 { OLDEST } else { NEWEST };
     let mut clients: Vec<Work> = Vec::new();
     // The keeper, the makers of small histories and the archivist, too.
     shared.working.set(shape.clients + 3);
@@ -165,9 +169,9 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
     for number in 50..50 + READERS {
         clients.push(Box::pin(read(seed * 100 + number, first.clone(), shared.clone())));
     }
-    clients.push(Box::pin(keep(seed * 100 + 60, first.clone(), shared.clone())));
+    clients.push(Box::pin(keep(seed * 100 + 60, version, first.clone(), shared.clone())));
     clients.push(Box::pin(ask_little(seed * 100 + 70, first.clone(), shared.clone())));
-    clients.push(Box::pin(audit(seed * 100, shape.clone(), shared.clone())));
+    clients.push(Box::pin(audit(seed * 100, version, shape.clone(), shared.clone())));
     let done = Rc::clone(&shared.done);
     clients.push(Box::pin(shared.archive.clone().keep(first.clone(), move || done.get())));
     clients.push(Box::pin(let_go(seed * 100 + 80, shape.clone(), shared.clone())));
@@ -238,11 +242,11 @@ async fn work(name: &'static str, seed: u64, shape: Shape, shared: Shared) -> tu
 }
 
 /// Uses all that there is, elsewhere.
-async fn keep(seed: u64, nodes: Vec<usize>, shared: Shared) -> turmoil::Result {
+async fn keep(seed: u64, version: Version, nodes: Vec<usize>, shared: Shared) -> turmoil::Result {
     while !shared.ready.get() {
         sleep(Duration::from_millis(10)).await;
     }
-    let mut keeper = Keeper::new(seed, &nodes, shared.history);
+    let mut keeper = Keeper::new(seed, version, &nodes, shared.history);
     while !shared.faults_over.get() {
         keeper.work().await;
     }
@@ -288,11 +292,9 @@ async fn read(seed: u64, nodes: Vec<usize>, shared: Shared) -> turmoil::Result {
     Ok(())
 }
 
-async fn audit(seed: u64, shape: Shape, shared: Shared) -> turmoil::Result {
+async fn audit(seed: u64, version: Version, shape: Shape, shared: Shared) -> turmoil::Result {
     // Every node has a client from when it is a member.
     let nodes = Nodes::new(Rc::clone(&shared.members));
-    // Every other run begins at the oldest version, and is upgraded under faults by the keeper.
-    let version = if seed % 2 == 1 { OLDEST } else { NEWEST };
     while let Err(error) = nodes.of(0).initialize_at(version).await {
         trace::line(format_args!("auditor: not formed yet: {error}"));
         sleep(OBSERVE).await;
@@ -308,8 +310,11 @@ async fn audit(seed: u64, shape: Shape, shared: Shared) -> turmoil::Result {
     }
     trace::line(format_args!("auditor: the clients are done"));
     sleep(OVER).await;
+    observe(&nodes, &shared).await?;
+    let flood = Flood::send(seed + 90, shared.leader.get()).await?;
     auditor.leave_deadlines().await;
     sleep(OVER).await;
+    flood.check_counted().await?;
     let deadline = tokio::time::Instant::now() + CONVERGE;
     while !heals::have_converged(&observe(&nodes, &shared).await?, shared.members.borrow().len()) {
         if tokio::time::Instant::now() > deadline {

@@ -1,7 +1,6 @@
 //! Somebody who uses every command there is, on trees of his own, where nobody minds what becomes of it:
 //! many are rejected. What holds of the commands is shown by replaying them; that each takes effect once,
-//! and is answered as it was decided, is looked at here as everywhere. Those about time are in `fair`; only
-//! the counting of denials is left out.
+//! and is answered as it was decided, is looked at here as everywhere. Those about time are in `fair`.
 
 use std::time::Duration;
 
@@ -12,6 +11,8 @@ use quorate::client::number_commands;
 use quorate::client::numbered_request_id;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::*;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::Version;
 use rand::RngExt as _;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
@@ -21,6 +22,7 @@ use uuid::Uuid;
 
 use crate::fair::FAIR;
 use crate::fair::Fair;
+use crate::fair::is_counted;
 use crate::net::channels;
 use crate::quotas::amount;
 use crate::trace;
@@ -90,8 +92,8 @@ pub struct Keeper {
 }
 
 impl Keeper {
-    /// Must be made on the simulated host on which it is used.
-    pub fn new(seed: u64, nodes: &[usize], history: History) -> Self {
+    /// Must be made on the simulated host on which it is used. The cluster begins at `version`.
+    pub fn new(seed: u64, version: Version, nodes: &[usize], history: History) -> Self {
         let options = ClientOptions {
             actor: Some("keeper".to_owned()),
             reason: Some("it is Tuesday".to_owned()),
@@ -107,7 +109,7 @@ impl Keeper {
             history,
             holds: Vec::new(),
             schedules: Vec::new(),
-            put_off: 1 + seed / 2 % 3,
+            put_off: if version == NEWEST { 0 } else { 1 + seed / 2 % 3 },
             has_keys: false,
             fair: None,
         }
@@ -115,11 +117,8 @@ impl Keeper {
 
     /// Sends a few commands together, until each is answered.
     pub async fn work(&mut self) {
-        if self.put_off == 0 && self.fair.is_none() {
-            for command in Fair::opening() {
-                assert_eq!(self.send(vec![command]).await, 1, "the fair opens");
-            }
-            self.fair = Some(Fair::default());
+        if self.put_off == 0 {
+            self.open_fair().await;
         }
         let count = self.random.random_range(1..4);
         let mut commands: Vec<Command> = (0..count).map(|_| self.next(now_ms())).collect();
@@ -131,8 +130,18 @@ impl Keeper {
         sleep(Duration::from_millis(pause)).await;
     }
 
-    /// Leaves nothing behind that writes events for ever.
+    async fn open_fair(&mut self) {
+        if self.fair.is_none() {
+            for command in Fair::opening() {
+                assert_eq!(self.send(vec![command]).await, 1, "the fair opens");
+            }
+            self.fair = Some(Fair::default());
+        }
+    }
+
+    /// Leaves the fair open for the auditor, and nothing behind that writes events for ever.
     pub async fn finish(mut self) {
+        self.open_fair().await;
         let commands = self.fair.as_ref().map(Fair::closing).unwrap_or_default();
         self.send(commands).await;
     }
@@ -216,6 +225,7 @@ impl Keeper {
     fn note(&mut self, base: Uuid, command: BatchCommand, result: &BatchResult, invoked: Duration) {
         trace::line(format_args!("keeper is told {result:?}"));
         let made = result.code == 0;
+        let is_counted = command.command.as_ref().is_some_and(is_counted);
         if let (Some(fair), Some(command)) = (&mut self.fair, &command.command) {
             fair.note(command, made.then_some(result.revision));
         }
@@ -242,7 +252,11 @@ impl Keeper {
             request_id: numbered_request_id(base, command.tag),
             actor: "keeper",
             asked: Asked::Elsewhere,
-            told: if made { Told::Granted { revision, hold: None } } else { Told::Rejected { revision } },
+            told: match (made, is_counted) {
+                (true, _) => Told::Granted { revision, hold: None },
+                (false, true) => Told::Counted { revision },
+                (false, false) => Told::Rejected { revision },
+            },
             invoked,
             returned: now(),
         });
@@ -446,7 +460,7 @@ impl Keeper {
 }
 
 /// Since the Unix epoch.
-fn now_ms() -> u64 {
+pub fn now_ms() -> u64 {
     let now = turmoil::since_epoch().expect("on a simulated host");
     u64::try_from(now.as_millis()).expect("not that far in the future")
 }

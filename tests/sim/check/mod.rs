@@ -7,6 +7,8 @@
 //! | `once` | S2 no acknowledged command is lost, S3 each takes effect once and is answered as it was decided |
 //! | `counters`, `clock` | S4 conservation and ceilings, counted once more |
 //! | `rate` | S4 over time: no more is granted than a rate and a period allow |
+//! | `calendar`, `counted` | S4 over time: decisions under calendar periods, and under a rate that counts its denials |
+//! | `bookings` | the windows of a booking are those asked for, and each ends once and on time |
 //! | `agreement` | S5 equal digests at equal revision, on every node and at all times |
 //! | `raft`, `forward` | S6 what Raft promises, of the logs on the disks, and of what nodes say of themselves |
 //! | `stream`, `proofs` | S7 the stream of events has no gap, its decisions follow, its tree is what nodes sign; of watchers in `../watchers` |
@@ -17,7 +19,10 @@
 //! What must hold of time is in `../deadlines/`.
 
 pub mod agreement;
+mod bookings;
+mod calendar;
 pub mod clock;
+mod counted;
 mod counters;
 pub mod forward;
 pub mod heals;
@@ -56,6 +61,9 @@ pub fn check_history(events: &[Event], history: &[Operation]) -> Verdict {
     once::check(events, history)?;
     real_time::check(events, history)?;
     rate::check(events)?;
+    calendar::check(events)?;
+    counted::check(events, history)?;
+    bookings::check(events)?;
     let mut ledger = Ledger::default();
     let by_id = operations(history);
     let elsewhere = elsewhere(events, &by_id);
@@ -80,9 +88,22 @@ fn is_by_time(event: &Event) -> bool {
     event.request_id.is_empty()
 }
 
-/// Whether it raises the cluster version. A node makes the request id of that, so no client has it in its history.
-fn is_upgrade(event: &Event) -> bool {
-    matches!(event.command.as_ref().and_then(|it| it.command.as_ref()), Some(Command::UpgradeCluster(_)))
+/// Whether a node made its request id, so that no client has it in its history.
+fn is_by_node(event: &Event) -> bool {
+    matches!(command(event), Some(Command::UpgradeCluster(_) | Command::CountDenials(_)))
+}
+
+/// What was asked for.
+fn command(event: &Event) -> Option<&Command> {
+    event.command.as_ref()?.command.as_ref()
+}
+
+/// How much of a resource a `consume` asked for, and whether it was granted.
+fn consumed(event: &Event, resource: &str) -> Option<(u64, bool)> {
+    let Command::Consume(consume) = command(event)? else { return None };
+    let line = consume.lines.iter().find(|line| line.resource == resource)?;
+    let amount = line.amount.parse().expect("the keeper asks for whole numbers");
+    Some((amount, matches!(event.body, Some(Body::Consumed(_)))))
 }
 
 /// Operations by their ids.
@@ -110,7 +131,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             _ => None,
         };
         let is_dry = matches!(&event.body, Some(Body::BudgetExhausted(dry)) if Some(dry.scope_id) == fair);
-        if is_asked || is_dry || is_upgrade(event) || made.is_some_and(|made| elsewhere.contains(&made)) {
+        if is_asked || is_dry || is_by_node(event) || made.is_some_and(|made| elsewhere.contains(&made)) {
             elsewhere.insert(event.revision);
         }
     }

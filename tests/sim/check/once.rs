@@ -5,8 +5,8 @@ use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 
 use super::Verdict;
+use super::is_by_node;
 use super::is_by_time;
-use super::is_upgrade;
 use super::operations;
 use crate::workload::Asked;
 use crate::workload::Operation;
@@ -15,7 +15,7 @@ use crate::workload::Told;
 /// Every answered command has taken effect once, and its event says what its client was told.
 pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
     let mut left = operations(history);
-    let asked: Vec<&Event> = events.iter().filter(|event| !is_by_time(event) && !is_upgrade(event)).collect();
+    let asked: Vec<&Event> = events.iter().filter(|event| !is_by_time(event) && !is_by_node(event)).collect();
     // Some commands lead to several events; they are told of the last.
     for events in asked.chunk_by(|one, next| one.request_id == next.request_id) {
         let event = events[events.len() - 1];
@@ -38,6 +38,7 @@ pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
             Told::Denied => matches!(rejected, Some(Reason::Denied(_))),
             Told::Closed => matches!(rejected, Some(Reason::HoldClosed(_))),
             Told::Rejected { revision } => revision == event.revision && rejected.is_some(),
+            Told::Counted { revision } => revision < event.revision && rejected.is_none(),
             Told::TooLate => matches!(rejected, Some(Reason::ScheduleConflict(_) | Reason::Malformed(_))),
         };
         if event.actor != operation.actor {
@@ -50,7 +51,7 @@ pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
             return Err(format!("{operation:?} is not what happened at revision {}", event.revision));
         }
     }
-    match left.values().next() {
+    match left.values().find(|operation| operation.is_final()) {
         Some(lost) => Err(format!("lost: {lost:?}")),
         None => Ok(()),
     }

@@ -6,8 +6,8 @@ use quorate::client::v1::Event;
 use uuid::Uuid;
 
 use super::Verdict;
+use super::is_by_node;
 use super::is_by_time;
-use super::is_upgrade;
 use super::operations;
 use crate::workload::Operation;
 
@@ -15,9 +15,10 @@ use crate::workload::Operation;
 pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
     let by_id = operations(history);
     let mut latest: Option<(Duration, Uuid)> = None;
-    for event in events.iter().filter(|event| !is_by_time(event) && !is_upgrade(event)) {
+    for event in events.iter().filter(|event| !is_by_time(event) && !is_by_node(event)) {
         let operation = by_id[event.request_id.as_str()];
         if let Some((invoked, other)) = latest
+            && operation.is_final()
             && operation.returned < invoked
         {
             return Err(format!(

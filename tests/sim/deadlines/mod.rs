@@ -54,7 +54,7 @@ pub fn check_time(events: &[Event], history: &[Operation], looks: &[Look]) -> Re
     let by_id: BTreeMap<String, &Operation> =
         history.iter().map(|operation| (operation.request_id.to_string(), operation)).collect();
     for event in events {
-        if let Some(operation) = by_id.get(&event.request_id) {
+        if let Some(operation) = by_id.get(&event.request_id).filter(|operation| operation.is_final()) {
             check_log_time(event, operation)?;
         }
         check_refusal(event)?;

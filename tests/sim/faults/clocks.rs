@@ -20,6 +20,9 @@ const HOUR_MS: i64 = 3_600_000;
 /// A clock that is set wrong is wrong by that much at least.
 pub const WRONG_BY: Duration = Duration::from_hours(1);
 
+/// … and by that much at most.
+pub const WRONG_AT_MOST: Duration = Duration::from_hours(HOURS.end().unsigned_abs());
+
 /// Clocks that are set during one run. No more than one is wrong by hours at a time: a majority is
 /// right, or nobody could know the time.
 pub struct Clocks {

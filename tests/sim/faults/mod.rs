@@ -18,6 +18,7 @@ use crate::cluster::Cluster;
 use crate::operator::Operator;
 use crate::trace;
 pub use clocks::Clocks;
+pub use clocks::WRONG_AT_MOST;
 pub use clocks::WRONG_BY;
 use script::Action;
 use script::Script;

@@ -6,10 +6,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate::client::Read;
-use quorate::client::v1::Counters;
 use quorate::client::v1::Event;
 use quorate::client::v1::Hold;
-use quorate::client::v1::Quota;
 use quorate::client::v1::event::Body;
 use quorate::codec::view;
 use quorate::ledger::State;
@@ -18,6 +16,7 @@ use super::Answer;
 use super::Met;
 use super::Reply;
 use super::Shown;
+use super::moment::expected_quotas;
 use crate::check::Verdict;
 use crate::check::fold;
 use crate::cluster::EPOCH;
@@ -194,37 +193,16 @@ fn check_content(events: &[Event], replies: &[Reply]) -> Verdict {
             fold(&mut state, event)?;
         }
         for (reply, shown) in shown {
-            let (shown, expected) = match shown {
-                Shown::Quotas(shown) => (timeless(shown.clone()), timeless(quotas(&state))),
-                Shown::Holds(shown) => (Shown::Holds(shown.clone()), Shown::Holds(holds(&state))),
+            let expected = match shown {
+                Shown::Quotas(shown) => Shown::Quotas(expected_quotas(&state, reply, shown)),
+                Shown::Holds(_) => Shown::Holds(holds(&state)),
             };
-            if shown != expected {
+            if *shown != expected {
                 return Err(format!("revision {revision}: {reply} shows {shown:?}, it must be {expected:?}"));
             }
         }
     }
     Ok(())
-}
-
-/// A period and a bucket are shown as of the time of the read, which no event records. So of a quota with a period,
-/// only the lifetime total and what is held are compared, beside its terms.
-fn timeless(mut quotas: Vec<Quota>) -> Shown {
-    for quota in &mut quotas {
-        let Some(period) = quota.period.take() else { continue };
-        let held = quota.counters.take().unwrap_or_default().held;
-        quota.counters = Some(Counters { used: period.lifetime_used, held, ..Default::default() });
-        quota.bucket = None;
-    }
-    Shown::Quotas(quotas)
-}
-
-fn quotas(state: &State) -> Vec<Quota> {
-    let scopes = state.trees().flat_map(|root| state.subtree(root.id));
-    scopes
-        .flat_map(|scope| {
-            scope.accounts().iter().filter_map(move |account| view::quota(state, scope, account.resource))
-        })
-        .collect()
 }
 
 fn holds(state: &State) -> Vec<Hold> {

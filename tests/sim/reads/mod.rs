@@ -4,9 +4,11 @@
 //! | file | subject |
 //! |---|---|
 //! | `check` | what must hold of what they were told: the log witness |
+//! | `moment` | the time as of which periods, buckets and accruals are shown |
 //! | here | what they ask |
 
 mod check;
+mod moment;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,9 +1,15 @@
 //! The log witness sees what it should.
 
+use quorate::client::v1::CreateScopeRequest;
 use quorate::client::v1::Event;
 use quorate::client::v1::EventsCompacted;
+use quorate::client::v1::Policy;
+use quorate::client::v1::SetQuotaRequest;
+use quorate::client::v1::batch_command::Command as Message;
 use quorate::client::v1::event::Body;
+use quorate::codec::command;
 use quorate::codec::event;
+use quorate::codec::view;
 use quorate::ledger::Command;
 use quorate::ledger::Labels;
 use quorate::ledger::Path;
@@ -13,9 +19,12 @@ use quorate::ledger::State;
 use quorate::ledger::apply::Stamp;
 use quorate::ledger::apply::apply;
 use quorate::ledger::command::CreateScope;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::UpgradeCluster;
 use uuid::Uuid;
 
 use super::*;
+use crate::quotas::amount;
 use crate::workload::Asked;
 use crate::workload::Operation;
 
@@ -28,6 +37,11 @@ fn id(number: u64) -> Uuid {
     Uuid::from_u128(time << 80 | 7 << 76 | 0b10 << 62)
 }
 
+fn request(number: u64, command: Command) -> Request {
+    let id = RequestId::from_bytes(id(number).into_bytes()).expect("a UUIDv7");
+    Request { id, fingerprint: [0; 16], actor: "".into(), reason: "".into(), command }
+}
+
 /// Ten scopes, the first made between 100 and 150 ms, the next between 200 and 250, and so on, each at
 /// a log time of so many milliseconds since the beginning.
 fn run() -> (Vec<Event>, Vec<Operation>) {
@@ -35,13 +49,7 @@ fn run() -> (Vec<Event>, Vec<Operation>) {
     for number in 1..=10 {
         let path = Path::parse(&format!("tree{number}")).expect("a path");
         let command = CreateScope::new(path, None, Labels::default(), None, None).expect("a scope");
-        let request = Request {
-            id: RequestId::from_bytes(id(number).into_bytes()).expect("a UUIDv7"),
-            fingerprint: [0; 16],
-            actor: "".into(),
-            reason: "".into(),
-            command: Command::CreateScope(command),
-        };
+        let request = request(number, Command::CreateScope(command));
         let time = u64::try_from(EPOCH.as_millis()).expect("a time") + number * 100;
         let applied = apply(&mut state, Stamp::from(time), &[request]);
         events.extend(applied.events.iter().map(|happened| event::encode(happened, Default::default())));
@@ -152,6 +160,42 @@ fn what_the_events_do_not_make_is_found() {
     let shown = Shown::Quotas(vec![Quota::default()]);
     let reply = reply(Read::AtRevision(3), Answer::Shown { revision: 3, shown });
     assert!(problem(&[reply]).expect("a problem").contains("it must be Quotas([])"));
+}
+
+#[test]
+fn a_period_of_a_time_that_the_read_cannot_have_had_is_found() {
+    let start = u64::try_from(EPOCH.as_millis()).expect("a time");
+    let (mut state, mut events) = (State::default(), Vec::new());
+    let upgrade = Command::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version"));
+    let scope = Message::CreateScope(CreateScopeRequest { path: "fair".into(), ..Default::default() });
+    let policy = Policy { limit: Some(amount(5)), period: "3s".into(), ..Default::default() };
+    let quota = Message::SetQuota(Box::new(SetQuotaRequest {
+        scope: "fair".into(),
+        resource: "api_calls".into(),
+        policy: Some(policy),
+        ..Default::default()
+    }));
+    let [scope, quota] = [scope, quota].map(|message| command::decode(message).expect("a command"));
+    for (number, command) in (1..).zip([upgrade, scope, quota]) {
+        let applied = apply(&mut state, Stamp::from(start), &[request(number, command)]);
+        events.extend(applied.events.iter().map(|happened| event::encode(happened, Default::default())));
+    }
+    let fair = state.trees().next().expect("a tree");
+    let is_accepted = |read, after_ms: u64| {
+        let quota = view::quota_at(&state, fair, fair.accounts()[0].resource, start + after_ms);
+        let shown = Shown::Quotas(vec![quota.expect("a quota")]);
+        let answer = Answer::Shown { revision: state.revision(), shown };
+        check_reads(&events, &[], &[Reply { read, began: ms(7_500), ended: ms(7_510), answer }]).is_ok()
+    };
+    let cases = [
+        (Read::Linearizable, [false, true, false]),
+        (Read::AtRevision(state.revision()), [true, false, false]),
+        (at_ms(6_000), [false, true, false]),
+        (Read::AtLeast(1), [true, true, true]),
+    ];
+    for (read, expected) in cases {
+        assert_eq!([0, 6_000, 9_000].map(|after_ms| is_accepted(read, after_ms)), expected, "{read:?}");
+    }
 }
 
 #[test]

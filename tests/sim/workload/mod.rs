@@ -106,6 +106,11 @@ pub enum Told {
     Rejected {
         revision: u64,
     },
+    /// Denied after that revision, without an event. Nothing remembers it, so a copy of the request that is still
+    /// under way is decided anew, even after this answer.
+    Counted {
+        revision: u64,
+    },
 }
 
 /// One command from the first time it was sent until its answer.
@@ -117,6 +122,13 @@ pub struct Operation {
     pub told: Told,
     pub invoked: Duration,
     pub returned: Duration,
+}
+
+impl Operation {
+    /// Whether its event, if it has one, had happened when it was answered.
+    pub fn is_final(&self) -> bool {
+        !matches!(self.told, Told::Counted { .. })
+    }
 }
 
 /// All answered commands of all clients.
