@@ -111,18 +111,24 @@ fn reserve(scope: String) -> Message {
     Message::Reserve(v1::ReserveRequest { lines: vec![line], ..Default::default() })
 }
 
+/// Of alternating pairs, so that a slow moment of the machine hits both sides.
+fn median_ratio(pairs: usize, mut pair: impl FnMut() -> (Duration, Duration)) -> f64 {
+    let mut ratios: Vec<_> =
+        (0..pairs).map(|_| pair()).map(|(one, other)| one.div_duration_f64(other)).collect();
+    ratios.sort_by(f64::total_cmp);
+    ratios[pairs / 2]
+}
+
 pub fn measure(quick: bool) {
     let (users, entries, budgets, bookings) =
         if quick { (100, 1, 1_000, 10) } else { (1_000, 100, 1_000_000, 1_000) };
     let timed = v1::Policy { period: "day".into(), rate: "1000000000/1s".into(), ..Default::default() };
-    let plain = Ledger::new(users, GPUS, &v1::Policy::default()).best(entries, reserve);
-    let spending = Ledger::new(users, CALLS, &timed).best(entries, consume);
-    println!(
-        "consume with a period and a rate against a plain reserve: {:.2} of the speed",
-        plain.div_duration_f64(spending)
-    );
+    let (mut plain, mut spending) =
+        (Ledger::new(users, GPUS, &v1::Policy::default()), Ledger::new(users, CALLS, &timed));
+    let speed = median_ratio(entries, || (plain.entry(reserve), spending.entry(consume)));
+    println!("consume with a period and a rate against a plain reserve: {speed:.2} of the speed");
 
-    let [few, many] = [bookings, 10 * bookings].map(|count| {
+    let [mut few, mut many] = [bookings, 10 * bookings].map(|count| {
         let mut ledger = Ledger::new(users, GPUS, &v1::Policy::default());
         ledger.apply((1..=count).map(|number| {
             let start_ms = MIDNIGHT_MS + number as u64 * HOUR_MS;
@@ -133,12 +139,12 @@ pub fn measure(quick: bool) {
                 ..Default::default()
             })
         }));
-        ledger.best(entries, reserve)
+        ledger
     });
     println!(
         "a reserve beside {} bookings against {bookings}: {:.2} of the time",
         10 * bookings,
-        many.div_duration_f64(few)
+        median_ratio(entries, || (many.entry(reserve), few.entry(reserve)))
     );
 
     let mut ledger = Ledger::new(budgets, CALLS, &v1::Policy { period: "day".into(), ..Default::default() });

@@ -30,16 +30,13 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
                 counted.counts.iter().map(|it| format!("{} by {}:{}", it.count, it.scope, it.resource));
             format!("counted denials: {}", counts.collect::<Vec<_>>().join(", "))
         }
-        Body::PriceSet(set) => format!(
-            "set the price of {} to {} in {} from {}",
-            resource(event, set.resource_id),
-            set.amount.as_ref().map_or("inherit".to_owned(), |amount| format!(
-                "{amount} {}",
-                resource(event, set.budget_id)
-            )),
-            set.scope_id.map_or("every tree".to_owned(), |id| scope(event, id)),
-            utc(set.effective_at_ms)
-        ),
+        Body::PriceSet(set) => {
+            let v1::PriceSet { resource: priced, budget, scope, .. } = set;
+            let scope = if scope.is_empty() { "every tree" } else { scope };
+            let amount =
+                set.amount.as_ref().map_or("inherit".to_owned(), |amount| format!("{amount} {budget}"));
+            format!("set the price of {priced} to {amount} in {scope} from {}", utc(set.effective_at_ms))
+        }
         Body::Accrued(accrued) => {
             format!(
                 "{} accrued until {}",
@@ -100,9 +97,4 @@ fn lines_text(lines: &[v1::EventLine], amount: fn(&v1::EventLine) -> &String) ->
 fn resource(event: &v1::Event, id: u32) -> String {
     let touched = event.touched.iter().find(|touched| touched.resource_id == id);
     touched.map_or_else(|| format!("resource number {id}"), |touched| touched.resource.clone())
-}
-
-fn scope(event: &v1::Event, id: u32) -> String {
-    let touched = event.touched.iter().find(|touched| touched.scope_id == id);
-    touched.map_or_else(|| format!("scope number {id}"), |touched| touched.scope.clone())
 }

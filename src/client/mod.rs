@@ -111,8 +111,8 @@ struct Inner {
     jitter: Jitter,
     window: Window,
     time: ClusterTime,
-    /// Whether the cluster was seen at a version with idempotency keys.
-    supports_keys: AtomicBool,
+    /// Whether the cluster was seen at a version whose members ignore no field that it sends.
+    knows_newer_fields: AtomicBool,
 }
 
 impl Client {
@@ -158,7 +158,7 @@ impl Client {
             jitter,
             window: Window::new(try_timeout),
             time: ClusterTime::default(),
-            supports_keys: AtomicBool::new(false),
+            knows_newer_fields: AtomicBool::new(false),
         });
         Ok(Self { inner, read: Read::default(), discovers: true })
     }

@@ -343,11 +343,11 @@ fn each<M, T>(messages: &[M], decode: impl Fn(&M) -> Result<T, Corrupt>) -> Resu
     messages.iter().map(decode).collect()
 }
 
-fn decode_path(text: &str) -> Result<Path, Corrupt> {
+pub(super) fn decode_path(text: &str) -> Result<Path, Corrupt> {
     path("scope", text).map_err(Corrupt::from_malformed(WHAT))
 }
 
-fn decode_name(text: &str) -> Result<Name, Corrupt> {
+pub(super) fn decode_name(text: &str) -> Result<Name, Corrupt> {
     name("name", text).map_err(Corrupt::from_malformed(WHAT))
 }
 

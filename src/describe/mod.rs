@@ -231,7 +231,12 @@ pub fn denial_headline(denied: &v1::rejection::Denied) -> String {
         [] => "there is no room; nothing was done".to_owned(),
         // A quota can deny by its limit and by its rate.
         [one, rest @ ..] if rest.iter().all(|other| quota(other) == quota(one)) => {
-            format!("{} has no room for {} {}; nothing was done", one.scope, one.requested, one.resource)
+            match one.requested.as_str() {
+                "0" => format!("{} has no {} left; nothing was done", one.scope, one.resource),
+                requested => {
+                    format!("{} has no room for {requested} {}; nothing was done", one.scope, one.resource)
+                }
+            }
         }
         many => format!(
             "{} quotas have no room; nothing was done",

@@ -188,9 +188,12 @@ impl State {
             let time = divide_up((room * HOUR).checked_add(burn.offset)?, burn.hourly);
             LogTime::try_from(time.max(start.into())).ok().filter(|time| *time < end)
         };
-        let meter = quota.meter();
-        let (start, end) = meter.period.map_or((0, LogTime::MAX), |period| (period.start, period.end));
-        let in_this = if meter.exhausted { None } else { within(start, end) };
+        // What begins to accrue touches no account, so the stored period may be long over.
+        let began = LogTime::try_from(burn.offset / burn.hourly).unwrap_or(0);
+        let (start, end) =
+            quota.period_at(began).map_or((0, LogTime::MAX), |period| (period.start, period.end));
+        let in_this =
+            if quota.meter().exhausted && !quota.has_turned(began) { None } else { within(start, end) };
         in_this.or_else(|| within(end, quota.period_at(end)?.end))
     }
 }

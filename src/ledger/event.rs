@@ -15,17 +15,12 @@ use super::booking::BookingId;
 use super::calendar::Window;
 use super::epoch::EpochCause;
 use super::hold::HoldId;
-use super::hold::HoldState;
 use super::hold::Origin;
 use super::hold::Tags;
 use super::key::KeyedCause;
 use super::labels::Labels;
 use super::name::Name;
 use super::name::Path;
-use super::outcome::Details;
-use super::outcome::Grant;
-use super::outcome::Granted;
-use super::outcome::Verdict;
 use super::price::PriceKey;
 use super::price::PriceStep;
 use super::quota::ClockKind;
@@ -500,6 +495,8 @@ pub enum Body {
         step: PriceStep,
         /// Some quotas under which nothing priced is admitted.
         zero_limits: Vec<QuotaName>,
+        /// What the numbers of the key stand for: the resource, the scope and the budget.
+        names: Box<(Name, Option<Path>, Name)>,
     },
     /// What a hold has accrued was charged.
     Accrued {
@@ -684,107 +681,4 @@ pub struct TransferSide {
     pub version: u64,
     /// Under DRAIN: how much is to be given back.
     pub drain: Option<Amount>,
-}
-
-impl Event {
-    /// What the client is told of this event: it follows from the event alone. Of several events
-    /// of one request, each says its part.
-    pub fn verdict(&self) -> Verdict {
-        let what = match self.body.plain() {
-            Body::BookingCreated { id, .. } => Granted::Booking(*id),
-            Body::QuotaReset { version, .. } => Granted::Version(*version),
-            Body::Annotated(_) => unreachable!("it is never annotated twice"),
-            Body::Reserved(Reserved { hold, expires_at, .. }) => {
-                Granted::Hold { hold: *hold, expires_at: *expires_at }
-            }
-            Body::Renewed { hold, expires_at, .. } => {
-                Granted::Hold { hold: *hold, expires_at: Some(*expires_at) }
-            }
-            Body::QuotaSet { version, .. }
-            | Body::QuotaDeleted { version, .. }
-            | Body::QuotaLocked { version, .. }
-            | Body::QuotaUnlocked { version, .. }
-            | Body::QuotaScheduled { version, .. }
-            | Body::ScheduleCancelled { version, .. }
-            | Body::TemplateApplied { version, .. }
-            | Body::Unchanged { version, .. } => Granted::Version(*version),
-            Body::QuotaTransferred { from, .. } => Granted::Version(from.version),
-            Body::TransferReturned { from, to, asked, .. } => {
-                let mut sides = [from, to].into_iter().flatten();
-                // A side that is left alone keeps its version, which is not told here.
-                let side = sides.find(|side| Some(side.scope) == *asked);
-                Granted::Version(side.map_or(0, |side| side.version))
-            }
-            Body::TemplatePut { template } => Granted::Version(template.version),
-            Body::ScopeCreated { .. }
-            | Body::ScopeUpdated { .. }
-            | Body::ScopeMoved { .. }
-            | Body::ScopeDeleted { .. }
-            | Body::ResourceRegistered { .. }
-            | Body::ResourceUpdated(_)
-            | Body::ResourceDeleted { .. }
-            | Body::ScheduleFailed { .. }
-            | Body::OverrideSwitched { .. }
-            | Body::ClockEnded { .. }
-            | Body::Committed { .. }
-            | Body::Released { .. }
-            | Body::Expired { .. }
-            | Body::Resized { .. }
-            | Body::EventsCompacted { .. }
-            | Body::ClusterUpgraded { .. }
-            | Body::ClusterSettingsUpdated { .. }
-            | Body::EpochStarted { .. }
-            | Body::Consumed(_)
-            | Body::Refunded { .. }
-            | Body::DenialsCounted { .. }
-            | Body::PriceSet { .. }
-            | Body::Accrued { .. }
-            | Body::BudgetExhausted { .. }
-            | Body::BookingEnded { .. }
-            | Body::TimeRefused { .. } => Granted::Done,
-            Body::Rejected { rejection, .. } => return Err(rejection.clone()),
-        };
-        Ok(match self.details() {
-            Some(details) => Grant::new(what, details),
-            None => Grant::plain(what),
-        })
-    }
-
-    /// What most events have nothing of to tell.
-    fn details(&self) -> Option<Details> {
-        if let Body::Annotated(annotated) = &self.body
-            && !annotated.broken.is_empty()
-        {
-            let parts = annotated.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
-            return Some(Details { parts, ..Details::default() });
-        }
-        let (overruns, granted) = match self.body.plain() {
-            Body::Consumed(spend) => (&spend.overruns, None),
-            Body::PriceSet { zero_limits, .. } => {
-                let warnings = zero_limits.iter().cloned().map(Blocking::zero_limit).collect();
-                return Some(Details { warnings, ..Details::default() });
-            }
-            Body::Reserved(reserved) => (&reserved.overruns, reserved.granted.clone()),
-            Body::Committed { overruns, .. }
-            | Body::Resized { overruns, .. }
-            | Body::ScopeMoved { overruns, .. } => (overruns, None),
-            _ => return None,
-        };
-        if overruns.is_empty() && granted.is_none() {
-            return None;
-        }
-        let told = overruns.iter().filter(|overrun| overrun.reason != OverrunReason::Shadow);
-        let warnings = told.map(|overrun| overrun.blocking.clone()).collect();
-        Some(Details { warnings, granted, parts: Vec::new() })
-    }
-
-    /// The state that a hold was closed in by this event.
-    pub fn closed(&self) -> Option<(HoldId, HoldState)> {
-        match self.body.plain() {
-            Body::Consumed(spend) => Some((spend.hold?, HoldState::Committed)),
-            Body::Released { hold, after: None, .. } => Some((*hold, HoldState::Released)),
-            Body::Expired { hold, after: None, .. } => Some((*hold, HoldState::Expired)),
-            _ => None,
-        }
-    }
 }

@@ -5,6 +5,7 @@
 
 use super::LogTime;
 use super::amount::Amount;
+use super::hold::Hold;
 use super::quota::Clocks;
 use super::quota::Policy;
 use super::quota::Quota;
@@ -78,6 +79,11 @@ impl Tokens {
         Some(self.now.saturating_add(wait.try_into().unwrap_or(LogTime::MAX)))
     }
 
+    /// How many more tokens it would need for so many units, its debt included.
+    pub(super) fn missing(&self, units: i128) -> Amount {
+        self.burst.clamped(units - self.burst.units() + divide_up(self.deficit, self.rate.per_ms.into()))
+    }
+
     #[inline]
     pub(super) fn has(&self, units: i128) -> bool {
         let spare = self.burst.units() - units;
@@ -129,6 +135,11 @@ impl Metering {
         Self::passive(through.saturating_sub(1))
     }
 
+    /// What a hold accrued last does not count in a period that began after its deadline.
+    pub(super) fn expired(now: LogTime, hold: &Hold) -> Self {
+        Self::refund(now, hold.expires_at.map_or(now, |end| end.get() - 1))
+    }
+
     pub(super) fn refund(now: LogTime, spent_at: LogTime) -> Self {
         Self { spent_at: Some(spent_at), ..Self::passive(now) }
     }
@@ -147,6 +158,13 @@ impl Metering {
 }
 
 impl Quota {
+    /// Whether a grace period or a burst is limited in time.
+    #[inline]
+    pub(super) fn may_run_clocks(&self) -> bool {
+        let terms = self.policy.terms();
+        terms.grace_ms.is_some() || terms.max_burst_ms.is_some()
+    }
+
     /// The period that runs at a time, which is not before the last change.
     #[inline]
     pub fn period_at(&self, now: LogTime) -> Option<PeriodUse> {
@@ -205,6 +223,7 @@ impl Quota {
     }
 
     /// Counts a change of `used`, and the units by which usage grows.
+    #[inline]
     pub(super) fn count(&mut self, metering: Metering, used_change: i128, growth: i128) {
         self.turn(metering.at);
         if let Some(period) = self.meter().period {

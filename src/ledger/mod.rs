@@ -14,7 +14,7 @@
 //! | `state`, `index`, `hold_index/`, `rising` | all of it, and how it is looked up |
 //! | `holders`, `drift`, `export` | what readers ask of the state |
 //! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
-//! | `command`, `event`, `rejection`, `outcome` | what goes in and what comes out |
+//! | `command`, `event`, `verdict`, `rejection`, `outcome` | what goes in and what comes out |
 //! | `version` | the cluster version, which selects the rules |
 //! | `settings` | cluster settings |
 //! | `key/` | idempotency keys |
@@ -29,7 +29,7 @@
 //! | `calendar`, `timing`, `meter` | periods and rates: their boundaries, their policy, what they count |
 //! | `price`, `billing` | prices; what live holds cost |
 //! | `booking/` | capacity that is promised |
-//! | `evolve`, `evolve_time` | the one place that changes state |
+//! | `evolve/` | the one place that changes state |
 //!
 //! Knows nothing of time but the log time it is given, nothing of disks, threads, protobuf or
 //! other nodes. Everything here is deterministic: same state and same requests, same result, on
@@ -49,7 +49,6 @@ pub mod drift;
 pub mod epoch;
 pub mod event;
 mod evolve;
-mod evolve_time;
 pub mod export;
 pub mod floors;
 pub mod hold;
@@ -82,6 +81,7 @@ pub(crate) mod text;
 pub mod timing;
 pub mod transfer;
 pub mod tree;
+mod verdict;
 pub mod version;
 pub mod warm;
 

@@ -179,6 +179,7 @@ impl Policy {
     }
 
     /// The hard limit times the overcommit ratio; `None` when it is no amount.
+    #[inline]
     pub fn effective(&self) -> Option<Amount> {
         self.effective_of(self.limit)
     }
@@ -407,6 +408,7 @@ impl Quota {
         self.running.as_deref().map_or(NO_METER, |running| &running.meter)
     }
 
+    #[inline]
     pub(super) fn meter_mut(&mut self) -> &mut Meter {
         &mut self.running.get_or_insert_default().meter
     }
@@ -441,11 +443,13 @@ impl Quota {
     }
 
     /// What is going to happen to it, by id.
+    #[inline]
     pub fn schedule(&self) -> &[Scheduled] {
         self.live().map_or(&[], |live| &live.schedule)
     }
 
     /// The override that replaces the limit now.
+    #[inline]
     pub fn active_override(&self) -> Option<&Scheduled> {
         self.schedule().iter().find(|item| matches!(item.plan, Planned::Override { active: true, .. }))
     }
@@ -460,6 +464,7 @@ impl Quota {
     }
 
     /// The effective limit now: hard × overcommit.
+    #[inline]
     pub fn effective(&self) -> Option<Amount> {
         self.policy.effective_of(self.hard())
     }
@@ -482,6 +487,7 @@ impl Quota {
         Some(Ceiling { amount: ceiling.amount.saturating_add(period.rolled_over), rule })
     }
 
+    #[inline]
     fn ceiling_by_terms(&self, now: LogTime) -> Option<Ceiling> {
         use super::rejection::Rule;
         let hard = self.effective().map(|amount| Ceiling { amount, rule: Rule::HardLimit });
@@ -543,6 +549,7 @@ impl Quota {
     /// The clocks after use has become `taken` at a time.
     pub fn clocks_at(&self, taken: Amount, now: LogTime) -> Clocks {
         let terms = self.policy.terms();
+
         let before = self.clocks_now(now);
         let taken = self.period_at(now).map_or(taken, |period| taken.saturating_sub(period.rolled_over));
         let run = |line: Option<Amount>, length: Option<u64>, clock: Option<Clock>| {

@@ -119,6 +119,9 @@ pub(super) fn kinds(rejection: &v1::Rejection) -> Vec<Kind> {
             let quotas = denied.blocking.iter();
             quotas.map(|blocking| of(blocking.rule, &blocking.scope, &blocking.resource)).collect()
         }
+        Some(Reason::Unbookable(refused)) => {
+            refused.conflicts.iter().map(|conflict| name(&conflict.quota)).collect()
+        }
         Some(Reason::Locked(locked)) => locked.locks.iter().map(|locked| name(&locked.quota)).collect(),
         _ => Vec::new(),
     };
@@ -186,14 +189,30 @@ impl Projection for Denials {
     }
 
     fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+        let (last, time) = (event.revision, event.time);
         let rejected = match &event.happened {
+            Happened::DenialsCounted(counted) => {
+                for it in &counted.counts {
+                    let kind = Kind {
+                        reason: "denied".into(),
+                        rule: 0,
+                        scope: it.scope.clone(),
+                        resource: it.resource.clone(),
+                    };
+                    self.counts.entry((time / HOUR, kind)).or_default().add(Count {
+                        count: it.count,
+                        last,
+                        time,
+                    });
+                }
+                return Ok(());
+            }
             Happened::Rejected(rejected) => rejected,
             Happened::ScopeMoved(moved) if !moved.from.contains('/') => {
                 return self.rename(views, &moved.from, &moved.to);
             }
             _ => return Ok(()),
         };
-        let (last, time) = (event.revision, event.time);
         for kind in rejected.rejection.iter().flat_map(kinds) {
             self.counts.entry((time / HOUR, kind)).or_default().add(Count { count: 1, last, time });
         }

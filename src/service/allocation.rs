@@ -17,12 +17,15 @@ use crate::codec::command::Message;
 use crate::codec::number;
 use crate::describe;
 use crate::ledger;
-use crate::ledger::Amount;
 use crate::ledger::LogTime;
 use crate::ledger::Malformed;
 use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::State;
+use crate::ledger::rejection::Blocking;
+use crate::ledger::rejection::QuotaName;
+use crate::ledger::rejection::Rejection;
+use crate::ledger::rejection::Rule;
 use crate::proto::v1;
 
 /// The lines of a request that may give its only line as three fields of its own.
@@ -115,12 +118,21 @@ impl Service {
         let look = |state: &State, applied: &ledger::Applied, revision| {
             let verdict = applied.outcomes.first().expect("it has one outcome").verdict.clone();
             let granted = if verdict.is_ok() { &lines[..] } else { &[] };
+            let blocking = match verdict.as_ref().map_err(|rejection| &**rejection) {
+                Err(Rejection::Denied(blocking)) => &blocking[..],
+                _ => &[],
+            };
             let checked = |line: &v1::Line| v1::CheckedLine {
                 scope: line.scope.clone(),
                 resource: line.resource.clone(),
-                available: available(state, line, granted, time.max(state.time())).map(number::write),
+                available: available(state, line, granted, time.max(state.time()))
+                    .into_iter()
+                    .chain(unbooked(line, blocking))
+                    .min()
+                    .map(number::write),
             };
-            (verdict, lines.iter().map(checked).collect::<Vec<_>>(), revision)
+            let lines: Vec<_> = lines.iter().map(checked).collect();
+            (verdict, lines, revision)
         };
         let (verdict, lines, revision) = self.node.preview_at(time, &request, caller.deadline, look).await?;
         let available = lines.first().filter(|_| lines.len() == 1).and_then(|line| line.available.clone());
@@ -154,12 +166,20 @@ fn available(state: &State, line: &v1::Line, granted: &[v1::Line], now: LogTime)
         .filter_map(|other| Some((Path::parse(&other.scope).ok()?, other.amount.parse().ok()?)))
         .collect();
     let rooms = state.path_up(scope.id).filter_map(|level| {
-        let tokens =
-            level.quota(resource).filter(|quota| quota.is_enforced()).and_then(|quota| quota.tokens_at(now));
-        let bounds = [room(state, level, resource, now), tokens.map(|tokens| tokens.available())];
-        let left = bounds.into_iter().flatten().map(Amount::number).min()?;
+        let left = room(state, level, resource, now)?.number();
         let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
         Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))
     });
     rooms.min()
+}
+
+/// The room that bookings leave a denied line, at each level where they stand against it.
+fn unbooked<'a>(line: &'a v1::Line, blocking: &'a [Blocking]) -> impl Iterator<Item = Decimal> + 'a {
+    let is_on_path = |quota: &QuotaName| {
+        quota.resource.as_str() == line.resource
+            && Path::parse(&line.scope).is_ok_and(|path| path.is_within(&quota.scope))
+    };
+    let booked =
+        blocking.iter().filter(move |blocking| blocking.rule == Rule::Booked && is_on_path(&blocking.quota));
+    booked.map(|blocking| (blocking.requested - blocking.shortfall).max(Decimal::ZERO))
 }

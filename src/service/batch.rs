@@ -200,7 +200,7 @@ impl Service {
                     explained += 1;
                     results.add(&response::not_done(tag, &self.explained(failure, holders), bytes));
                 }
-                Err(failure) => results.add(&response::not_done(tag, &failure, bytes)),
+                Err(failure) => results.add(&response::not_done(tag, &self.explained(failure, 0), bytes)),
             }
         }
         results

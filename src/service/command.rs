@@ -29,7 +29,7 @@ use crate::ledger::command::Subject;
 use crate::ledger::holders::Holder;
 use crate::ledger::rejection::Blocking;
 use crate::ledger::rejection::Rule;
-use crate::long_work::aside;
+use crate::long_work::aside_if;
 use crate::proto::v1;
 
 /// What came of a command that was carried out, or would be.
@@ -141,9 +141,11 @@ impl Service {
         {
             return failure;
         }
-        // Holds that are not indexed yet are scanned.
+        // Bookings, and holds that are not indexed yet, are scanned.
+        let scans = holders > 0
+            || matches!(&**rejection, Rejection::Denied(blocking) if blocking.iter().any(|blocking| blocking.rule == Rule::Booked));
         let now = self.node.log_time();
-        aside(|| explain(&self.node.state(), failure, holders, now))
+        aside_if(scans, || explain(&self.node.state(), failure, holders, now))
     }
 
     /// What a command would do now; nothing is done.

@@ -45,6 +45,8 @@ struct Period {
     window: Window,
     /// Of the scope's own quota.
     limit: Option<Decimal>,
+    /// What that quota counts, if the period is its own: a reset or a move changes it without a charge.
+    spent: Option<Decimal>,
     decimals: u8,
 }
 
@@ -55,10 +57,14 @@ impl Period {
             let quota = level.quota(cost).filter(|quota| quota.policy.timing().period.is_some())?;
             quota.period_at(now).map(|period| Window { start: period.start, end: period.end })
         });
-        let limit = scope.account(cost).and_then(|account| state.standing(scope.id, account, now).limit);
+        let standing = scope.account(cost).map(|account| state.standing(scope.id, account, now));
+        let has_period = scope.quota(cost).is_some_and(|quota| quota.policy.timing().period.is_some());
         Ok(Self {
             window: nearest.unwrap_or_else(|| Calendar::new(Every::Month, None, None).period_at(now)),
-            limit: limit.map(Amount::number),
+            limit: standing.and_then(|standing| standing.limit).map(Amount::number),
+            spent: standing
+                .filter(|_| has_period)
+                .map(|standing| standing.used.saturating_add(standing.accruing).number()),
             decimals: state.resource(cost).decimals,
         })
     }
@@ -111,11 +117,14 @@ impl Service {
         let period = Period::of(&self.node.state(), &path, now)?;
         let read = |store: &_| {
             let report = costs::Report::open(store, &path)?;
-            let in_period = report.sums(&Grouping::Resource, (period.window.start, LogTime::MAX))?;
-            Ok((
-                report.sums(&by, span)?,
-                in_period.into_values().fold(Decimal::ZERO, Decimal::saturating_add),
-            ))
+            let spent = match period.spent {
+                Some(spent) => spent,
+                None => report
+                    .sums(&Grouping::Resource, (period.window.start, LogTime::MAX))?
+                    .into_values()
+                    .fold(Decimal::ZERO, Decimal::saturating_add),
+            };
+            Ok((report.sums(&by, span)?, spent))
         };
         let ((sums, spent), revision) = self.read_views(costs::ABOUT, wanted, read).await?;
         let sums = ranked(&self.node.state(), sums);
@@ -144,7 +153,8 @@ mod tests {
 
     #[test]
     fn a_projection_keeps_the_pace_to_the_end_of_the_period() {
-        let period = Period { window: Window { start: 1_000, end: 4_000 }, limit: None, decimals: 2 };
+        let period =
+            Period { window: Window { start: 1_000, end: 4_000 }, limit: None, spent: None, decimals: 2 };
         let projected = |now| period.projection(Decimal::TEN, now).projected;
         assert_eq!([1_000, 1_900, 2_000].map(projected), ["30000", "33.33", "30"]);
     }

@@ -223,8 +223,9 @@ pub(super) fn room(state: &State, scope: &Scope, resource: ResourceId, now: LogT
     if quota.lock.is_some() {
         return Some(taken.saturating_sub(taken));
     }
-    let ceiling = view::ceiling(state, quota, now).filter(|_| quota.is_enforced())?;
-    Some(ceiling.amount.saturating_sub(taken))
+    let below_ceiling = view::ceiling(state, quota, now).map(|ceiling| ceiling.amount.saturating_sub(taken));
+    let tokens = quota.tokens_at(now).map(|tokens| tokens.available());
+    below_ceiling.into_iter().chain(tokens).min().filter(|_| quota.is_enforced())
 }
 
 /// What a client of a scope may know.

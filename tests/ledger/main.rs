@@ -90,6 +90,7 @@
 //! Knows nothing of how the server computes fingerprints or encodes anything.
 
 mod arguments;
+mod bounds;
 mod check;
 mod coverage;
 mod much;
@@ -209,6 +210,12 @@ scripts! {
     a_booking_is_accepted_only_if_it_always_fits: "bookings",
     a_hold_draws_on_a_booking: "booking_draws",
     a_limit_stays_above_what_is_booked: "booking_limits",
+    a_scope_moves_only_where_bookings_allow: "booking_moves",
+    a_first_time_to_live_is_checked_like_a_longer_one: "renew_unending",
+    what_accrues_is_charged_to_its_own_period: "settlement",
+    holds_without_an_end_run_a_budget_dry: "dry_budget",
+    a_correction_frees_only_the_period_of_its_hold: "period_corrections",
+    a_bucket_in_debt_is_short_by_its_debt_too: "rate_debt",
     spends_periods_rates_prices_and_bookings_need_version_13: "time_needs_13",
 }
 

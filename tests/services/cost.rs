@@ -194,3 +194,37 @@ async fn bookings_are_found_by_id_scope_and_time() {
     assert_eq!([&line.scope, &line.amount, &line.drawn], ["acme", "3", "0"]);
     assert_eq!(bench.query.get_booking(get(1)).await.expect_err("unknown").code(), Code::NotFound);
 }
+
+#[tokio::test]
+async fn reports_views_and_batches_agree_with_the_period_and_the_bucket() {
+    let mut bench = Bench::priced().await;
+    let monthly = v1::Policy { limit: limit("10"), period: "year".into(), ..Default::default() };
+    let hourly = v1::Policy { limit: limit("1000"), rate: "36/1000h".into(), ..Default::default() };
+    for (resource, policy) in [("cost_usd", monthly), ("api_calls", hourly)] {
+        let request = v1::SetQuotaRequest { resource: resource.into(), ..set_quota("acme", policy) };
+        bench.quotas.set_quota(request).await.expect("a quota");
+    }
+    bench.spend("ann", lines("acme", "api_calls", "36")).await;
+
+    let request = v1::GetConsumerViewRequest { scope: "acme".into(), ..Default::default() };
+    let view = bench.query.get_consumer_view(request).await.expect("a view").into_inner();
+    let calls = view.quotas.iter().find(|quota| quota.resource == "api_calls").expect("it is limited");
+    assert_eq!(calls.available(), "0");
+
+    let consume =
+        v1::ConsumeRequest { request_id: id(), lines: lines("acme", "cost_usd", "2"), ..Default::default() };
+    let command = v1::BatchCommand { tag: 0, command: Some(v1::batch_command::Command::Consume(consume)) };
+    let batch = v1::BatchRequest { commands: vec![command], ..Default::default() };
+    let result = bench.ledger.batch(batch).await.expect("an answer").into_inner().results.remove(0);
+    let Some(v1::batch_result::Result::Rejection(rejection)) = result.result else {
+        panic!("9 of 10 are spent");
+    };
+    let Some(v1::rejection::Reason::Denied(denied)) = rejection.reason else { panic!("not a denial") };
+    assert!(denied.blocking[0].period_ends_at_ms > 0);
+
+    let (scope, resource) = ("acme".into(), "cost_usd".into());
+    let reset = v1::ResetQuotaRequest { request_id: id(), scope, resource, ..Default::default() };
+    bench.quotas.reset_quota(reset).await.expect("reset");
+    let report = bench.report("acme", "").await.expect("a report");
+    assert_eq!((report.total.as_str(), report.period.expect("a period").spent.as_str()), ("9", "0"));
+}

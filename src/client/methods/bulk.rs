@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::call;
 use super::encoded;
+use super::version;
 use crate::client::Client;
 use crate::client::ClientError;
 use crate::client::identity::number_commands;
@@ -34,9 +35,10 @@ impl Client {
         if message.atomic && message.validate_only {
             return call!(self, Repeat::Read, ledger.batch, message);
         }
-        let mut keys = message.commands.iter_mut().filter_map(|command| command.command.as_mut()?.key_mut());
-        if !message.key.is_empty() || keys.any(|key| !key.is_empty()) {
-            Box::pin(self.check_keys_are_supported()).await?;
+        let mut commands = message.commands.iter_mut().filter_map(|command| command.command.as_mut());
+        let key = (!message.key.is_empty()).then_some(version::KEY);
+        if let Some(what) = key.or_else(|| commands.find_map(version::newer_field_in_batch)) {
+            Box::pin(self.check_is_supported(what)).await?;
         }
         if message.atomic {
             message.request_id = request_id.to_string();

@@ -16,6 +16,7 @@ mod keys;
 mod ledger;
 mod plans;
 mod reads;
+mod version;
 mod watch;
 
 use tonic::transport::Channel;
@@ -65,8 +66,9 @@ macro_rules! call {
 /// Sends a command that takes effect once however often it is sent.
 macro_rules! command {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
-        if !$message.key.is_empty() {
-            Box::pin($client.check_keys_are_supported()).await?;
+        let key = (!$message.key.is_empty()).then_some(super::version::KEY);
+        if let Some(what) = key.or_else(|| super::version::newer_field(&$message)) {
+            Box::pin($client.check_is_supported(what)).await?;
         }
         $message.request_id = $request_id.to_string();
         call!($client, Repeat::Command($request_id), $stub.$method, $message)

@@ -166,6 +166,7 @@ impl<'a> Gist<'a> {
             Body::CONSUMED | Body::REFUNDED => spent(body)?,
             Body::TIME_REFUSED => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),
             Body::REJECTED => Happened::Rejected(Box::decode(body).map_err(message)?),
+            Body::DENIALS_COUNTED => Happened::DenialsCounted(Box::decode(body).map_err(message)?),
             _ => Happened::Other,
         })
     }
@@ -237,6 +238,8 @@ pub enum Happened<'a> {
     Spent(Origin<'a>),
     /// A scope was deleted with everything below it.
     ScopeDeleted(Box<v1::ScopeDeleted>),
+    /// Denials without events of their own were recorded.
+    DenialsCounted(Box<v1::DenialsCounted>),
 }
 
 /// Where a hold comes from.

@@ -17,6 +17,8 @@ use crate::codec::command::encode_labels;
 use crate::codec::command::labels;
 use crate::codec::cost;
 use crate::codec::number;
+use crate::codec::rejection::decode_name;
+use crate::codec::rejection::decode_path;
 use crate::codec::rejection::decode_quota;
 use crate::codec::rejection::encode_quota;
 use crate::ledger::Body;
@@ -64,7 +66,10 @@ pub(super) fn encode(body: &Body) -> Message {
         Body::DenialsCounted { counts } => {
             Message::DenialsCounted(v1::DenialsCounted { counts: encode_counts(counts) })
         }
-        Body::PriceSet { key, step, zero_limits } => Message::PriceSet(v1::PriceSet {
+        Body::PriceSet { key, step, zero_limits, names } => Message::PriceSet(v1::PriceSet {
+            resource: names.0.to_string(),
+            scope: names.1.as_ref().map(ToString::to_string).unwrap_or_default(),
+            budget: names.2.to_string(),
             resource_id: key.resource.0,
             scope_id: key.scope.map(|scope| scope.0),
             budget_id: key.budget.0,
@@ -144,6 +149,11 @@ pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, C
             Body::DenialsCounted { counts: decode_counts(&body.counts).map_err(malformed)? }
         }
         Message::PriceSet(body) => Body::PriceSet {
+            names: Box::new((
+                decode_name(&body.resource)?,
+                body.scope_id.map(|_| decode_path(&body.scope)).transpose()?,
+                decode_name(&body.budget)?,
+            )),
             key: cost::decode_price_key(body.resource_id, body.scope_id, body.budget_id, decimals)?,
             step: cost::decode_step(body.effective_at_ms, body.amount.as_deref())?,
             zero_limits: body.zero_limits.iter().map(decode_quota).collect::<Result<_, _>>()?,

@@ -168,8 +168,14 @@ pub(super) fn bodies() -> Vec<Body> {
         annotated(hold_bodies().remove(1), None, Some(7), Vec::new()),
         Body::QuotaReset { scope, resource, used: amount("1.25"), version },
         Body::DenialsCounted { counts: vec![(quota_name(), 12)] },
-        Body::PriceSet { key: PRICED, step: PriceStep { from: 9, amount: None }, zero_limits: Vec::new() },
         Body::PriceSet {
+            names: Box::new((name("gpu"), PRICED.scope.map(|_| path("acme")), name("cost_usd"))),
+            key: PRICED,
+            step: PriceStep { from: 9, amount: None },
+            zero_limits: Vec::new(),
+        },
+        Body::PriceSet {
+            names: Box::new((name("gpu"), None, name("cost_usd"))),
             key: PriceKey { scope: None, ..PRICED },
             step: PriceStep { from: 9, amount: Some(number("0.0004")) },
             zero_limits: vec![quota_name()],

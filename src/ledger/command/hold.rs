@@ -261,7 +261,7 @@ fn check_lines_by(
     for (position, line) in lines.iter().enumerate() {
         check_amount(line.amount)
             .map_err(|problem| Malformed::new(format!("lines[{position}].amount"), problem))?;
-        if !seen.insert((&line.scope, &line.resource)) {
+        if lines.len() > 1 && !seen.insert((&line.scope, &line.resource)) {
             return Err(Malformed::new(
                 format!("lines[{position}]"),
                 format!("names {} of {} a second time", line.resource, line.scope),

@@ -122,7 +122,7 @@ impl<'a> Charge<'a> {
         let held_after = held.of_units(held.units() + more_held)?;
         let taken = used_after.checked_add(held_after)?;
         let clocks = match self.quota() {
-            Some(quota) if quota.policy.has_terms() => {
+            Some(quota) if quota.policy.has_terms() && quota.may_run_clocks() => {
                 let in_period = quota.period_at(metering.at).map(|period| metering.used(&period, more_used));
                 quota.clocks_at(in_period.map_or(taken, |used| used.saturating_add(held_after)), metering.at)
             }
@@ -344,7 +344,7 @@ fn over_rate(cx: Context<'_>, charge: &Charge<'_>, quota: &Quota, admission: Adm
         used: tokens.burst.saturating_sub(available).number(),
         held: Decimal::ZERO,
         requested: requested.number(),
-        shortfall: requested.saturating_sub(available).number(),
+        shortfall: tokens.missing(units).number(),
         waiting_can_help: fits_at.is_some(),
         fits_at,
     };

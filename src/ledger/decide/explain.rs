@@ -14,6 +14,7 @@ use crate::ledger::amount::Amount;
 use crate::ledger::amount::number_of;
 use crate::ledger::hold::HoldId;
 use crate::ledger::hold::HoldLine;
+use crate::ledger::meter::Metering;
 use crate::ledger::quota::Limit;
 use crate::ledger::quota::Planned;
 use crate::ledger::quota::Quota;
@@ -52,7 +53,8 @@ pub(super) fn blocking(
         limit: limit.number(),
         used: used.number(),
         held: held.number(),
-        requested: number(growth)?,
+        // What only begins to accrue needs the least unit, and asks for none.
+        requested: number(if charge.change.accrues { charge.change.growth().max(0) } else { growth })?,
         shortfall: number(used.units() + held.units() + growth - limit.units())?,
         waiting_can_help: for_good(cx, charge, hold) + growth <= limit.units(),
         fits_at: None,
@@ -100,7 +102,9 @@ fn for_good(cx: Context<'_>, charge: &Charge<'_>, hold: Option<HoldId>) -> i128 
         {
             0
         }
-        ResourceKind::Budget => charge.taken(cx).0.units(),
+        ResourceKind::Budget => {
+            charge.taken(cx).0.units() + cx.state.accruing(charge.scope.id, charge.resource, cx.now)
+        }
     };
     committed + hold.map_or(0, |hold| kept(cx, charge, hold))
 }
@@ -145,6 +149,12 @@ fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expirie
     let (used, held) = charge.taken(cx);
     let (mut held, mut periods) = (held.units(), 0..PERIODS);
     let mut coming = Coming::of(quota);
+    if quota.period_at(cx.now).is_some() {
+        // What is accruing is settled into the period that ends.
+        let accruing = cx.state.accruing(charge.scope.id, charge.resource, cx.now);
+        coming.quota.count(Metering::passive(cx.now), accruing, 0);
+        held -= accruing;
+    }
     let mut time = cx.now;
     loop {
         let turn = coming.quota.period_at(time).map(|period| period.end).filter(|end| *end < LogTime::MAX);

@@ -60,7 +60,8 @@ pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
     let scopes = above.chain(tops.into_iter().flat_map(|top| state.subtree(top.id))).filter(admits_nothing);
     let most = if command.amount.is_some_and(|amount| !amount.is_zero()) { MOST_NAMED } else { 0 };
     let zero_limits = scopes.take(most).map(|scope| quota_name(state, scope, budget)).collect();
-    Ok(Decision::plain(Body::PriceSet { key, step, zero_limits }))
+    let names = Box::new((command.resource.clone(), command.scope.clone(), command.into.clone()));
+    Ok(Decision::plain(Body::PriceSet { key, step, zero_limits, names }))
 }
 
 fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> Result<(), Malformed> {

@@ -249,10 +249,7 @@ fn find_lines<'a>(state: &'a State, lines: &'a [Line]) -> Result<Vec<Found<'a>>,
         if scope.is_none() {
             push_once(&mut unknown_scopes, &line.scope);
         }
-        // Most scopes count one resource: then it need not be looked for.
-        let counted = scope.and_then(|scope| scope.accounts().first()).map(|account| account.resource);
-        let counted = counted.filter(|id| state.resource(*id).name == line.resource);
-        let Some(resource) = counted.or_else(|| state.resource_id(&line.resource)) else {
+        let Some(resource) = resource_at(state, scope, &line.resource) else {
             push_once(&mut unknown_resources, &line.resource);
             continue;
         };
@@ -273,6 +270,17 @@ fn find_lines<'a>(state: &'a State, lines: &'a [Line]) -> Result<Vec<Found<'a>>,
     }
     check_known(unknown_scopes, unknown_resources)?;
     Ok(found)
+}
+
+/// Most scopes count one resource: then it need not be looked for.
+#[inline]
+pub(super) fn resource_at(
+    state: &State,
+    scope: Option<&Scope>,
+    name: &crate::ledger::Name,
+) -> Option<ResourceId> {
+    let counted = scope.and_then(|scope| scope.accounts().first()).map(|account| account.resource);
+    counted.filter(|id| state.resource(*id).name == *name).or_else(|| state.resource_id(name))
 }
 
 /// All unknown scopes before all unknown resources.

@@ -20,6 +20,7 @@ use super::reserve::check_governed;
 use super::reserve::check_known;
 use super::reserve::expiry;
 use super::reserve::push_once;
+use super::reserve::resource_at;
 use super::spend::own_spend;
 use super::unchanged;
 use crate::ledger::amount::Amount;
@@ -60,6 +61,8 @@ enum Spent {
     Corrected,
     /// It stays used, and the hold ends.
     Closed,
+    /// It stays used, and the hold's time is up.
+    Expired,
 }
 
 /// What a line of a hold is or is to become, in units.
@@ -225,7 +228,7 @@ pub(super) fn expire(cx: Context<'_>, id: HoldId) -> Decision {
     let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, ..Part::of(line) }).collect();
     let (admitted, cost) =
-        check_growth(cx, hold, &parts, Spent::Stays).expect("nothing stands against giving back");
+        check_growth(cx, hold, &parts, Spent::Expired).expect("nothing stands against giving back");
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
     Decision { body: body.with_cost(cost), touched: admitted.touched }
@@ -290,7 +293,7 @@ pub(super) fn find_lines<'a>(state: &'a State, lines: &[HoldAmount]) -> Result<V
         if scope.is_none() {
             push_once(&mut unknown_scopes, &line.scope);
         }
-        let Some(resource) = state.resource_id(&line.resource) else {
+        let Some(resource) = resource_at(state, scope, &line.resource) else {
             push_once(&mut unknown_resources, &line.resource);
             continue;
         };
@@ -394,7 +397,10 @@ fn check_growth(
         Admission {
             hold: Some(hold.id),
             is_checked,
-            metering: Metering::taking(cx.now).of_hold(hold.created_at),
+            metering: match spent {
+                Spent::Expired => Metering::expired(cx.now, hold),
+                _ => Metering::taking(cx.now).of_hold(hold.created_at),
+            },
             ..Admission::new(cx.now, cx.force)
         },
     )?;

@@ -9,6 +9,8 @@ use super::Rejection;
 use super::State;
 use super::charge::Admission;
 use super::charge::Change;
+use super::charge::Charge;
+use super::charge::admit;
 use super::charge::charges;
 use super::charge::check_locks;
 use super::charge::touched_by_policy;
@@ -36,6 +38,7 @@ use crate::ledger::event::Spend;
 use crate::ledger::hold::Origin;
 use crate::ledger::hold::Tags;
 use crate::ledger::meter::Metering;
+use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Malformed;
 use crate::ledger::resource::ResourceId;
 use crate::ledger::resource::ResourceKind;
@@ -43,10 +46,17 @@ use crate::ledger::scope::ScopeId;
 
 pub(in crate::ledger) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
-    check_governed(cx.state, lines.iter().map(|line| (line.scope, line.resource)))?;
-    let step = step(&lines, 1, command.tags.as_ref());
-    check_locks(cx.state, &charges(cx.state, step.changes.iter().copied()))?;
-    let (admitted, cost) = joint::admit(cx, step, Admission::new(cx.now, command.force))?;
+    let charged = charges(cx.state, changes(&lines, 1));
+    // Of a single line the charges are its path.
+    if lines.len() > 1 || !charged.iter().filter_map(Charge::quota).any(Quota::governs) {
+        check_governed(cx.state, lines.iter().map(|line| (line.scope, line.resource)))?;
+    }
+    check_locks(cx.state, &charged)?;
+    let admission = Admission::new(cx.now, command.force);
+    let (admitted, cost) = match cx.state.has_prices_or_bookings() {
+        true => joint::admit(cx, step(&lines, 1, command.tags.as_ref()), admission)?,
+        false => (admit(cx, &charged, admission)?, None),
+    };
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
@@ -94,9 +104,11 @@ pub(super) fn find_lines_of_kind<'a>(
 }
 
 fn step<'a>(lines: &[Named<'_>], sign: i128, tags: Option<&'a Arc<Tags>>) -> Step<'a> {
-    let changes =
-        lines.iter().map(|line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)));
-    Step { tags, ..Step::new(changes.collect()) }
+    Step { tags, ..Step::new(changes(lines, sign).collect()) }
+}
+
+fn changes(lines: &[Named<'_>], sign: i128) -> impl ExactSizeIterator<Item = joint::LineChange> {
+    lines.iter().map(move |line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)))
 }
 
 fn spend(

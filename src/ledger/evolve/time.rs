@@ -3,35 +3,35 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::LogTime;
-use super::billing::Billing;
-use super::booking::BookedLine;
-use super::booking::Booking;
-use super::booking::timeline::Place;
-use super::calendar::Every;
-use super::command::CountDenials;
-use super::command::MAX_COUNTED;
-use super::decide::quota_name;
-use super::event::Annotated;
-use super::event::Body;
-use super::event::Event;
-use super::event::EventLine;
-use super::hold::HoldId;
-use super::hold::HoldLine;
-use super::hold::HoldState;
-use super::meter::Metering;
-use super::price;
-use super::price::PriceKey;
-use super::quota::Policy;
-use super::rejection::Rejection;
-use super::rows::RowKey;
-use super::scope::ScopeId;
-use super::state::State;
-use super::template::Template;
-use super::timing::Timing;
+use crate::ledger::LogTime;
+use crate::ledger::billing::Billing;
+use crate::ledger::booking::BookedLine;
+use crate::ledger::booking::Booking;
+use crate::ledger::booking::timeline::Place;
+use crate::ledger::calendar::Every;
+use crate::ledger::command::CountDenials;
+use crate::ledger::command::MAX_COUNTED;
+use crate::ledger::decide::quota_name;
+use crate::ledger::event::Annotated;
+use crate::ledger::event::Body;
+use crate::ledger::event::Event;
+use crate::ledger::event::EventLine;
+use crate::ledger::hold::HoldId;
+use crate::ledger::hold::HoldLine;
+use crate::ledger::hold::HoldState;
+use crate::ledger::meter::Metering;
+use crate::ledger::price;
+use crate::ledger::price::PriceKey;
+use crate::ledger::quota::Policy;
+use crate::ledger::rejection::Rejection;
+use crate::ledger::rows::RowKey;
+use crate::ledger::scope::ScopeId;
+use crate::ledger::state::State;
+use crate::ledger::template::Template;
+use crate::ledger::timing::Timing;
 
 /// By account, the units that an event charges after they had been accruing.
-pub(super) type Settled = BTreeMap<Place, i128>;
+pub(in crate::ledger) type Settled = BTreeMap<Place, i128>;
 
 impl Event {
     #[inline]
@@ -66,7 +66,7 @@ fn hold_of(body: &Body) -> Option<HoldId> {
 }
 
 impl State {
-    pub(super) fn fold_timed(&mut self, event: &Event) {
+    pub(in crate::ledger) fn fold_timed(&mut self, event: &Event) {
         match event.body.plain() {
             Body::Consumed(spend) => {
                 if let Some(hold) = spend.hold {
@@ -83,6 +83,10 @@ impl State {
                 for (touched, (_, count)) in event.touched.iter().zip(counts) {
                     self.record_denials((touched.scope, touched.resource), *count);
                 }
+                // Those of deleted quotas can never be recorded.
+                let mut unrecorded = std::mem::take(&mut self.unrecorded_denials);
+                unrecorded.retain(|place, _| self.has_quota(*place));
+                self.unrecorded_denials = unrecorded;
             }
             Body::PriceSet { key, step, .. } => {
                 self.mark(RowKey::Price(*key));
@@ -130,7 +134,7 @@ impl State {
         }
     }
 
-    pub(super) fn fold_annotations(&mut self, annotated: &Annotated) {
+    pub(in crate::ledger) fn fold_annotations(&mut self, annotated: &Annotated) {
         let Some(hold) = hold_of(&annotated.body) else { return };
         if let Some(cost) = &annotated.cost
             && cost.billing.as_ref() != self.billing(hold)
@@ -146,7 +150,10 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
-    pub(super) fn metering(&self, event: &Event) -> Metering {
+    pub(in crate::ledger) fn metering(&self, event: &Event) -> Metering {
+        if let Body::Expired { hold, .. } = event.body.plain() {
+            return Metering::expired(event.time, self.hold(*hold).expect("what expires is live"));
+        }
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
         let hold = hold_of(event.body.plain()).filter(|_| takes_back).and_then(|id| self.hold(id));
         hold.map_or_else(|| event.metering(), |hold| event.metering().of_hold(hold.created_at))
@@ -154,7 +161,7 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
-    pub(super) fn settled_by(&self, event: &Event) -> Settled {
+    pub(in crate::ledger) fn settled_by(&self, event: &Event) -> Settled {
         let mut settled = Settled::new();
         if let Body::Annotated(annotated) = &event.body
             && let Some(billing) = hold_of(&annotated.body).and_then(|hold| self.billing(hold))
@@ -171,14 +178,17 @@ impl State {
 
     /// After the counters: notes which budgets are dry, and when the others will be.
     #[inline]
-    pub(super) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
+    pub(in crate::ledger) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
         if self.prices.is_empty() && self.burns.is_empty() {
             return;
         }
         let is_told = matches!(event.body, Body::BudgetExhausted { .. });
         for touched in &event.touched {
             let (scope, budget) = (touched.scope, touched.resource);
-            let was_dry = self.scope(scope).quota(budget).is_some_and(|quota| quota.meter().exhausted);
+            // What is settled late, for an earlier period, says nothing of the one that ran dry.
+            let was_dry = self.scope(scope).quota(budget).map(|quota| quota.meter()).is_some_and(|meter| {
+                meter.exhausted && meter.period.is_none_or(|period| metering.at >= period.start)
+            });
             let has_room = || {
                 self.room_for_accrual(scope, budget, metering.at)
                     .is_none_or(|room| room > self.accruing(scope, budget, metering.at.saturating_add(1)))
@@ -210,7 +220,7 @@ impl State {
     }
 
     /// A budget has new boundaries, at which what accrues below it must be settled.
-    pub(super) fn settle_within(&mut self, scope: ScopeId, budget: super::ResourceId) {
+    pub(in crate::ledger) fn settle_within(&mut self, scope: ScopeId, budget: crate::ledger::ResourceId) {
         if self.prices.keys().any(|key| key.budget == budget) {
             self.settle_by(self.time, |state, line| {
                 state.is_within(line.scope, scope) && state.is_accruing(line)
@@ -219,12 +229,12 @@ impl State {
     }
 
     fn is_accruing(&self, line: &HoldLine) -> bool {
-        self.resource(line.resource).kind == super::ResourceKind::Capacity
+        self.resource(line.resource).kind == crate::ledger::ResourceKind::Capacity
             && !self.flows(line.scope, line.resource, line.live(), self.time).is_empty()
     }
 
     /// Other prices and periods may hold at a scope's new place.
-    pub(super) fn reprice_moved(&mut self, scope: ScopeId) {
+    pub(in crate::ledger) fn reprice_moved(&mut self, scope: ScopeId) {
         if !self.prices.is_empty() {
             self.settle_by(self.time, |state, line| {
                 state.is_within(line.scope, scope)
@@ -233,7 +243,7 @@ impl State {
         }
     }
 
-    pub(super) fn drop_prices_at(&mut self, scope: ScopeId) {
+    pub(in crate::ledger) fn drop_prices_at(&mut self, scope: ScopeId) {
         let keys: Vec<PriceKey> =
             self.prices.keys().filter(|key| key.scope == Some(scope)).copied().collect();
         for key in keys {
@@ -243,7 +253,7 @@ impl State {
     }
 
     /// The holds at or below a scope that may be counted in the burns or timelines above it.
-    pub(super) fn timed_holds_within(&self, scope: ScopeId) -> Vec<HoldId> {
+    pub(in crate::ledger) fn timed_holds_within(&self, scope: ScopeId) -> Vec<HoldId> {
         if self.burns.is_empty() && self.timelines.is_empty() {
             return Vec::new();
         }
@@ -252,7 +262,7 @@ impl State {
         holds.map(|hold| hold.id).collect()
     }
 
-    pub(super) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
+    pub(in crate::ledger) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
         for &hold in holds {
             self.add_to_timelines(hold, sign);
             if let Some(billing) = self.billing(hold).cloned() {
@@ -263,7 +273,7 @@ impl State {
 
     /// A hold is about to be closed.
     #[inline]
-    pub(super) fn end_draw(&mut self, hold: HoldId) {
+    pub(in crate::ledger) fn end_draw(&mut self, hold: HoldId) {
         if let Some(&booking) = self.draws.get(&hold) {
             self.mark(RowKey::Booking(booking));
             self.set_draw(booking, hold, false);
@@ -271,7 +281,7 @@ impl State {
     }
 
     /// The templates of an empty ledger cannot change, since old events are verified from them.
-    pub(super) fn make_tiers_monthly(&mut self) {
+    pub(in crate::ledger) fn make_tiers_monthly(&mut self) {
         let shipped = Self::default();
         let cost =
             shipped.catalogue().find(|(_, resource)| resource.name.as_str() == price::COST).map(|(id, _)| id);
@@ -287,7 +297,7 @@ impl State {
     }
 
     /// The quotas of a denial, if each of them counts denials instead of recording them.
-    pub(super) fn counting_quotas(&self, rejection: &Rejection) -> Option<Vec<Place>> {
+    pub(in crate::ledger) fn counting_quotas(&self, rejection: &Rejection) -> Option<Vec<Place>> {
         let Rejection::Denied(blocking) = rejection else { return None };
         let places = blocking.iter().map(|blocking| {
             let (scope, resource) =
@@ -297,11 +307,15 @@ impl State {
         places.collect()
     }
 
-    pub(super) fn count_denial(&mut self, denial: &Rejection) {
+    pub(in crate::ledger) fn count_denial(&mut self, denial: &Rejection) {
         let mut places = self.counting_quotas(denial).unwrap_or_default();
         places.sort_unstable();
         places.dedup();
         places.into_iter().for_each(|place| *self.unrecorded_denials.entry(place).or_default() += 1);
+    }
+
+    fn has_quota(&self, (scope, resource): Place) -> bool {
+        self.account(scope, resource).is_some_and(|account| account.quota.is_some())
     }
 
     fn record_denials(&mut self, (scope, resource): Place, count: u64) {
@@ -321,9 +335,7 @@ impl State {
 
     /// The command that records the next of the denials that have no event; `None` without any.
     pub fn unrecorded_denials(&self) -> Option<CountDenials> {
-        let live = self.unrecorded_denials.iter().filter(|((scope, resource), _)| {
-            self.account(*scope, *resource).is_some_and(|account| account.quota.is_some())
-        });
+        let live = self.unrecorded_denials.iter().filter(|(place, _)| self.has_quota(**place));
         let counts = live
             .take(MAX_COUNTED)
             .map(|((scope, resource), count)| (quota_name(self, self.scope(*scope), *resource), *count));

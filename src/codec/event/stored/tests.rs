@@ -75,6 +75,7 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
             changed(hold, seen, body.hold_id, &body.origin);
         }
         (Happened::ScopeDeleted(seen), Body::ScopeDeleted(body)) => assert_eq!(*seen, *body),
+        (Happened::DenialsCounted(seen), Body::DenialsCounted(body)) => assert_eq!(*seen, *body),
         (Happened::Changed(hold, seen), Body::Accrued(body)) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
@@ -87,6 +88,7 @@ pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
             Happened::Other,
             Body::ScopeMoved(_)
             | Body::ScopeDeleted(_)
+            | Body::DenialsCounted(_)
             | Body::Accrued(_)
             | Body::Consumed(_)
             | Body::Refunded(_)

@@ -1,0 +1,124 @@
+//! Fields that a node of an older release would ignore, and so do something else than was asked.
+
+use std::any::Any;
+use std::sync::atomic::Ordering;
+
+use tonic::Status;
+
+use super::call;
+use crate::client::Client;
+use crate::client::ClientError;
+use crate::client::retry::Repeat;
+use crate::client::v1;
+use crate::client::v1::batch_command::Command;
+use crate::client::v1::rejection::PreconditionFailed;
+use crate::client::v1::rejection::Reason;
+
+/// The first cluster version whose members all know these fields.
+const SINCE: u32 = 13;
+
+pub(super) const KEY: &str = "an idempotency key";
+
+/// What a request says in such a field.
+pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
+    const TIMING: &str = "a period or a rate";
+    let plan = |plan: &Option<v1::Plan>| {
+        let plan = plan.as_ref()?;
+        let of_templates = plan.templates.iter().flat_map(|template| &template.quotas);
+        let mut quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
+        quotas.any(|quota| has_timing(&quota.policy)).then_some(TIMING)
+    };
+    // The `force` of a change of limits is not among them: it is for bookings, which an older cluster lacks.
+    if let Some(reserve) = request.downcast_ref::<v1::ReserveRequest>() {
+        (reserve.booking_id != 0).then_some("drawing on a booking")
+    } else if let Some(commit) = request.downcast_ref::<v1::CommitRequest>() {
+        (commit.close || commit.force).then_some("a commit that closes or forces")
+    } else if let Some(set) = request.downcast_ref::<v1::SetQuotaRequest>() {
+        has_timing(&set.policy).then_some(TIMING)
+    } else if let Some(template) = request.downcast_ref::<v1::PutTemplateRequest>() {
+        template.quotas.iter().any(|quota| has_timing(&quota.policy)).then_some(TIMING)
+    } else if let Some(apply) = request.downcast_ref::<v1::ApplyPlanRequest>() {
+        plan(&apply.plan)
+    } else {
+        plan(&request.downcast_ref::<v1::ApplyAndPruneRequest>()?.plan)
+    }
+}
+
+/// The same of a command in a batch.
+pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<&'static str> {
+    if command.key_mut().is_some_and(|key| !key.is_empty()) {
+        return Some(KEY);
+    }
+    match command {
+        Command::Reserve(request) => newer_field(request),
+        Command::Commit(request) => newer_field(request),
+        Command::SetQuota(request) => newer_field(&**request),
+        Command::PutTemplate(request) => newer_field(request),
+        Command::ApplyPlan(request) => newer_field(request),
+        Command::ApplyAndPrune(request) => newer_field(request),
+        _ => None,
+    }
+}
+
+fn has_timing(policy: &Option<v1::Policy>) -> bool {
+    policy.as_ref().is_some_and(|policy| {
+        let v1::Policy { period, anchor, tz, rollover, rate, rate_burst, .. } = policy;
+        [period, anchor, tz, rollover, rate, rate_burst].iter().any(|text| !text.is_empty())
+            || policy.carry_overage
+            || policy.count_denials
+    })
+}
+
+impl Client {
+    /// Passes once the cluster has a version that no older node can be a member of. `what` names the field.
+    pub(super) async fn check_is_supported(&self, what: &str) -> Result<(), ClientError> {
+        if self.inner.knows_newer_fields.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        // The asked node alone needs no quorum, but it may lag.
+        let own = self.status(false, true).await?.nodes;
+        if !own.iter().any(|node| node.cluster_version >= SINCE) {
+            let message = v1::GetClusterSettingsRequest::default();
+            let version = call!(self, Repeat::Read, cluster.get_cluster_settings, message)?.cluster_version;
+            if version < SINCE {
+                return Err(upgrade_required(what, version));
+            }
+        }
+        self.inner.knows_newer_fields.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+}
+
+fn upgrade_required(what: &str, version: u32) -> ClientError {
+    let violation = format!(
+        "{what} needs cluster version {SINCE} and the cluster is at {version}; when every member runs a \
+         release that supports it, run: quorate cluster upgrade"
+    );
+    let status = Status::failed_precondition(violation.clone());
+    let failed = PreconditionFailed { reason: "UPGRADE_REQUIRED".to_owned(), violations: vec![violation] };
+    let rejection = v1::Rejection { reason: Some(Reason::PreconditionFailed(failed)), ..Default::default() };
+    ClientError::Rejected { status, rejection: Some(Box::new(rejection)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_is_noticed_wherever_a_policy_stands() {
+        for (rate, expected) in [("", None), ("1/1s", Some("a period or a rate"))] {
+            let policy = Some(v1::Policy { rate: rate.into(), soft: "1".into(), ..Default::default() });
+            let quotas = vec![v1::ResourcePolicy { policy: policy.clone(), ..Default::default() }];
+            let scopes = vec![v1::PlannedScope { quotas: quotas.clone(), ..Default::default() }];
+            let plan = Some(v1::Plan { scopes, ..Default::default() });
+            for mut command in [
+                Command::SetQuota(Box::new(v1::SetQuotaRequest { policy, ..Default::default() })),
+                Command::PutTemplate(v1::PutTemplateRequest { quotas, ..Default::default() }),
+                Command::ApplyPlan(v1::ApplyPlanRequest { plan: plan.clone(), ..Default::default() }),
+                Command::ApplyAndPrune(v1::ApplyAndPruneRequest { plan, ..Default::default() }),
+            ] {
+                assert_eq!(newer_field_in_batch(&mut command), expected, "{command:?}");
+            }
+        }
+    }
+}

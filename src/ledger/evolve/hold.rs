@@ -1,0 +1,130 @@
+//! Folding what happens to holds.
+
+use crate::ledger::event::Event;
+use crate::ledger::event::EventLine;
+use crate::ledger::event::HoldAfter;
+use crate::ledger::event::Reserved;
+use crate::ledger::hold::Closing;
+use crate::ledger::hold::Hold;
+use crate::ledger::hold::HoldId;
+use crate::ledger::hold::HoldLine;
+use crate::ledger::hold::HoldLines;
+use crate::ledger::hold::HoldState;
+use crate::ledger::rows::RowKey;
+use crate::ledger::state::State;
+use crate::planted::Bug;
+use crate::planted::planted;
+
+impl State {
+    pub(super) fn reserve(&mut self, event: &Event, reserved: &Reserved) {
+        let Some((.., actor)) = event.cause.request() else {
+            unreachable!("nothing is reserved by time");
+        };
+        self.mark(RowKey::Hold(reserved.hold));
+        self.put_hold(Hold {
+            id: reserved.hold,
+            lines: lines(&reserved.lines),
+            created_at: event.time,
+            expires_at: reserved.expires_at,
+            revision: event.revision,
+            actor: actor.clone(),
+            tags: reserved.tags.clone(),
+        });
+        self.add_hold_key(reserved.hold, event);
+        self.count_overruns(&reserved.overruns);
+    }
+
+    pub(super) fn commit(&mut self, id: HoldId, after: Option<&HoldAfter>, revision: u64) {
+        self.change_hold(id, revision, |hold| match after {
+            Some(after) => become_after(hold, after),
+            None => {
+                for line in hold.lines.iter_mut() {
+                    line.used = line.live();
+                    line.held = line.held.saturating_sub(line.held);
+                }
+                hold.expires_at = None;
+            }
+        });
+    }
+
+    /// A hold becomes what an event says, or is closed when nothing is left.
+    pub(in crate::ledger) fn settle(
+        &mut self,
+        event: &Event,
+        id: HoldId,
+        after: Option<&HoldAfter>,
+        closed: HoldState,
+    ) {
+        if let Some(after) = after {
+            return self.change_hold(id, event.revision, |hold| become_after(hold, after));
+        }
+        self.end_draw(id);
+        self.mark(RowKey::Hold(id));
+        if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
+            self.drop_hold(id);
+        }
+        self.drop_hold_key(id);
+        if let Some(forgotten) = self.closed.next_forgotten() {
+            self.mark(RowKey::Closed(forgotten));
+            self.closed.remove(forgotten);
+        }
+        self.mark(RowKey::Closed(event.revision));
+        self.closed.insert(Closing { hold: id, state: closed, revision: event.revision });
+    }
+
+    pub(super) fn change_hold(&mut self, id: HoldId, revision: u64, change: impl FnOnce(&mut Hold)) {
+        if !planted(Bug::ChangedRowNotSaved) {
+            self.mark(RowKey::Hold(id));
+        }
+        self.add_to_timelines(id, -1);
+        let hold = self.holds.get_mut(id).expect("a changed hold is live");
+        let before = hold.expires_at;
+        let indexed = self.hold_index.before_change(hold);
+        change(hold);
+        hold.revision = revision;
+        if let Some(indexed) = indexed {
+            self.hold_index.changed(&self.scopes, &indexed, hold);
+        }
+        let after = hold.expires_at;
+        self.add_to_timelines(id, 1);
+        if before != after {
+            if let Some(before) = before {
+                self.hold_deadlines.remove((before.get(), id));
+            }
+            if let Some(after) = after {
+                self.hold_deadlines.insert((after.get(), id), ());
+            }
+        }
+    }
+
+    pub(in crate::ledger) fn put_hold(&mut self, hold: Hold) {
+        if let Some(end) = hold.expires_at {
+            self.hold_deadlines.insert((end.get(), hold.id), ());
+        }
+        self.hold_index.set(&self.scopes, &hold, true);
+        let id = hold.id;
+        self.holds.insert(id, Box::new(hold));
+        self.add_to_timelines(id, 1);
+    }
+
+    pub(in crate::ledger) fn drop_hold(&mut self, id: HoldId) {
+        self.add_to_timelines(id, -1);
+        let hold = self.holds.remove(id).expect("a closed hold was live");
+        self.hold_index.set(&self.scopes, &hold, false);
+        if let Some(end) = hold.expires_at {
+            self.hold_deadlines.remove((end.get(), id));
+        }
+    }
+}
+
+fn lines(lines: &[EventLine]) -> HoldLines {
+    lines
+        .iter()
+        .map(|line| HoldLine { scope: line.scope, resource: line.resource, held: line.held, used: line.used })
+        .collect()
+}
+
+fn become_after(hold: &mut Hold, after: &HoldAfter) {
+    hold.lines = lines(&after.lines);
+    hold.expires_at = after.expires_at;
+}

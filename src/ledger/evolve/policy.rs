@@ -1,0 +1,191 @@
+//! Folding what happens to quotas and transfers.
+
+use crate::ledger::event::Body;
+use crate::ledger::event::Event;
+use crate::ledger::event::Overrun;
+use crate::ledger::event::OverrunReason;
+use crate::ledger::event::TransferSide;
+use crate::ledger::quota::Limit;
+use crate::ledger::quota::Planned;
+use crate::ledger::quota::Quota;
+use crate::ledger::quota::Scheduled;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::rows::RowKey;
+use crate::ledger::scope::Account;
+use crate::ledger::scope::ScopeId;
+use crate::ledger::state::Due;
+use crate::ledger::state::State;
+use crate::ledger::transfer::Transfer;
+
+impl State {
+    pub(super) fn fold_policy(&mut self, event: &Event) {
+        match event.body.plain() {
+            Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
+                if policy.timing().period.is_some()
+                    && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
+                {
+                    self.settle_within(*scope, *resource);
+                }
+                self.change_policy(*scope, *resource, |account| {
+                    account.version = *version;
+                    let zero = account.used.clamped(0);
+                    account.quota.get_or_insert_with(Quota::inheriting).set_policy(
+                        policy.clone(),
+                        event.time,
+                        zero,
+                    );
+                    if let Some(id) = scheduled {
+                        drop_scheduled(account, *id);
+                    }
+                });
+            }
+            Body::QuotaDeleted { scope, resource, version, .. } => {
+                self.change_policy(*scope, *resource, |account| {
+                    account.version = *version;
+                    account.quota = None;
+                });
+            }
+            Body::QuotaLocked { scope, resource, lock, version } => {
+                self.change_quota(*scope, *resource, *version, |quota| {
+                    quota.lock = Some(Box::new(lock.clone()));
+                });
+            }
+            Body::QuotaUnlocked { scope, resource, version } => {
+                self.change_quota(*scope, *resource, *version, |quota| quota.lock = None);
+            }
+            Body::QuotaScheduled { scope, resource, item, version, .. } => {
+                self.change_policy(*scope, *resource, |account| schedule(account, item, *version));
+            }
+            Body::ScheduleCancelled { scope, resource, id, version, .. }
+            | Body::ScheduleFailed { scope, resource, id, version, .. } => {
+                self.change_policy(*scope, *resource, |account| {
+                    account.version = *version;
+                    drop_scheduled(account, *id);
+                });
+            }
+            Body::OverrideSwitched { scope, resource, id, active, version, .. } => {
+                self.change_policy(*scope, *resource, |account| {
+                    account.version = *version;
+                    if *active { activate(account, *id) } else { drop_scheduled(account, *id) }
+                });
+            }
+            Body::QuotaTransferred { from, to, resource, amount, until } => {
+                self.set_limit(*resource, from);
+                self.set_limit(*resource, to);
+                if let Some(until) = until {
+                    self.mark(RowKey::Transfer(event.revision));
+                    self.put_transfer(Transfer {
+                        id: event.revision,
+                        from: from.scope,
+                        to: to.scope,
+                        resource: *resource,
+                        amount: *amount,
+                        until: *until,
+                    });
+                }
+            }
+            Body::TransferReturned { id, from, to, resource, .. } => {
+                for side in [from, to].into_iter().flatten() {
+                    self.set_limit(*resource, side);
+                }
+                self.mark(RowKey::Transfer(*id));
+                self.drop_transfer(*id);
+            }
+            // That the clock has ended stands in what was touched.
+            Body::ClockEnded { .. } => {}
+            _ => self.fold_timed(event),
+        }
+    }
+
+    /// As [`State::change_account`], for what may change a policy: keeps what is promised above.
+    pub(in crate::ledger) fn change_policy(
+        &mut self,
+        scope: ScopeId,
+        resource: ResourceId,
+        change: impl FnOnce(&mut Account),
+    ) {
+        let before = self.promise(scope, resource);
+        let now = self.time;
+        self.change_account(scope, resource, |account| {
+            // The periods that have ended did so under the policy as it was.
+            account.quota.iter_mut().for_each(|quota| quota.turn(now));
+            change(account);
+        });
+        let after = self.promise(scope, resource);
+        let parent = self.scope(scope).parent;
+        self.promise_more(parent, resource, after - before);
+    }
+
+    pub(in crate::ledger) fn change_quota(
+        &mut self,
+        scope: ScopeId,
+        resource: ResourceId,
+        version: u64,
+        change: impl FnOnce(&mut Quota),
+    ) {
+        self.change_policy(scope, resource, |account| {
+            account.version = version;
+            change(account.quota.as_mut().expect("a changed quota is there"));
+        });
+    }
+
+    fn set_limit(&mut self, resource: ResourceId, side: &TransferSide) {
+        self.change_quota(side.scope, resource, side.version, |quota| {
+            quota.policy = quota.policy.with_limit(Limit::Amount(side.limit));
+        });
+    }
+
+    pub(in crate::ledger) fn put_transfer(&mut self, transfer: Transfer) {
+        self.move_policy_deadline(Due::Transfer(transfer.id), None, Some(transfer.until));
+        for side in [transfer.from, transfer.to] {
+            self.loans.insert((side, transfer.resource, transfer.id));
+        }
+        self.transfers.insert(transfer.id, transfer);
+    }
+
+    pub(in crate::ledger) fn drop_transfer(&mut self, id: crate::ledger::Revision) {
+        let transfer = self.transfers.remove(&id).expect("a transfer that goes back is there");
+        self.move_policy_deadline(Due::Transfer(id), Some(transfer.until), None);
+        for side in [transfer.from, transfer.to] {
+            self.loans.remove(&(side, transfer.resource, id));
+        }
+    }
+
+    pub(in crate::ledger) fn count_overruns(&mut self, overruns: &[Overrun]) {
+        let mut last = None;
+        for overrun in overruns {
+            // A request over both the limit and the rate of a quota counts once.
+            let place = (overrun.scope, overrun.resource);
+            if matches!(overrun.reason, OverrunReason::Warn | OverrunReason::Shadow)
+                && last.replace(place) != Some(place)
+            {
+                self.change_account(overrun.scope, overrun.resource, |account| {
+                    let quota = account.quota.as_mut().expect("a limit that was overrun is there");
+                    quota.live_mut().would_deny += 1;
+                });
+            }
+        }
+    }
+}
+
+fn schedule(account: &mut Account, item: &Scheduled, version: u64) {
+    account.version = version;
+    // A change may be scheduled where there is no quota yet: until then it inherits.
+    let quota = account.quota.get_or_insert_with(Quota::inheriting);
+    quota.live_mut().schedule.push(item.clone());
+}
+
+fn drop_scheduled(account: &mut Account, id: crate::ledger::Revision) {
+    let quota = account.quota.as_mut().expect("a quota with a schedule is there");
+    quota.live_mut().schedule.retain(|item| item.id != id);
+    quota.tidy();
+}
+
+fn activate(account: &mut Account, id: crate::ledger::Revision) {
+    let quota = account.quota.as_mut().expect("a quota with a schedule is there");
+    for item in &mut quota.live_mut().schedule {
+        if let Planned::Override { active, .. } = &mut item.plan {
+            *active |= item.id == id;
+        }
+    }
+}
