@@ -23,6 +23,7 @@ use crate::ledger::meter::Metering;
 use crate::ledger::price;
 use crate::ledger::price::PriceKey;
 use crate::ledger::quota::Policy;
+use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Rejection;
 use crate::ledger::rows::RowKey;
 use crate::ledger::scope::ScopeId;
@@ -186,7 +187,7 @@ impl State {
         for touched in &event.touched {
             let (scope, budget) = (touched.scope, touched.resource);
             // What is settled late, for an earlier period, says nothing of the one that ran dry.
-            let was_dry = self.scope(scope).quota(budget).map(|quota| quota.meter()).is_some_and(|meter| {
+            let was_dry = self.scope(scope).quota(budget).map(Quota::meter).is_some_and(|meter| {
                 meter.exhausted && meter.period.is_none_or(|period| metering.at >= period.start)
             });
             let has_room = || {

@@ -25,7 +25,7 @@ pub fn check(state: &State, event: &Event) {
                 }
                 return;
             }
-            let end = hold.expires_at.map_or(LogTime::MAX, |end| end.get());
+            let end = hold.expires_at.map_or(LogTime::MAX, u64::from);
             (&hold.lines, vec![Window { start: event.time, end }])
         }
         _ => return,
@@ -50,7 +50,7 @@ fn is_open(window: &Window, time: LogTime) -> bool {
 fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime, event: &Event) {
     let quota =
         state.scope(scope).quota(resource).filter(|quota| quota.is_enforced() && quota.schedule().is_empty());
-    let Some(limit) = quota.and_then(|quota| quota.effective()) else {
+    let Some(limit) = quota.and_then(quorate::ledger::Quota::effective) else {
         return;
     };
     let is_here = |at: ScopeId, of: ResourceId| of == resource && state.is_within(at, scope);
