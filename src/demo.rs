@@ -104,7 +104,7 @@ fn plan() -> v1::Plan {
         ("demo-small", "A team without GPUs", [0, 64, 256]),
         ("demo-large", "A team that trains", [8, 512, 2_048]),
     ];
-    v1::Plan { resources: Vec::new(), templates: templates.map(template).into(), scopes }
+    v1::Plan { templates: templates.map(template).into(), scopes, ..Default::default() }
 }
 
 /// What a team runs for good: an eighth of its limits.

@@ -30,6 +30,8 @@ pub mod api;
 #[cfg(feature = "server")]
 pub mod audit;
 #[cfg(feature = "server")]
+mod auth;
+#[cfg(feature = "server")]
 mod backup;
 #[cfg(feature = "server")]
 pub mod bench;
@@ -70,4 +72,10 @@ pub mod telemetry;
 #[cfg(feature = "server")]
 mod text_file;
 #[cfg(feature = "server")]
+mod tls;
+#[cfg(feature = "server")]
 mod values;
+
+#[cfg(feature = "server")]
+#[doc(hidden)]
+pub use self::auth::token::bearer_token;

@@ -66,6 +66,12 @@ bugs! {
     ChangedRowNotSaved, "changed-row-not-saved", "S5",
         "The row of a hold that changes is not written again.";
 
+    // Permissions.
+    RevokedGrantStays, "revoked-grant-stays", "S9",
+        "The revocation of a grant is recorded, and the grant stays.";
+    OnlyFirstLinePermitted, "only-first-line-permitted", "S9",
+        "Of a reservation only the first line is checked against the grants.";
+
     // The node.
     ReadWithoutReadIndex, "read-without-read-index", "S1",
         "A linearizable read asks nobody.";

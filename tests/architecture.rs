@@ -19,6 +19,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("store", &["long_work"]),
     ("net", &[]),
     ("clock", &[]),
+    ("tls", &["config", "net", "client", "proto"]),
+    ("auth", &["tls", "config", "codec", "ledger"]),
     ("telemetry", &["config", "describe"]),
     ("text_file", &[]),
     ("config", &["text_file"]),
@@ -51,6 +53,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "service",
         &[
+            "auth",
+            "net",
             "values",
             "config",
             "node",
@@ -63,7 +67,22 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "long_work",
         ],
     ),
-    ("api", &["service", "values", "config", "node", "codec", "describe", "ledger", "proto", "long_work"]),
+    (
+        "api",
+        &[
+            "auth",
+            "service",
+            "net",
+            "values",
+            "config",
+            "node",
+            "codec",
+            "describe",
+            "ledger",
+            "proto",
+            "long_work",
+        ],
+    ),
     ("client", &["proto", "describe"]),
     ("audit", &["text_file", "ledger", "codec", "proof", "proto"]),
     (
@@ -75,6 +94,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "auth",
+            "tls",
             "text_file",
             "values",
             "client",
@@ -94,6 +115,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
 
 /// What the composition root wires together.
 const ALL: &[&str] = &[
+    "auth",
+    "tls",
     "proof",
     "ledger",
     "codec",

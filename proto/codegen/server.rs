@@ -30,6 +30,7 @@ pub fn operations(rpcs: &[Rpc]) -> String {
             impl {name} for {request} {{
                 const OPERATION: Operation = Operation::{operation};
                 type Response = {response};
+                {scope}
                 fn {function}(self, service: &Service, caller: &Caller)
                     -> impl Future<Output = Result<Self::Response, Failure>> + Send {{ {body} }}
                 {is_empty_page}
@@ -38,8 +39,11 @@ pub fn operations(rpcs: &[Rpc]) -> String {
             request = rpc.request(),
             response = rpc.response(),
             is_empty_page = is_empty_page(rpc),
+            scope = scope(rpc),
         )
     });
+    let ledger = rpcs.iter().filter(|rpc| matches!(rpc.kind, Kind::Ledger(_)));
+    let ledger = lines(ledger, |rpc| format!("| Operation::{}", rpc.name()));
     let (count, names) = (rpcs.len(), rpcs.iter().map(Rpc::name).collect::<Vec<_>>());
     format!(
         "/// One per public RPC.
@@ -48,8 +52,22 @@ pub fn operations(rpcs: &[Rpc]) -> String {
         impl Operation {{
             pub(crate) const COUNT: usize = {count};
             pub(crate) fn name(self) -> &'static str {{ {names:?}[self as usize] }}
-        }}\n{handlers}"
+        }}
+        /// A pattern for the commands that the ledger decides.
+        macro_rules! ledger_commands {{ () => {{ {ledger} }} }}
+        pub(super) use ledger_commands;\n{handlers}"
     )
+}
+
+/// `Query::scope_mut`, for a request that names the subtree which it reads.
+fn scope(rpc: &Rpc) -> String {
+    let fields = [("scope", "scope"), ("path", "path"), ("filter", "filter.get_or_insert_default().scope")];
+    match fields.iter().find(|(field, _)| matches!(rpc.kind, Kind::Query) && rpc.has_field(field)) {
+        Some((_, place)) => {
+            format!("fn scope_mut(&mut self) -> Option<&mut String> {{ Some(&mut self.{place}) }}")
+        }
+        None => String::new(),
+    }
 }
 
 /// `Query::is_empty_page`, for a response with pagination.
@@ -81,7 +99,11 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
         let result =
             result.unwrap_or_else(|| panic!("BatchResult has no field for the response of {variant}"));
         let (result, response) = (camel_case(result.name()), rpc.response());
-        format!("Command::{variant}(_) => |result| Answer::{result}({response}::from(result).into()),")
+        let pattern = match type_of(&command).parent_file().name() {
+            "quorate/v1/access.proto" => format!("Command::Access(change) if change.name() == {variant:?}"),
+            _ => format!("Command::{variant}(_)"),
+        };
+        format!("{pattern} => |result| Answer::{result}({response}::from(result).into()),")
     });
     format!(
         "/// How a command of a batch is answered.
@@ -90,6 +112,8 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
             {arms}Command::Keyed(keyed) => shape(keyed.command()),
             Command::ByHoldKey(by_key) => shape(by_key.command()),
             Command::Forced(forced) => shape(forced.command()),
+            Command::ApplyWithGrants(command) => shape(command.plan()),
+            Command::Access(_) => unreachable!(\"each has its RPC\"),
                 Command::CommitAndClose(commit) => shape(&Command::Commit(crate::ledger::command::Commit::all(commit.hold))),
                 Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
                 Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),

@@ -1,13 +1,16 @@
-//! The actor, the reason and the trace of a call. Plain gRPC metadata is ASCII, so each has a binary twin for UTF-8.
+//! The credentials, the actor, the reason and the trace of a call. Plain gRPC metadata is ASCII, so a text has a binary twin for UTF-8.
 
 use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
+use tonic::codegen::http;
 use tonic::codegen::http::HeaderMap;
 
+use crate::auth::token::bearer_token;
 use crate::ledger::Malformed;
 use crate::proto::v1;
+use crate::service::Presented;
 use crate::service::Trace;
 
 pub(super) fn actor(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
@@ -48,4 +51,10 @@ fn value<'a>(headers: &'a HeaderMap, key: &str, binary_key: &str) -> Result<Cow<
             format!("has characters that are not printable ASCII; send UTF-8 as {binary_key}"),
         )),
     }
+}
+
+/// The credentials of a call.
+pub(super) fn presented<'a>(headers: &'a HeaderMap, extensions: &'a http::Extensions) -> Presented<'a> {
+    let token = headers.get(http::header::AUTHORIZATION).and_then(|header| bearer_token(header.as_bytes()));
+    Presented { token, origin: extensions.get() }
 }

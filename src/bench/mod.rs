@@ -42,6 +42,7 @@ use self::spawn::Cluster;
 pub use self::tree::Shape;
 use self::tree::Tree;
 use crate::client::ClientOptions;
+use crate::client::Credentials;
 use crate::client::Read;
 use hdrhistogram::Histogram;
 
@@ -169,6 +170,8 @@ pub(crate) struct Options {
     pub(crate) http_suite: bool,
     /// The HTTP addresses of running nodes, in the order of their endpoints.
     pub(crate) http_endpoints: Vec<String>,
+    /// For nodes that were not started for it.
+    pub(crate) credentials: Credentials,
 }
 
 /// What is asked for over HTTP.
@@ -314,7 +317,7 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
         let problem = "this kills nodes: it needs some that are started for it, with --spawn 3";
         return Err(BenchError::Plan(problem.to_owned()));
     }
-    let site = Site::find(endpoints, None, &plan.client).await?;
+    let site = Site::find(endpoints, None, &plan.client, options.credentials.clone()).await?;
     let tree = plant(plan, &site, observer.as_ref()).await?;
     let mut report = calls(plan, options, &site, tree, observer).await?;
     let root = report.facts.iter().find(|(name, _)| *name == "tree").map(|(_, words)| words.as_str());
@@ -331,7 +334,7 @@ async fn on_own_nodes(
     if plan.work == Work::Memory {
         return memory::run(plan, cluster, observer.as_ref()).await;
     }
-    let site = Site::find(&cluster.endpoints(), Some(cluster), &plan.client).await?;
+    let site = Site::find(&cluster.endpoints(), Some(cluster), &plan.client, Credentials::default()).await?;
     let tree = plant(plan, &site, observer.as_ref()).await?;
     match plan.work {
         Work::Failover { kills } => failover::run(plan, kills, cluster, &tree, observer.as_ref()).await,

@@ -12,6 +12,7 @@ use super::spawn::PATIENCE;
 use super::spawn::POLL;
 use crate::client::Client;
 use crate::client::ClientOptions;
+use crate::client::Credentials;
 use crate::client::v1::Role;
 
 /// The nodes of a cluster that were named or started.
@@ -19,6 +20,7 @@ use crate::client::v1::Role;
 pub(super) struct Site {
     nodes: Vec<Seat>,
     leader: usize,
+    credentials: Credentials,
 }
 
 #[derive(Debug)]
@@ -34,10 +36,11 @@ impl Site {
         endpoints: &[String],
         cluster: Option<&Cluster>,
         options: &ClientOptions,
+        credentials: Credentials,
     ) -> Result<Self, BenchError> {
         let pid = |address: &str| match cluster {
             Some(cluster) => cluster.pid(address),
-            None => listener_at(address),
+            None => listener_at(address.trim_start_matches("https://")),
         };
         let seat = |address: &String| Seat { address: address.trim().to_owned(), pid: pid(address.trim()) };
         let nodes: Vec<Seat> = endpoints.iter().map(seat).collect();
@@ -47,13 +50,14 @@ impl Site {
             let mut last = None;
             for (number, node) in nodes.iter().enumerate() {
                 let options = ClientOptions { timeout: options.try_timeout, ..options.clone() };
-                let client = Client::new(std::slice::from_ref(&node.address), options)
-                    .map_err(BenchError::client("find the cluster"))?;
+                let client =
+                    Client::with_credentials(std::slice::from_ref(&node.address), options, &credentials)
+                        .map_err(BenchError::client("find the cluster"))?;
                 match client.status(false, true).await {
                     Ok(status) => {
                         let is = |role| status.nodes.iter().any(|node| node.role() == role);
                         if is(Role::Leader) {
-                            return Ok(Self { nodes, leader: number });
+                            return Ok(Self { nodes, leader: number, credentials });
                         }
                         let knows_leader = status.nodes.iter().any(|node| node.leader_id != 0);
                         if knows_leader {
@@ -65,7 +69,7 @@ impl Site {
             }
             if Instant::now() >= deadline {
                 return match (follower, last) {
-                    (Some(leader), _) => Ok(Self { nodes, leader }),
+                    (Some(leader), _) => Ok(Self { nodes, leader, credentials }),
                     (None, Some(error)) => Err(BenchError::client("find the cluster")(error)),
                     (None, None) => Err(BenchError::NoLeader { seconds: PATIENCE.as_secs() }),
                 };
@@ -102,7 +106,7 @@ impl Site {
     fn client_from(&self, first: usize, options: &ClientOptions) -> Result<Client, BenchError> {
         let (before, after) = self.nodes.split_at(first);
         let endpoints: Vec<String> = after.iter().chain(before).map(|node| node.address.clone()).collect();
-        Client::new(&endpoints, options.clone())
+        Client::with_credentials(&endpoints, options.clone(), &self.credentials)
             .map(|client| client.without_discovery())
             .map_err(BenchError::client("make a client"))
     }

@@ -11,6 +11,7 @@ use super::failure::CONFLICT;
 use super::output::or_dash;
 use super::output::table;
 use super::output::text_or_dash;
+use super::provision;
 use super::settings;
 use crate::client::v1;
 
@@ -19,6 +20,10 @@ const DIGEST_SHOWN: usize = 12;
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
+    /// Write a CA, certificates, configurations and credentials for a closed cluster; needs no node
+    New(provision::NewArgs),
+    /// Issue the certificate of a node, or renew it; needs no node
+    Certificate(provision::CertificateArgs),
     /// Form the cluster from the members in the configuration of the node asked: once, on one node
     Init {
         /// Start at this cluster version instead of the newest, so that an older release can take over
@@ -129,6 +134,8 @@ impl ClusterCommand {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let client = &context.client;
         let (response, done) = match self {
+            Self::New(arguments) => return arguments.run(context.output),
+            Self::Certificate(arguments) => return arguments.run(context.output),
             Self::Init { cluster_version } => {
                 let response = client.initialize_at(cluster_version.unwrap_or(0)).await?;
                 context.output.show(&response, formed)?;
@@ -148,6 +155,12 @@ impl ClusterCommand {
                 context.output.show(&response, |response| nodes(&response.nodes) + &windows)?;
                 for warning in idempotency.iter().flat_map(|status| &status.warnings) {
                     context.output.note(&format!("warning: {warning}"));
+                }
+                for node in &response.nodes {
+                    let id = node.member.as_ref().map_or(0, |member| member.node_id);
+                    node.security_warnings
+                        .iter()
+                        .for_each(|warning| context.output.note(&format!("warning: node {id}: {warning}")));
                 }
                 if let Some(hint) = quorum_hint(&response.nodes).or_else(|| upgrade_hint(&response.nodes)) {
                     context.output.note(&hint);

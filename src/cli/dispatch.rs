@@ -8,7 +8,10 @@ use super::Context;
 use super::Failure;
 use super::Format;
 use super::Global;
+use super::auth::AuthCommand;
 use super::backup::BackupCommand;
+use super::cluster::ClusterCommand;
+use super::credentials::CredentialArgs;
 use super::definition;
 use super::hold;
 use super::output::Output;
@@ -16,6 +19,7 @@ use super::spelling;
 use crate::client::Client;
 use crate::client::ClientOptions;
 use crate::client::new_request_id;
+use crate::config::is_loopback;
 
 pub(super) async fn carry_out(
     global: &Global,
@@ -23,6 +27,10 @@ pub(super) async fn carry_out(
     output: &mut Output,
     hint: &mut Option<String>,
 ) -> Result<(), Failure> {
+    let (given, command) = match command {
+        Command::WithCredentials(given, command) => (*given, *command),
+        command => (CredentialArgs::default(), command),
+    };
     let (key, command) = match command {
         Command::Keyed(key, command) => (Some(key), *command),
         command => (None, command),
@@ -44,9 +52,28 @@ pub(super) async fn carry_out(
         Command::Replay(arguments) => return arguments.run(output),
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
         Command::Backup(BackupCommand::Restore(arguments)) => return arguments.run(output).await,
-        Command::Recover(arguments) => return arguments.run(output).await,
-        // This one has its own clients, and may start its own nodes.
-        Command::Bench(arguments) => return arguments.run(global, output).await,
+        Command::Cluster(ClusterCommand::New(arguments)) => return arguments.run(output),
+        Command::Cluster(ClusterCommand::Certificate(arguments)) => return arguments.run(output),
+        Command::Auth(AuthCommand::Recover(arguments)) => return arguments.run(output),
+        Command::Context(command) => return command.run(global, given, output),
+        _ => {}
+    }
+    let (endpoints, credentials) = given.resolve(global)?;
+    let global = &Global { endpoints, ..global.clone() };
+    let is_exposed =
+        |endpoint: &String| !is_loopback(endpoint.trim().trim_start_matches("http://").trim_end_matches('/'));
+    if credentials.token.is_some()
+        && !credentials.use_tls(&global.endpoints)
+        && global.endpoints.iter().any(is_exposed)
+    {
+        output.note("warning: the token is sent in plaintext; see docs/security.md");
+    }
+    // These have their own clients.
+    match &command {
+        Command::Recover(arguments) => {
+            return arguments.run(&credentials, credentials.use_tls(&global.endpoints), output).await;
+        }
+        Command::Bench(arguments) => return arguments.run(global, credentials, output).await,
         _ => {}
     }
     let options = ClientOptions {
@@ -56,7 +83,7 @@ pub(super) async fn carry_out(
         try_timeout: command.try_timeout(global.timeout),
         seed: None,
     };
-    let client = Client::new(&global.endpoints, options)?;
+    let client = Client::with_credentials(&global.endpoints, options, &credentials)?;
     let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
     let request_id = global.request_id.unwrap_or_else(new_request_id);
     let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), key, output };
@@ -85,6 +112,7 @@ pub(super) async fn carry_out(
         Command::History(command) => command.run(&mut context).await,
         Command::Projection(command) => command.run(&mut context).await,
         Command::Cluster(command) => command.run(&mut context).await,
+        Command::Auth(command) => Box::pin(command.run(&mut context)).await,
         Command::Backup(BackupCommand::Create(arguments)) => arguments.run(&mut context).await,
         Command::Start(_)
         | Command::StartWithHttp(..)
@@ -96,6 +124,8 @@ pub(super) async fn carry_out(
         | Command::Verify(_)
         | Command::Replay(_)
         | Command::Keyed(..)
+        | Command::WithCredentials(..)
+        | Command::Context(_)
         | Command::Bench(_) => {
             Err(Failure::Usage("this is not a verb of the client: its caller carries it out".to_owned()))
         }
@@ -144,11 +174,13 @@ impl Command {
             Self::Template(command) => command.has_request_id(),
             Self::Events(command) => command.has_request_id(),
             Self::Cluster(command) => command.has_request_id(),
-            Self::Keyed(_, command) => command.has_request_id(),
+            Self::Auth(command) => command.has_request_id(),
+            Self::Keyed(_, command) | Self::WithCredentials(_, command) => command.has_request_id(),
             Self::Start(_)
             | Self::StartWithHttp(..)
             | Self::Dev(_)
             | Self::Man(_)
+            | Self::Context(_)
             | Self::Hold(_)
             | Self::Cost(_)
             | Self::Verify(_)

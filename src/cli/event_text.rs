@@ -17,7 +17,12 @@ use crate::describe::over_text;
 
 /// One event in one line: revision, time, actor, what happened, and why.
 pub(super) fn line(event: &v1::Event) -> String {
-    let (time, actor) = (utc(event.log_time_ms), text_or_dash(&event.actor));
+    let time = utc(event.log_time_ms);
+    let actor = match (event.principal.as_str(), event.actor.as_str()) {
+        ("", actor) => text_or_dash(actor),
+        (principal, actor) if actor.is_empty() || actor == principal => principal.to_owned(),
+        (principal, actor) => format!("{principal} for {actor}"),
+    };
     let why = if event.reason.is_empty() { String::new() } else { format!("  why: {}", event.reason) };
     one_line(&format!("{:>8}  {time}  {actor:<12}  {}{why}", event.revision, happened(event)))
 }
@@ -245,6 +250,7 @@ fn other_event(event: &v1::Event, body: &Body) -> String {
             utc(refused.clock_ms)
         ),
         Body::Rejected(rejected) => refused(rejected),
+        Body::AccessChanged(v1::AccessChanged { change: Some(change) }) => super::auth::change_text(change),
         Body::Unchanged(unchanged) if unchanged.command == "ClaimKey" => {
             format!("claimed the key {}", event.key)
         }
@@ -568,6 +574,9 @@ mod tests {
             Body::BudgetExhausted(v1::BudgetExhausted::default()),
             Body::BookingCreated(v1::BookingCreated::default()),
             Body::BookingEnded(v1::BookingEnded::default()),
+            Body::AccessChanged(v1::AccessChanged {
+                change: Some(v1::access_changed::Change::GrantRole(Default::default())),
+            }),
         ];
         let mut words: Vec<String> = bodies.into_iter().map(|body| happened(&event(body))).collect();
         assert!(words.iter().all(|words| !words.contains("something")), "{words:?}");

@@ -82,6 +82,9 @@ struct FilterArgs {
     /// Only what this actor asked for (--actor says who you are)
     #[arg(long, value_name = "ACTOR", value_parser = arguments::wanted)]
     by: Option<String>,
+    /// Only what this authenticated principal asked for
+    #[arg(long, value_name = "NAME", value_parser = arguments::wanted)]
+    principal: Option<String>,
     /// Only what answers this request
     #[arg(long, value_name = "UUID", value_parser = arguments::request_id)]
     request: Option<Uuid>,
@@ -111,6 +114,7 @@ impl FilterArgs {
             resource: self.resource.unwrap_or_default(),
             kinds: self.kind,
             actor: self.by.unwrap_or_default(),
+            principal: self.principal.unwrap_or_default(),
             request_id: self.request.map(|id| id.to_string()).unwrap_or_default(),
             from_ms: self.since.map_or(0, |bound| bound.ms(now_ms)),
             to_ms: self.until.map_or(0, |bound| bound.ms(now_ms)),

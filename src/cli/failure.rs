@@ -27,6 +27,7 @@ pub(super) const USAGE: u8 = 2;
 pub(super) const DENIED: u8 = 3;
 pub(super) const CONFLICT: u8 = 4;
 pub(super) const DIFFERS: u8 = 5;
+pub(super) const REFUSED: u8 = 6;
 
 /// Why a verb did not do what it was told.
 #[derive(Debug, Error)]
@@ -37,6 +38,11 @@ pub(super) enum Failure {
     Output(#[from] io::Error),
     #[error("{0}")]
     Usage(String),
+    #[error("{0}")]
+    File(String),
+    /// A command that makes a token has no outcome.
+    #[error("no answer says whether the token is valid now ({last})")]
+    UnknownToken { token: String, last: String },
     /// What was to be verified does not fit.
     #[error("it does not verify: {0}")]
     Audit(AuditError),
@@ -60,6 +66,10 @@ pub(super) enum Failure {
 }
 
 impl Failure {
+    pub(super) fn file(path: &std::path::Path, error: &io::Error) -> Self {
+        Self::File(format!("{}: {error}", path.display()))
+    }
+
     /// Adds to a rejection the place that `find` knows for it.
     pub(super) fn located(self, find: impl FnOnce(&v1::Rejection) -> Option<String>) -> Self {
         let Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) = &self else {
@@ -80,6 +90,7 @@ impl Failure {
             Self::Output(_) | Self::Audit(_) | Self::Backup(_) | Self::Untried { .. } | Self::Bench(_) => {
                 ERROR
             }
+            Self::File(_) | Self::UnknownToken { .. } => ERROR,
             Self::Answered(code) => *code,
             Self::Interrupted { cause, .. } => cause.exit_code(),
             Self::Located { failure, .. } => failure.exit_code(),
@@ -92,6 +103,9 @@ impl Failure {
     pub(super) fn explain(&self, invocation: &[String], now_ms: u64) -> String {
         match self {
             Self::Answered(_) => String::new(),
+            Self::UnknownToken { token, .. } => format!(
+                "unknown: {self}\ntoken: {token}\nto learn the outcome, run with that token: quorate auth whoami\n"
+            ),
             Self::Interrupted { parts, parts_applied, changes, changes_applied, cause } => format!(
                 "{}stopped after {parts_applied} of {parts} parts, with {changes_applied} of {changes} changes confirmed; \
                  repeat the command to apply the rest\n",
@@ -142,6 +156,11 @@ impl Failure {
                     // A node has said what to do.
                     return format!("error: {self}\n");
                 }
+                if self.to_string().contains("TLS handshake") {
+                    return format!(
+                        "error: {self}\ncheck --ca-cert, and that the nodes speak TLS under this name\n"
+                    );
+                }
                 format!("error: {self}\ncheck that the cluster runs, or name its nodes with --endpoints\n")
             }
             // It may end with the log of a node.
@@ -177,6 +196,7 @@ impl Failure {
             | Self::Client(ClientError::Unknown { request_id: Some(request_id), .. }) => {
                 error["request_id"] = json!(request_id.to_string());
             }
+            Self::UnknownToken { token, .. } => error["token"] = json!(token),
             _ => {}
         }
         if let Self::Client(ClientError::Rejected { status, .. }) = self {
@@ -191,7 +211,7 @@ impl Failure {
     fn code(&self) -> &'static str {
         match self {
             Self::Client(ClientError::Rejected { status, .. }) => code_name(status.code()),
-            Self::Client(ClientError::Unknown { .. }) => "UNKNOWN_OUTCOME",
+            Self::Client(ClientError::Unknown { .. }) | Self::UnknownToken { .. } => "UNKNOWN_OUTCOME",
             Self::Client(ClientError::Unavailable { .. }) => code_name(Code::Unavailable),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => code_name(Code::InvalidArgument),
             Self::Audit(_) | Self::Backup(BackupError::Damaged(_) | BackupError::Export(_)) => {
@@ -202,6 +222,7 @@ impl Failure {
             Self::Interrupted { cause, .. } => cause.code(),
             Self::Located { failure, .. } => failure.code(),
             Self::Output(_)
+            | Self::File(_)
             | Self::Bench(_)
             | Self::Backup(BackupError::Store(_) | BackupError::Failed(_))
             | Self::Answered(_) => code_name(Code::Internal),
@@ -214,6 +235,7 @@ pub(super) fn rejected_code(code: Code, rejection: Option<&v1::Rejection>) -> u8
     match code {
         _ if rejection.is_some_and(describe::is_denial) => DENIED,
         Code::InvalidArgument => USAGE,
+        Code::Unauthenticated | Code::PermissionDenied => REFUSED,
         Code::Aborted | Code::AlreadyExists | Code::FailedPrecondition => CONFLICT,
         _ => ERROR,
     }
@@ -250,7 +272,8 @@ fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> Str
 /// Of several exit codes the one that matters most: an error hides what happened, a usage error
 /// has to be repaired, a conflict needs another decision, a denial is an answer.
 pub(super) fn worst(codes: impl IntoIterator<Item = u8>) -> u8 {
-    let rank = |code: &u8| [0, DENIED, CONFLICT, USAGE, ERROR].iter().position(|known| known == code);
+    let rank =
+        |code: &u8| [0, DENIED, CONFLICT, USAGE, REFUSED, ERROR].iter().position(|known| known == code);
     codes.into_iter().max_by_key(rank).unwrap_or_default()
 }
 

@@ -10,6 +10,7 @@ use crate::describe::problem_text;
 /// The arguments that a field can come from, where that is not just its name without `_ms`.
 const ALIASES: &[(&str, &[&str])] = &[
     ("start", &["from"]),
+    ("expires_at", &["expires"]),
     ("end", &["until"]),
     ("effective_at", &["at"]),
     ("filter.from", &["since"]),

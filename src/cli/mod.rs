@@ -6,13 +6,16 @@
 
 mod arguments;
 mod audit;
+mod auth;
 mod backup;
 mod batch;
 mod bench;
 mod booking;
 mod claim;
 mod cluster;
+mod contexts;
 mod cost;
+mod credentials;
 mod dispatch;
 mod document;
 mod event_text;
@@ -30,6 +33,7 @@ mod policy;
 mod policy_time;
 mod preview;
 mod price;
+mod provision;
 mod quota;
 mod quota_view;
 mod read;
@@ -39,6 +43,7 @@ mod reserve;
 mod resource;
 mod rollout;
 mod scope;
+mod secret_file;
 mod settings;
 mod spelling;
 mod spend;
@@ -73,6 +78,8 @@ use crate::config::DevArgs;
 use crate::config::StartArgs;
 use crate::describe::escape;
 
+const DEFAULT_ENDPOINTS: &str = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103";
+
 const EXIT_CODES: &str = "\
 Exit codes:
   0  done
@@ -82,6 +89,7 @@ Exit codes:
   4  conflict: exists already, closed, in use, another version or sequence, limits that do not fit
   5  differs: `diff` found that a document says something else than what is there, or
      `template drift` that a template does
+  6  refused: no valid token, or no permission
 
 Every command that changes something carries a request id. When its outcome is unknown,
 repeat it with the --request-id that was printed: it takes effect at most once. To repeat
@@ -95,6 +103,8 @@ struct CommandLine {
     global: Global,
     #[command(subcommand)]
     command: Command,
+    #[command(flatten)]
+    credentials: credentials::CredentialArgs,
 }
 
 /// The options that every client verb has.
@@ -107,7 +117,7 @@ pub struct Global {
         env = "QUORATE_ENDPOINTS",
         value_name = "HOST:PORT,…",
         value_delimiter = ',',
-        default_value = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103"
+        default_value = DEFAULT_ENDPOINTS
     )]
     pub endpoints: Vec<String>,
 
@@ -214,6 +224,12 @@ pub enum Command {
     /// Form, show and change the cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// Turn authentication on; API keys, roles and grants
+    #[command(subcommand)]
+    Auth(auth::AuthCommand),
+    /// Keep endpoints and credentials under a name
+    #[command(subcommand)]
+    Context(contexts::ContextCommand),
     /// Make, verify and restore backups
     #[command(subcommand)]
     Backup(BackupCommand),
@@ -231,6 +247,9 @@ pub enum Command {
     /// `start` with the value of `--http-listen`.
     #[command(skip)]
     StartWithHttp(StartArgs, String),
+    /// A verb with the credentials that flags or variables gave it.
+    #[command(skip)]
+    WithCredentials(Box<credentials::CredentialArgs>, Box<Command>),
 }
 
 /// Which shell to complete for.
@@ -268,14 +287,19 @@ fn read(words: Vec<std::ffi::OsString>) -> Result<CommandLine, clap::Error> {
         [key] => line.command = Command::Keyed(key.clone(), Box::new(line.command)),
         _ => return Err(definition.error(clap::error::ErrorKind::ArgumentConflict, "--key is given twice")),
     }
+    let is_node = matches!(line.command, Command::Start(_) | Command::StartWithHttp(..) | Command::Dev(_));
+    if !is_node && line.credentials != Default::default() {
+        line.command = Command::WithCredentials(Box::new(line.credentials.clone()), Box::new(line.command));
+    }
     Ok(line)
 }
 
 /// Reads the command line. Ends the program on `--help`, `--version` and usage errors.
 pub fn parse() -> (Global, Command) {
-    let CommandLine { mut global, command } =
+    let CommandLine { mut global, command, .. } =
         read(std::env::args_os().collect()).unwrap_or_else(|error| exit_with(&error));
     global.invocation = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    credentials::hide_token(&mut global.invocation);
     // Completed here and not by clap, so that it is not taken for a value that somebody gave. Only ASCII: a default
     // must work at every cluster version.
     global.actor = global

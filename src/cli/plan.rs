@@ -24,7 +24,7 @@ use crate::client::v1;
 use crate::client::v1::rejection::Reason;
 
 const PLAN_HELP: &str = "\
-A plan names resources, templates, scopes and their quotas; what it does not name stays as it is:
+A plan names resources, templates, scopes with their quotas, and grants; what it does not name stays as it is:
 
   scopes:
     - path: acme

@@ -78,7 +78,7 @@ macro_rules! told {
 told! {
     CommitResponse ReleaseResponse RenewResponse ResizeResponse ScopeChangeResponse
     RegisterResourceResponse QuotaChangeResponse TemplateChangeResponse ApplyTemplateResponse
-    CompactEventsResponse ChangeResponse ConsumeResponse SetPriceResponse CreateBookingResponse
+    CompactEventsResponse ChangeResponse ConsumeResponse SetPriceResponse CreateBookingResponse ApiKeyResponse
 }
 
 /// Whether the event at a revision says that what was asked for was so already.

@@ -15,14 +15,19 @@ use super::times::utc;
 use crate::backup::BackupError;
 use crate::backup::recover::Survivor;
 use crate::client::Client;
+use crate::client::ClientError;
 use crate::client::ClientOptions;
+use crate::client::Credentials;
 use crate::client::v1;
 use crate::config;
 use crate::config::Config;
 use crate::config::StartArgs;
+use tonic::Code;
 
 /// How long another member may take to show that it lives.
 const PROBE: Duration = Duration::from_secs(1);
+
+const CLOSED: &str = "runs, and does not say how far it is";
 
 const HELP: &str = "\
 For when a majority of the nodes is gone for good. Stop one survivor and run this on it; it refuses if
@@ -40,10 +45,15 @@ pub struct RecoverArgs {
 }
 
 impl RecoverArgs {
-    pub(super) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
+    pub(super) async fn run(
+        &self,
+        credentials: &Credentials,
+        use_tls: bool,
+        output: &mut Output,
+    ) -> Result<(), Failure> {
         let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         let survivor = Survivor::open(&config).await?;
-        let warning = warning(&config, &survivor).await?;
+        let warning = warning(&config, (credentials, use_tls), &survivor).await?;
         io::stderr().write_all(warning.as_bytes())?;
         if !self.yes {
             confirm()?;
@@ -64,7 +74,11 @@ impl RecoverArgs {
 }
 
 /// What the node has, and what may be lost. Refuses while the others can go on, or one of them has more.
-async fn warning(config: &Config, survivor: &Survivor) -> Result<String, BackupError> {
+async fn warning(
+    config: &Config,
+    (credentials, use_tls): (&Credentials, bool),
+    survivor: &Survivor,
+) -> Result<String, BackupError> {
     let own = survivor.standing();
     let mut text = format!(
         "node {} of cluster {:?} has the log up to {}, of {}\n\
@@ -82,8 +96,18 @@ async fn warning(config: &Config, survivor: &Survivor) -> Result<String, BackupE
              that log is now cut at the damage, and log.damaged in the data directory is a copy from before\n"
         ));
     }
-    let probes = survivor.others().map(async |(id, address)| (id, address, probe(config, id, address).await));
+    let scheme = if use_tls { "https://" } else { "" };
+    let probes = survivor.others().map(async |(id, address)| {
+        (id, address, probe(config, credentials, id, &format!("{scheme}{address}")).await)
+    });
     let probes = join_all(probes).await;
+    if let Some((id, address, _)) =
+        probes.iter().find(|(.., probed)| probed.as_ref().is_err_and(|problem| problem == CLOSED))
+    {
+        return Err(BackupError::Refused(format!(
+            "node {id} at {address} {CLOSED}: give an administrator's credentials, or stop it"
+        )));
+    }
     let running =
         || probes.iter().filter_map(|(id, address, probed)| Some((*id, address, probed.as_ref().ok()?)));
     if survivor.is_quorum(running().map(|(id, ..)| id)) || running().any(|(.., node)| node.has_quorum) {
@@ -124,11 +148,14 @@ struct Probed {
     has_quorum: bool,
 }
 
-async fn probe(config: &Config, id: u64, address: &str) -> Result<Probed, String> {
+async fn probe(config: &Config, credentials: &Credentials, id: u64, address: &str) -> Result<Probed, String> {
     let options = ClientOptions { timeout: PROBE, ..ClientOptions::default() };
-    let client =
-        Client::new(&[address.to_owned()], options).map_err(|error| format!("cannot be asked: {error}"))?;
-    let status = client.status(false, true).await.map_err(|_| "does not answer".to_owned())?;
+    let client = Client::with_credentials(&[address.to_owned()], options, credentials)
+        .map_err(|error| format!("cannot be asked: {error}"))?;
+    let status = client
+        .status(false, true)
+        .await
+        .map_err(|error| if runs(&error) { CLOSED } else { "does not answer" }.to_owned())?;
     let is_it = |node: &&v1::NodeStatus| node.member.as_ref().is_some_and(|member| member.node_id == id);
     let node = status.nodes.iter().find(is_it).filter(|_| status.cluster == config.cluster);
     let node = node.ok_or("does not answer: another node has its address")?;
@@ -136,6 +163,18 @@ async fn probe(config: &Config, id: u64, address: &str) -> Result<Probed, String
     let term = if node.last_log_term == 0 { node.term } else { node.last_log_term };
     // A linearizable read shows a quorum with members that this node has never heard of.
     Ok(Probed { last_log: (term, node.last_log_index), has_quorum: client.list_events(0, 1).await.is_ok() })
+}
+
+/// A node that refuses this caller must not pass for one that is gone.
+fn runs(error: &ClientError) -> bool {
+    match error {
+        ClientError::Rejected { status, .. } => {
+            matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied)
+        }
+        error => ["TLS handshake", "received fatal alert", "who the caller is"]
+            .iter()
+            .any(|words| error.to_string().contains(words)),
+    }
 }
 
 fn confirm() -> Result<(), Failure> {

@@ -34,6 +34,9 @@ struct Changes {
     /// How many outcomes are remembered under idempotency keys, at some 70 bytes each
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::KeyCapacity.range()))]
     key_capacity: Option<u64>,
+    /// How many scopes a tenant's subtree may have before the tenant can make no more
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::ScopeLimit.range()))]
+    scope_limit: Option<u64>,
 }
 
 fn key_window(text: &str) -> Result<u64, String> {
@@ -47,8 +50,8 @@ fn key_window(text: &str) -> Result<u64, String> {
 
 impl SettingsArgs {
     fn asked(&self) -> Option<v1::ClusterSettings> {
-        let Changes { request_capacity, key_window, key_capacity } = self.changes;
-        Some(v1::ClusterSettings { request_capacity, key_window_ms: key_window, key_capacity })
+        let Changes { request_capacity, key_window, key_capacity, scope_limit } = self.changes;
+        Some(v1::ClusterSettings { request_capacity, key_window_ms: key_window, key_capacity, scope_limit })
             .filter(|asked| *asked != v1::ClusterSettings::default())
     }
 
@@ -80,12 +83,13 @@ impl SettingsArgs {
 
 /// The settings that a message has, by the names of their flags.
 fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
-    let v1::ClusterSettings { request_capacity, key_window_ms, key_capacity } =
+    let v1::ClusterSettings { request_capacity, key_window_ms, key_capacity, scope_limit } =
         settings.copied().unwrap_or_default();
     let all = [
         ("request-capacity", request_capacity.map(|count| count.to_string())),
         ("key-window", key_window_ms.map(span_text)),
         ("key-capacity", key_capacity.map(|count| count.to_string())),
+        ("scope-limit", scope_limit.map(|count| count.to_string())),
     ];
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }

@@ -15,6 +15,7 @@ use tonic::transport::Endpoint;
 use tower::ServiceExt as _;
 
 use super::ClientError;
+use super::tls::Tls;
 
 /// How much a rejection may take of the headers it travels in. Nodes keep it far smaller.
 const HEADER_BYTES: u32 = 64 << 10;
@@ -44,6 +45,7 @@ pub(super) enum Connection {
 #[derive(Debug)]
 pub(super) struct Lazy {
     settings: Endpoint,
+    tls: Option<Tls>,
     /// Whether the host is a name, which may come to lead elsewhere.
     is_named: bool,
     channels: Mutex<Channels>,
@@ -65,9 +67,10 @@ impl Lazy {
 }
 
 impl Connection {
-    pub(super) fn to(address: &str) -> Result<Self, ClientError> {
+    pub(super) fn to(address: &str, tls: Option<Tls>) -> Result<Self, ClientError> {
         Ok(Self::Lazy(Box::new(Lazy {
             settings: channel_settings(address)?,
+            tls,
             is_named: address.parse::<SocketAddr>().is_err(),
             channels: Mutex::default(),
             is_reached: Arc::default(),
@@ -78,7 +81,7 @@ impl Connection {
     pub(super) fn channel(&self) -> Channel {
         match self {
             Self::Lazy(lazy) => {
-                lazy.channels().calls.get_or_insert_with(|| connect(&lazy.settings, &lazy.is_reached)).clone()
+                lazy.channels().calls.get_or_insert_with(|| connect(&lazy.settings, lazy)).clone()
             }
             Self::Made(channel) => channel.clone(),
         }
@@ -91,7 +94,7 @@ impl Connection {
             Self::Lazy(lazy) => {
                 let connect = || {
                     let settings = lazy.settings.clone().initial_stream_window_size(WATCH_BYTES);
-                    connect(&settings.initial_connection_window_size(MOST_WINDOW_BYTES), &lazy.is_reached)
+                    connect(&settings.initial_connection_window_size(MOST_WINDOW_BYTES), lazy)
                 };
                 lazy.channels().watches.get_or_insert_with(connect).clone()
             }
@@ -125,17 +128,32 @@ impl Connection {
 }
 
 /// A channel that connects at its first call, and notes when it has.
-fn connect(settings: &Endpoint, is_reached: &Arc<AtomicBool>) -> Channel {
+fn connect(settings: &Endpoint, lazy: &Lazy) -> Channel {
     let mut connector = HttpConnector::new();
     connector.enforce_http(false);
     connector.set_nodelay(true);
     connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    let is_reached = Arc::clone(is_reached);
+    let is_reached = Arc::clone(&lazy.is_reached);
     // The connector says in time that there is no connection. If anybody else did, it would not be clear from that.
     let settings = settings.clone().connect_timeout(CONNECT_TIMEOUT * 10);
-    settings.connect_with_connector_lazy(connector.map_response(move |connection| {
-        is_reached.store(true, Ordering::SeqCst);
-        connection
+    let Some(tls) = lazy.tls.clone() else {
+        return settings.connect_with_connector_lazy(connector.map_response(move |connection| {
+            is_reached.store(true, Ordering::SeqCst);
+            connection
+        }));
+    };
+    let authority = settings.uri().authority().expect("it has a host").clone();
+    let origin = format!("https://{authority}").parse().expect("only the scheme differs");
+    settings.origin(origin).connect_with_connector_lazy(tower::service_fn(move |uri| {
+        let (connector, tls, authority, is_reached) =
+            (connector.clone(), tls.clone(), authority.clone(), Arc::clone(&is_reached));
+        async move {
+            let stream = connector.oneshot(uri).await?.into_inner();
+            let stream =
+                tokio::time::timeout(CONNECT_TIMEOUT * 3, tls.handshake(authority.host(), stream)).await??;
+            is_reached.store(true, Ordering::SeqCst);
+            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(hyper_util::rt::TokioIo::new(stream))
+        }
     }))
 }
 
@@ -156,7 +174,8 @@ pub fn channel_settings(address: &str) -> Result<Endpoint, ClientError> {
     let address = bare(address);
     if let Some((scheme, _)) = address.split_once("://") {
         let is_tls = scheme.eq_ignore_ascii_case("https");
-        let problem = if is_tls { "nodes do not speak TLS" } else { "the only scheme is http://" };
+        let problem =
+            if is_tls { "TLS needs Client::new" } else { "the only schemes are http:// and https://" };
         return Err(invalid(address, &format!("{problem}: {form}")));
     }
     let Some((host, port)) = address.rsplit_once(':') else {

@@ -15,7 +15,8 @@ use tonic::transport::Channel;
 
 use super::Client;
 use super::Inner;
-use super::channel_settings;
+use super::credentials::Bearer;
+use super::credentials::authorized;
 use super::nodes::Nodes;
 use crate::proto::v1;
 use crate::proto::v1::cluster_client::ClusterClient;
@@ -46,17 +47,19 @@ impl Client {
         if !self.discovers {
             return nodes.current_given();
         }
-        self.inner.discovery.call_once(|| drop(tokio::spawn(run(Arc::downgrade(&self.inner)))));
+        self.inner
+            .discovery
+            .call_once(|| drop(tokio::spawn(run(Arc::downgrade(&self.inner), self.bearer.clone()))));
         nodes.current()
     }
 }
 
 /// Until the client and its clones are dropped.
-async fn run(client: Weak<Inner>) {
+async fn run(client: Weak<Inner>, bearer: Option<Bearer>) {
     let mut refreshes = BTreeMap::new();
     while let Some(inner) = client.upgrade() {
-        if let Some(listed) = ask(&inner.nodes).await {
-            adopt(&inner.nodes, &listed, &mut refreshes).await;
+        if let Some(listed) = ask(&inner.nodes, bearer.as_ref()).await {
+            adopt(&inner.nodes, bearer.as_ref(), &listed, &mut refreshes).await;
         }
         let failed = inner.nodes.failures();
         drop(inner);
@@ -66,16 +69,18 @@ async fn run(client: Weak<Inner>) {
     }
 }
 
-async fn list(channel: Channel) -> Option<v1::ListMembersResponse> {
-    let asked = async { ClusterClient::new(channel).list_members(v1::ListMembersRequest {}).await };
+async fn list(channel: Channel, bearer: Option<&Bearer>) -> Option<v1::ListMembersResponse> {
+    let asked = async {
+        ClusterClient::new(channel).list_members(authorized(v1::ListMembersRequest {}, bearer)).await
+    };
     Some(timeout(ANSWER, asked).await.ok()?.ok()?.into_inner())
 }
 
 /// The members according to the first node that knows a leader, or else the first that answers.
-async fn ask(nodes: &Nodes) -> Option<v1::ListMembersResponse> {
+async fn ask(nodes: &Nodes, bearer: Option<&Bearer>) -> Option<v1::ListMembersResponse> {
     let mut leaderless = None;
     for (number, key) in nodes.in_order() {
-        let Some(listed) = list(nodes.channel(number)).await else { continue };
+        let Some(listed) = list(nodes.channel(number), bearer).await else { continue };
         if key.is_some_and(|key| key != listed.verifier_key) {
             nodes.forget(number);
         } else if listed.leader_id != 0
@@ -91,7 +96,12 @@ async fn ask(nodes: &Nodes) -> Option<v1::ListMembersResponse> {
 }
 
 /// `refreshes` counts for how many an address has been listed without being verified.
-async fn adopt(nodes: &Nodes, listed: &v1::ListMembersResponse, refreshes: &mut BTreeMap<String, u64>) {
+async fn adopt(
+    nodes: &Nodes,
+    bearer: Option<&Bearer>,
+    listed: &v1::ListMembersResponse,
+    refreshes: &mut BTreeMap<String, u64>,
+) {
     let is_listed = |address: &str| listed.members.iter().any(|member| member.client_address == address);
     // A node without a leader may have been removed long ago.
     if listed.leader_id != 0 {
@@ -108,7 +118,7 @@ async fn adopt(nodes: &Nodes, listed: &v1::ListMembersResponse, refreshes: &mut 
     }
     // On a connection of its own that ends at once: a fallback that is never needed costs the node nothing.
     let verify = due.into_iter().map(async |member| {
-        let answer = list(channel_settings(&member.client_address).ok()?.connect_lazy()).await?;
+        let answer = list(nodes.channel_to(&member.client_address)?, bearer).await?;
         (answer.verifier_key == member.verifier_key)
             .then(|| nodes.learn(&member.client_address, answer.verifier_key))
     });

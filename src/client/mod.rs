@@ -10,6 +10,7 @@
 
 mod cluster_time;
 mod connection;
+mod credentials;
 mod discovery;
 mod error;
 mod identity;
@@ -18,6 +19,8 @@ mod methods;
 mod nodes;
 mod read;
 mod retry;
+#[cfg_attr(not(feature = "tls"), path = "no_tls.rs")]
+mod tls;
 mod window;
 
 use std::sync::Arc;
@@ -29,6 +32,7 @@ use tonic::transport::Channel;
 
 use self::cluster_time::ClusterTime;
 pub use self::connection::channel_settings;
+pub use self::credentials::Credentials;
 pub use self::error::ClientError;
 pub use self::error::code_name;
 pub use self::error::rejection_of;
@@ -97,6 +101,7 @@ pub struct Client {
     read: Read,
     /// Whether it may fall back on members that it was not given.
     discovers: bool,
+    bearer: Option<credentials::Bearer>,
 }
 
 #[derive(Debug)]
@@ -116,7 +121,7 @@ struct Inner {
 }
 
 impl Client {
-    /// A client of the nodes at `endpoints` (`host:port` or `http://host:port`), any of which it may talk to. Connects
+    /// A client of the nodes at `endpoints` (`host:port`, or a URL), any of which it may talk to. Connects
     /// when it is first used, not here. When they fail it falls back on the other members: see
     /// [`Client::without_discovery`].
     ///
@@ -124,7 +129,25 @@ impl Client {
     ///
     /// [`ClientError::Invalid`] when an endpoint or the actor is not well formed.
     pub fn new(endpoints: &[String], options: ClientOptions) -> Result<Self, ClientError> {
-        Self::over(Nodes::new(endpoints)?, options)
+        Self::with_credentials(endpoints, options, &Credentials::default())
+    }
+
+    /// As [`Client::new`], for a cluster with TLS or authentication.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError::Invalid`] also when the token or a certificate is not well formed.
+    pub fn with_credentials(
+        endpoints: &[String],
+        options: ClientOptions,
+        credentials: &Credentials,
+    ) -> Result<Self, ClientError> {
+        let tls = credentials.use_tls(endpoints).then(|| tls::Tls::new(credentials)).transpose()?;
+        let client = Self::over(Nodes::new(endpoints, tls)?, options)?;
+        match &credentials.token {
+            Some(token) => client.with_token(token),
+            None => Ok(client),
+        }
     }
 
     /// A client over channels that the caller made, each with the name to show for its node: for
@@ -160,7 +183,7 @@ impl Client {
             time: ClusterTime::default(),
             knows_newer_fields: AtomicBool::new(false),
         });
-        Ok(Self { inner, read: Read::default(), discovers: true })
+        Ok(Self { inner, read: Read::default(), discovers: true, bearer: None })
     }
 
     /// The node that answered last, and that the next call asks first.

@@ -18,6 +18,8 @@ use super::ClientError;
 use super::connection::Connection;
 use super::connection::bare;
 use super::connection::invalid;
+use super::credentials::has_scheme;
+use super::tls::Tls;
 
 /// No discovered node has this number.
 const NO_FALLBACK: usize = 0;
@@ -32,6 +34,7 @@ pub(super) struct Nodes {
     /// The discovered node that is asked instead of `current`.
     fallback: AtomicUsize,
     failures: Arc<Notify>,
+    tls: Option<Tls>,
 }
 
 #[derive(Debug)]
@@ -55,14 +58,31 @@ impl Discovered {
 }
 
 impl Node {
-    fn at(address: &str) -> Result<Self, ClientError> {
-        Ok(Self { address: address.to_owned(), connection: Connection::to(address)? })
+    fn at(address: &str, tls: Option<&Tls>) -> Result<Self, ClientError> {
+        Ok(Self { address: address.to_owned(), connection: Connection::to(address, tls.cloned())? })
     }
 }
 
 impl Nodes {
-    pub(super) fn new(endpoints: &[String]) -> Result<Self, ClientError> {
-        Self::of(endpoints.iter().map(|text| Node::at(bare(text.trim()))).collect::<Result<_, _>>()?)
+    pub(super) fn new(endpoints: &[String], tls: Option<Tls>) -> Result<Self, ClientError> {
+        let node = |text: &String| match text.trim() {
+            text if has_scheme(text, "https") => Node::at(bare(&text["https://".len()..]), tls.as_ref()),
+            text if has_scheme(text, "http") && tls.is_some() => {
+                Err(invalid(text, "it is plaintext, and the client uses TLS: write https://"))
+            }
+            text => Node::at(bare(text), tls.as_ref()),
+        };
+        let given = endpoints.iter().map(node).collect::<Result<_, _>>()?;
+        Ok(Self { tls, ..Self::of(given)? })
+    }
+
+    pub(super) fn use_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// On a connection of its own.
+    pub(super) fn channel_to(&self, address: &str) -> Option<Channel> {
+        Some(Connection::to(address, self.tls.clone()).ok()?.channel())
     }
 
     pub(super) fn from_channels(channels: Vec<(String, Channel)>) -> Result<Self, ClientError> {
@@ -80,6 +100,7 @@ impl Nodes {
             current: AtomicUsize::new(0),
             fallback: AtomicUsize::new(NO_FALLBACK),
             failures: Arc::default(),
+            tls: None,
         })
     }
 
@@ -176,7 +197,7 @@ impl Nodes {
     pub(super) fn learn(&self, address: &str, key: String) {
         if let Some((_, known)) = self.discovered().find(|(_, found)| found.node.address == address) {
             *known.key() = Some(key);
-        } else if let Ok(node) = Node::at(address) {
+        } else if let Ok(node) = Node::at(address, self.tls.as_ref()) {
             let end = self.discovered().last().map_or(&self.discovered, |(_, last)| &last.next);
             end.get_or_init(|| {
                 Box::new(Discovered { node, key: Mutex::new(Some(key)), next: OnceLock::new() })
@@ -207,8 +228,8 @@ mod tests {
 
     #[test]
     fn turning_away_twice_from_the_same_node_skips_no_other() {
-        assert!(Nodes::new(&[]).is_err());
-        let nodes = Nodes::new(&["a:1".into(), "b:1".into(), "c:1".into()]).expect("three nodes");
+        assert!(Nodes::new(&[], None).is_err());
+        let nodes = Nodes::new(&["a:1".into(), "b:1".into(), "c:1".into()], None).expect("three nodes");
         nodes.turn_from(0);
         nodes.turn_from(0);
         assert_eq!(nodes.current(), 1);
@@ -219,7 +240,7 @@ mod tests {
 
     #[test]
     fn discovered_members_come_after_the_given_nodes_for_as_long_as_they_are_members() {
-        let nodes = Nodes::new(&["a:1".into(), "b:1".into()]).expect("two nodes");
+        let nodes = Nodes::new(&["a:1".into(), "b:1".into()], None).expect("two nodes");
         let turns = |count| -> Vec<&str> {
             let turn = |_| {
                 nodes.turn_from(nodes.current());

@@ -175,7 +175,7 @@ impl Client {
 
     /// For a stream, which lives as long as somebody has commands for it.
     pub(super) fn request_without_deadline<Q>(&self, message: Q) -> Request<Q> {
-        let mut request = Request::new(message);
+        let mut request = super::credentials::authorized(message, self.bearer.as_ref());
         for header in self.inner.actor.iter().chain(&self.inner.reason) {
             header.insert_into(request.metadata_mut());
         }
@@ -249,6 +249,8 @@ impl Failure {
             _ if !details.are_told_by_quorate() => Self::Unclear,
             // Malformed for this node: another one may have taken it before.
             Code::InvalidArgument => Self::Refused,
+            // Not recorded, and an earlier try may have come before a revocation.
+            Code::Unauthenticated | Code::PermissionDenied => Self::Refused,
             _ => match details.rejection.as_ref().map(|rejection| &rejection.reason) {
                 // Nothing was done now, but an earlier try may have been, so long ago that it is forgotten.
                 Some(Some(Reason::RequestIdExpired(_))) | None => Self::Refused,

@@ -29,7 +29,7 @@
 //! | 5 | account | scope, 4 bytes; resource, 4 bytes |
 //! | 6 | transfer | revision that made it, 8 bytes |
 //! | 6 | prices | 255, 1; resource, 4 bytes; scope + 1 or 0, 8 bytes; budget, 4 bytes |
-//! | 6 | billing, booking | 255, then 2 or 3; the id of the hold or booking, 8 bytes |
+//! | 6 | billing, booking, principal | 255, then 2, 3 or 4; the id of the hold, booking or principal, 8 bytes |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -114,6 +114,7 @@ pub fn record(key: RowKey) -> Vec<u8> {
         ),
         RowKey::Billing(id) => (6, &[&[0xFF, 2], &id.to_be_bytes()]),
         RowKey::Booking(id) => (6, &[&[0xFF, 3], &id.to_be_bytes()]),
+        RowKey::Principal(id) => (6, &[&[0xFF, 4], &id.to_be_bytes()]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),

@@ -6,6 +6,7 @@
 //!
 //! Knows nothing of rules, transport or storage engines.
 
+pub(crate) mod access;
 pub mod batch;
 pub mod block;
 mod booking;

@@ -3,6 +3,7 @@
 //! Fields are named in errors from "plan" on. Knows nothing of what there is: that is compared in
 //! the ledger.
 
+use super::access;
 use super::command::decode_resource;
 use super::command::encode_labels;
 use super::command::encode_planned_template;
@@ -16,6 +17,7 @@ use super::command::within;
 use super::policy;
 use crate::ledger::Command;
 use crate::ledger::Malformed;
+use crate::ledger::access::PlanWithGrants;
 use crate::ledger::command::ApplyAndPrune;
 use crate::ledger::command::MAX_BATCH;
 use crate::ledger::command::Plan;
@@ -31,13 +33,19 @@ pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
 /// The command that applies a plan of at most `most` items, with or without pruning.
 pub(crate) fn decode_command(message: v1::Plan, prune: bool, most: usize) -> Result<Command, Malformed> {
     let keeps: Vec<bool> = message.scopes.iter().map(|scope| scope.keep_unnamed).collect();
+    let grants =
+        message.grants.iter().enumerate().map(|(position, v1::RoleGrant { principal, role, scope })| {
+            access::assignment(principal, role, scope)
+                .map_err(|error| within(&format!("plan.grants[{position}]"), error))
+        });
+    let grants = grants.collect::<Result<_, _>>()?;
     let plan = decode_up_to(message, most)?;
     if !prune {
-        return Ok(Command::ApplyPlan(plan));
+        return PlanWithGrants::command(Command::ApplyPlan(plan), grants);
     }
     let kept = plan.scopes.iter().zip(keeps).filter(|(_, keeps)| *keeps);
     let keep_unnamed = kept.map(|(scope, _)| scope.path.clone()).collect();
-    Ok(Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed })))
+    PlanWithGrants::command(Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed })), grants)
 }
 
 pub(super) fn encode_apply_and_prune(command: &ApplyAndPrune) -> v1::ApplyAndPruneRequest {
@@ -66,7 +74,7 @@ fn decode_up_to(message: v1::Plan, most: usize) -> Result<Plan, Malformed> {
         templates: templates.collect::<Result<_, _>>()?,
         scopes: scopes.collect::<Result<_, _>>()?,
     };
-    plan.checked_up_to(most)
+    if plan.size() == 0 && !message.grants.is_empty() { Ok(plan) } else { plan.checked_up_to(most) }
 }
 
 /// The message of a plan.
@@ -75,6 +83,7 @@ pub fn encode(plan: &Plan) -> v1::Plan {
         resources: plan.resources.iter().map(encode_resource).collect(),
         templates: plan.templates.iter().map(encode_planned_template).collect(),
         scopes: plan.scopes.iter().map(encode_planned_scope).collect(),
+        grants: Vec::new(),
     }
 }
 

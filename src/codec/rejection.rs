@@ -437,6 +437,7 @@ pub(super) fn encode_rule(rule: Rule) -> v1::Rule {
         Rule::PeriodLimit => v1::Rule::PeriodLimit,
         Rule::Rate => v1::Rule::Rate,
         Rule::Booked => v1::Rule::Booked,
+        Rule::Hidden => v1::Rule::Hidden,
     }
 }
 
@@ -449,21 +450,24 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
         Ok(v1::Rule::PeriodLimit) => Ok(Rule::PeriodLimit),
         Ok(v1::Rule::Rate) => Ok(Rule::Rate),
         Ok(v1::Rule::Booked) => Ok(Rule::Booked),
-        Ok(v1::Rule::Unspecified) | Err(_) => Err(Corrupt::new(WHAT, format!("{rule} is no rule"))),
+        Ok(v1::Rule::Unspecified | v1::Rule::Hidden) | Err(_) => {
+            Err(Corrupt::new(WHAT, format!("{rule} is no rule")))
+        }
     }
 }
 
 /// The message of a (scope, resource) without room. Holders are added by who answers.
 pub fn encode_blocking(blocking: &Blocking) -> v1::Blocking {
+    let figure = |figure| if blocking.rule == Rule::Hidden { String::new() } else { number::write(figure) };
     v1::Blocking {
         scope: blocking.quota.scope.to_string(),
         resource: blocking.quota.resource.to_string(),
         rule: encode_rule(blocking.rule).into(),
-        limit: number::write(blocking.limit),
-        used: number::write(blocking.used),
-        held: number::write(blocking.held),
+        limit: figure(blocking.limit),
+        used: figure(blocking.used),
+        held: figure(blocking.held),
         requested: number::write(blocking.requested),
-        shortfall: number::write(blocking.shortfall),
+        shortfall: figure(blocking.shortfall),
         waiting_can_help: blocking.waiting_can_help,
         fits_at_ms: blocking.fits_at.unwrap_or_default(),
         ..Default::default()

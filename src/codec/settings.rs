@@ -10,6 +10,7 @@ fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64
         Setting::RequestCapacity => &mut message.request_capacity,
         Setting::KeyWindow => &mut message.key_window_ms,
         Setting::KeyCapacity => &mut message.key_capacity,
+        Setting::ScopeLimit => &mut message.scope_limit,
     }
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod backup;
 mod check;
 mod dev;
 mod http;
+mod security;
 mod source;
 
 use std::fmt;
@@ -20,6 +21,13 @@ pub use self::backup::BackupSettings;
 pub use self::dev::DevArgs;
 pub use self::http::HttpSettings;
 pub use self::http::MetricsSettings;
+pub use self::security::AuthSettings;
+pub use self::security::OidcSettings;
+pub use self::security::Security;
+pub use self::security::TlsMode;
+pub use self::security::TlsSettings;
+pub(crate) use self::security::is_loopback;
+pub(crate) use self::security::is_secure_url;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -97,11 +105,19 @@ pub struct Settings {
     pub http: Option<HttpSettings>,
     /// What `/metrics` exports.
     pub metrics: MetricsSettings,
+    /// TLS, and who may call.
+    pub security: Security,
 }
 
 impl From<Config> for Settings {
     fn from(node: Config) -> Self {
-        Self { node, backup: None, http: None, metrics: MetricsSettings::default() }
+        Self {
+            node,
+            backup: None,
+            http: None,
+            metrics: MetricsSettings::default(),
+            security: Security::default(),
+        }
     }
 }
 
@@ -295,14 +311,18 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
         listen.clone_into(&mut http.listen);
     }
     let http = Some(http).filter(|http| !http.listen.is_empty());
+    let mut security =
+        Security { tls: file.tls.take(), auth: std::mem::take(&mut file.auth), oidc: file.oidc.take() };
+    security.resolve(path.parent().unwrap_or(path));
     let config = file.overridden(args);
 
     let mut problems = check::check(&config);
     problems.extend(backup.iter().flat_map(|backup| backup.problems(&config.data_dir)));
     problems.extend(http.iter().flat_map(|http| http.problems(&config)));
     problems.extend(metrics.problems());
+    problems.extend(security.problems());
     if problems.is_empty() {
-        return Ok(Settings { node: config, backup, http, metrics });
+        return Ok(Settings { node: config, backup, http, metrics, security });
     }
     let located = |(key, mut problem): (String, String)| {
         let origin = origin(args, http_listen, path, &key);
@@ -364,6 +384,10 @@ struct File {
     http: HttpSettings,
     #[serde(default)]
     metrics: MetricsSettings,
+    tls: Option<TlsSettings>,
+    #[serde(default)]
+    auth: AuthSettings,
+    oidc: Option<OidcSettings>,
 }
 
 fn default_max_clock_step_ms() -> u64 {

@@ -55,7 +55,12 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
         Reason::PreconditionFailed(failed) => match failed.reason.as_str() {
             "KEY_REUSED" => "key reused",
             "KEY_TABLE_FULL" => "no room for the key",
-            "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" => "not found",
+            "UNAUTHENTICATED" => "unauthenticated",
+            "PERMISSION_DENIED" => "permission denied",
+            "API_KEY_EXISTS" => "exists already",
+            "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY" | "UNKNOWN_ROLE" | "UNKNOWN_GRANT" => {
+                "not found"
+            }
             _ => "precondition failed",
         },
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),
@@ -254,6 +259,9 @@ fn blocking_lines(blocking: &v1::Blocking, now_ms: Option<u64>) -> Vec<String> {
 
 /// One (scope, resource) that was gone over without a denial: nobody has to wait.
 pub fn over_text(over: &v1::Blocking) -> String {
+    if over.rule() == v1::Rule::Hidden {
+        return format!("{}: over it", numbers(over));
+    }
     format!("{}: over by {}", numbers(over), over.shortfall)
 }
 
@@ -264,6 +272,9 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
         (true, 0) => "waiting can help".to_owned(),
         (true, at_ms) => format!("fits at {}", at_text(at_ms, now_ms)),
     };
+    if blocking.rule() == v1::Rule::Hidden {
+        return format!("{}: no room; {waiting}", numbers(blocking));
+    }
     format!(
         "{}: short by {}; {waiting}{}",
         numbers(blocking),
@@ -275,6 +286,9 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
 fn numbers(blocking: &v1::Blocking) -> String {
     let v1::Blocking { scope, resource, limit, used, held, requested, .. } = blocking;
     let rule = rule_text(blocking.rule());
+    if blocking.rule() == v1::Rule::Hidden {
+        return format!("{scope}  {resource}  {rule}, requested {requested}");
+    }
     format!("{scope}  {resource}  {rule} {limit}, used {used}, held {held}, requested {requested}")
 }
 
@@ -309,6 +323,7 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::PeriodLimit => "period limit",
         v1::Rule::Rate => "rate burst",
         v1::Rule::Booked => "unbooked limit",
+        v1::Rule::Hidden => "a limit above your scopes",
         v1::Rule::Unspecified => "limit",
     }
 }

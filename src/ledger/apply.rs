@@ -1,6 +1,8 @@
 //! The one way in: log entries become outcomes and events.
 
 use super::LogTime;
+use super::access::Asker;
+use super::access::IdSpaces;
 use super::bulk;
 use super::command::Command;
 use super::decide;
@@ -20,6 +22,7 @@ use super::rejection::Malformed;
 use super::rejection::Rejection;
 use super::request::AHEAD_MS;
 use super::request::Request;
+use super::request::RequestId;
 use super::state::State;
 use super::warm::TOGETHER;
 use super::warm::warm;
@@ -89,6 +92,7 @@ pub struct Applying<'a> {
     outcomes: Vec<Outcome>,
     /// Of the last step.
     events: Vec<Event>,
+    ids: IdSpaces,
 }
 
 impl<'a> Applying<'a> {
@@ -108,21 +112,24 @@ impl<'a> Applying<'a> {
         };
         sweep(state, now, stamp.refused, &mut events, &mut hand_over);
         hand_over(&mut events);
-        Self { state, now, outcomes: Vec::with_capacity(requests), events }
+        Self { state, now, outcomes: Vec::with_capacity(requests), events, ids: IdSpaces::default() }
     }
 
     /// Decides the next requests, best [`TOGETHER`] of them, and returns all of their events.
     pub fn decide(&mut self, requests: &[Request]) -> &mut Vec<Event> {
-        let Self { state, now, outcomes, events } = self;
+        let Self { state, now, outcomes, events, ids } = self;
         events.clear();
         warm(state, requests);
         for request in requests {
-            if let Some(outcome) = answer_without_event(state, *now, request) {
+            let own = request.with_own_keys();
+            let (request, id) = (own.as_ref().unwrap_or(request), ids.own(request.id, &request.actor));
+            let asker = state.asker(&request.actor, *now);
+            if let Some(outcome) = answer_without_event(state, *now, id, request, asker.as_deref()) {
                 outcomes.push(outcome);
                 continue;
             }
             let before = state.revision();
-            let verdict = carry_out(state, *now, request, events);
+            let verdict = carry_out(state, *now, request, asker.as_deref(), events);
             if let Err(denial) = &verdict
                 && state.revision() == before
             {
@@ -134,7 +141,7 @@ impl<'a> Applying<'a> {
             if let Command::Keyed(keyed) = &request.command {
                 state.remember_key(&keyed.key, keyed.fingerprint, verdict.clone());
             }
-            state.remember(request.id, request.fingerprint, verdict.clone());
+            state.remember(id, request.fingerprint, verdict.clone());
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
         }
         events
@@ -165,9 +172,13 @@ pub fn preview_with<T>(
     // What is due by then has happened before the request is decided.
     sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
     let mut applied = Applied::default();
+    let own = request.with_own_keys();
+    let request = own.as_ref().unwrap_or(request);
+    let asker = state.asker(&request.actor, now).map(|asker| asker.for_dry_run());
     let outcome = repeat_under_key(state, now, request).unwrap_or_else(|| {
-        let admitted = admit(state, now, request).map_err(Box::new);
-        let verdict = admitted.and_then(|()| carry_out(state, now, request, &mut applied.events));
+        let admitted = admit(state, now, request, asker.as_ref()).map_err(Box::new);
+        let verdict =
+            admitted.and_then(|()| carry_out(state, now, request, asker.as_ref(), &mut applied.events));
         Outcome { revision: state.revision(), replayed: false, verdict }
     });
     applied.outcomes.push(outcome);
@@ -179,7 +190,13 @@ pub fn preview_with<T>(
 
 /// Decides a request and folds what happened into the state. What is done in several parts is done
 /// in all of them or not at all.
-fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Vec<Event>) -> Verdict {
+fn carry_out(
+    state: &mut State,
+    now: LogTime,
+    request: &Request,
+    asker: Option<&Asker>,
+    events: &mut Vec<Event>,
+) -> Verdict {
     let (id, fingerprint, actor) = (request.id, request.fingerprint, request.actor.clone());
     let cause = match &request.command {
         Command::Keyed(keyed) => {
@@ -197,9 +214,13 @@ fn carry_out(state: &mut State, now: LogTime, request: &Request, events: &mut Ve
         }
         Some(Err(decision)) => *decision,
         None => {
-            let cx = Context { state, now, actor: &request.actor, places_later: false, force: false };
+            let actor = asker.map_or(&request.actor, |asker| &asker.actor);
+            let cx = Context { state, now, actor, places_later: false, force: false };
             match decide::command(cx, &request.command) {
-                Ok(decision) => decision,
+                Ok(decision) => match asker.map(|asker| asker.permit(state, now)?.decision(&decision.body)) {
+                    Some(Err(rejection)) => decide::rejected(request.command.verb(), rejection),
+                    _ => decision,
+                },
                 Err(rejection) if state.counting_quotas(&rejection).is_some() => {
                     return Err(Box::new(rejection));
                 }
@@ -293,8 +314,14 @@ fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
 
 /// First in the order of precedence: a repeat gets the first outcome, and an id that cannot be
 /// judged or a command of a later cluster version is refused. None is a decision, so none is an event.
-fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Option<Outcome> {
-    if let Some(decided) = state.requests.get(request.id) {
+fn answer_without_event(
+    state: &State,
+    now: LogTime,
+    id: RequestId,
+    request: &Request,
+    asker: Option<&Asker>,
+) -> Option<Outcome> {
+    if let Some(decided) = state.requests.get(id) {
         let replayed = decided.fingerprint == request.fingerprint;
         let verdict = if replayed {
             decided.verdict.clone()
@@ -308,7 +335,7 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
         return Some(outcome);
     }
     let floor = state.request_floor_at(now);
-    let rejection = if request.id <= floor {
+    let rejection = if id <= floor {
         Rejection::RequestIdExpired { oldest_accepted_ms: floor.time_ms() + 1 }
     } else if request.id.time_ms() > now.saturating_add(AHEAD_MS) {
         Rejection::Malformed(Malformed::new(
@@ -319,7 +346,7 @@ fn answer_without_event(state: &State, now: LogTime, request: &Request) -> Optio
             ),
         ))
     } else {
-        admit(state, now, request).err()?
+        admit(state, now, request, asker).err()?
     };
     Some(Outcome { revision: state.revision(), replayed: false, verdict: Err(Box::new(rejection)) })
 }
@@ -330,11 +357,14 @@ fn repeat_under_key(state: &State, now: LogTime, request: &Request) -> Option<Ou
     state.repeat_of(keyed, now)
 }
 
-/// Refuses, unrecorded, what this ledger cannot take for now.
+/// Refuses, unrecorded, what this ledger cannot take for now, or not from this principal.
 #[inline]
-fn admit(state: &State, now: LogTime, request: &Request) -> Result<(), Rejection> {
+fn admit(state: &State, now: LogTime, request: &Request, asker: Option<&Asker>) -> Result<(), Rejection> {
     request.check_version(state.version())?;
-    state.check_room_for_key(&request.command, now)
+    if let Some(asker) = asker {
+        asker.permit(state, now)?.request(&request.command)?;
+    }
+    state.check_room_for_key(&request.command, asker.is_some_and(Asker::is_confined), now)
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 
 use super::LogTime;
+use super::access::AccessChange;
+use super::access::Permit;
 use super::apply::happened_as;
 use super::command::ApplyAndPrune;
 use super::command::ApplyTemplate;
@@ -79,21 +81,27 @@ pub(super) fn parts_up_to(
     most: usize,
 ) -> Option<Result<Vec<Event>, Box<Decision>>> {
     let command = request.command.unkeyed();
-    let name = command.name();
+    let name = command.verb();
     let is_document = !matches!(command, Command::Batch(_));
     if !matches!(
         command,
-        Command::Batch(_) | Command::ApplyTemplate(_) | Command::ApplyPlan(_) | Command::ApplyAndPrune(_)
+        Command::Batch(_)
+            | Command::ApplyTemplate(_)
+            | Command::ApplyPlan(_)
+            | Command::ApplyAndPrune(_)
+            | Command::ApplyWithGrants(_)
     ) {
         return None;
     }
     let changed = state.changed.mark();
     // A preview keeps what was before anyway, and takes back everything at its end.
     let outer = state.undo.replace(Vec::new());
+    let actor = state.plain_actor(&request.actor);
     let mut parts = Parts {
         state,
         now,
-        actor: &request.actor,
+        signed: &request.actor,
+        actor: &actor,
         cause,
         is_document,
         places: Vec::new(),
@@ -107,9 +115,7 @@ pub(super) fn parts_up_to(
         Command::ApplyTemplate(command) => {
             parts.template(command, &[]).map(|version| unchanged_version = version)
         }
-        Command::ApplyPlan(plan) => parts.plan(plan),
-        Command::ApplyAndPrune(command) => parts.prune(command).and_then(|()| parts.plan(&command.plan)),
-        _ => unreachable!("the others have no parts"),
+        document => parts.document(document),
     };
     let done = done.and_then(|()| parts.check_places());
     let done = if planted(Bug::BatchNotAtomic) && !parts.events.is_empty() { Ok(()) } else { done };
@@ -144,6 +150,7 @@ const STRICT_BOUND_SINCE: Version = 13;
 struct Parts<'a> {
     state: &'a mut State,
     now: LogTime,
+    signed: &'a Arc<str>,
     actor: &'a Arc<str>,
     cause: &'a Cause,
     /// A plan or a template: how limits nest is looked at when all is done, so that the order of
@@ -177,11 +184,21 @@ impl Parts<'_> {
     }
 
     fn run(&mut self, command: &Command) -> Done {
+        // The parts before may have changed the grants. Only a change of a document needs a permission, but its
+        // grants are checked before the key in them is looked for.
+        let is_checked_first = !self.is_document || matches!(command, Command::Access(_));
+        if is_checked_first {
+            self.permit(|may| command.permit(may))?;
+        }
         let decision = decide::command(self.context(), command)?;
         // A document has no part for what is so already; a batch has one for every command.
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());
         }
+        if !is_checked_first {
+            self.permit(|may| command.permit(may))?;
+        }
+        self.permit(|may| may.decision(&decision.body))?;
         self.check_room()?;
         self.touched += decision.touched.len();
         if let Body::ScopeMoved { scope, .. } = &decision.body {
@@ -202,6 +219,27 @@ impl Parts<'_> {
         }
         self.fold(decision);
         Ok(())
+    }
+
+    fn permit(&mut self, check: impl FnOnce(Permit<'_>) -> Done) -> Done {
+        if !self.state.has_auth() {
+            return Ok(());
+        }
+        let asker = self.state.asker(self.signed, self.now);
+        asker.map_or(Ok(()), |asker| check(asker.permit(self.state, self.now)?))
+    }
+
+    fn document(&mut self, command: &Command) -> Done {
+        match command {
+            Command::ApplyPlan(plan) => self.plan(plan),
+            Command::ApplyAndPrune(command) => self.prune(command).and_then(|()| self.plan(&command.plan)),
+            Command::ApplyWithGrants(command) => {
+                self.document(command.plan())?;
+                let mut grants = command.grants().iter().cloned().map(AccessChange::Grant);
+                grants.try_for_each(|grant| self.run(&Command::Access(Box::new(grant))))
+            }
+            _ => unreachable!("the others have no parts"),
+        }
     }
 
     /// A dry run of a large plan is never logged, so it is strict at every version.
@@ -286,6 +324,7 @@ impl Parts<'_> {
             applied.template == *template && applied.version == *version && applied.quotas == *quotas
         });
         if !known {
+            self.permit(|may| may.quota(scope))?;
             if self.is_bound_strict() {
                 self.check_room()?;
             }

@@ -8,6 +8,7 @@ use rust_decimal::Decimal;
 
 use super::LogTime;
 use super::Revision;
+use super::access::AccessChange;
 use super::amount::Amount;
 use super::billing::Costing;
 use super::booking::BookingEnd;
@@ -540,6 +541,8 @@ pub enum Body {
         /// How many windows are still to come.
         windows_left: u32,
     },
+    /// An API key, a grant or a role was changed.
+    AccessChanged(Box<AccessChange>),
     /// Another body, with what prices and bookings add to it.
     Annotated(Box<Annotated>),
 }

@@ -195,6 +195,8 @@ pub(super) struct ClosedHolds {
     by_hold: Rising<HoldId, Revision>,
     /// In the order of closing, to forget the oldest first.
     by_revision: Rising<Revision, Closing>,
+    /// Whose they were, under authentication.
+    scopes: Rising<Revision, ScopeId>,
 }
 
 impl ClosedHolds {
@@ -220,7 +222,18 @@ impl ClosedHolds {
         oldest.filter(|_| self.by_revision.len() >= CLOSED_HOLDS_KEPT)
     }
 
-    pub(super) fn insert(&mut self, closing: Closing) {
+    pub(super) fn scope_at(&self, revision: Revision) -> Option<ScopeId> {
+        self.scopes.get(revision).copied()
+    }
+
+    pub(super) fn scope_of(&self, hold: HoldId) -> Option<ScopeId> {
+        self.scope_at(*self.by_hold.get(hold)?)
+    }
+
+    pub(super) fn insert(&mut self, closing: Closing, scope: Option<ScopeId>) {
+        if let Some(scope) = scope {
+            self.scopes.insert(closing.revision, scope);
+        }
         self.by_hold.insert(closing.hold, closing.revision);
         self.by_revision.insert(closing.revision, closing);
     }
@@ -228,6 +241,7 @@ impl ClosedHolds {
     pub(super) fn remove(&mut self, revision: Revision) {
         if let Some(closing) = self.by_revision.remove(revision) {
             self.by_hold.remove(closing.hold);
+            self.scopes.remove(revision);
         }
     }
 }

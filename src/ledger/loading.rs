@@ -150,12 +150,14 @@ impl State {
                 self.holds.insert(hold.id, Box::new(hold));
             }
             Row::Hold(hold) => self.put_hold(hold),
-            Row::Closed(closing) => {
+            Row::Principal(principal) => self.directory.set(principal.id, Some(principal)),
+            Row::Closed(closing) | Row::ClosedWithin(closing, _) => {
                 // Each is closed once, and then it is gone.
                 if self.closed.get(closing.hold).is_some() || self.hold(closing.hold).is_some() {
                     return Err(BadRows(format!("hold {} is closed twice, or still live", closing.hold)));
                 }
-                self.closed.insert(closing);
+                self.closed
+                    .insert(closing, if let Row::ClosedWithin(_, scope) = row { Some(scope) } else { None });
             }
             Row::Request(id, decided) => self.requests.load(id, decided),
             Row::HoldKey(id, key) => {

@@ -18,6 +18,7 @@
 //! | `version` | the cluster version, which selects the rules |
 //! | `settings` | cluster settings |
 //! | `key/` | idempotency keys |
+//! | `access/` | principals, roles and grants; the permission of each command |
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
 //! | `floors` | versions and sequences never come twice for one path |
 //! | `decide/` | one file per command family |
@@ -35,6 +36,7 @@
 //! other nodes. Everything here is deterministic: same state and same requests, same result, on
 //! every node and at every replay.
 
+pub mod access;
 pub mod amount;
 pub mod apply;
 pub mod billing;

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | 1 | replay (`RequestIdReused`, `RequestIdExpired`) | a decided request is not decided again |
 //! | | `PreconditionFailed` with `UPGRADE_REQUIRED` | the cluster version has no such command |
+//! | | `PreconditionFailed` with `UNAUTHENTICATED` or `PERMISSION_DENIED` | the principal may not ask for it |
 //! | 2 | `Malformed` | no state would make it right |
 //! | 3 | `Unknown…`, `ScopeExists`, `ResourceExists` | what is named is not there, or already is |
 //! | 4 | `HoldClosed`, `HoldTooSmall`, `HasChildren`, `InUse`, `OnLoan`, `PreconditionFailed` | what is named is past this step |
@@ -337,6 +338,8 @@ pub enum Rule {
     Rate,
     /// What bookings leave of the limit.
     Booked,
+    /// Above the subtree of whoever is told, and so without figures. The ledger itself never says this.
+    Hidden,
 }
 
 /// One (scope, resource) without room for what is asked of it.

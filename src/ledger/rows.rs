@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use super::LogTime;
 use super::Revision;
+use super::access::Principal;
+use super::access::PrincipalId;
 use super::billing::Billing;
 use super::booking::Booking;
 use super::booking::BookingId;
@@ -70,6 +72,8 @@ pub enum RowKey {
     Billing(HoldId),
     /// A booking.
     Booking(BookingId),
+    /// Somebody with an API key or a grant.
+    Principal(PrincipalId),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -140,12 +144,16 @@ pub enum Row {
     Billing(HoldId, Billing),
     /// Of [`RowKey::Booking`].
     Booking(Booking),
+    /// Of [`RowKey::Principal`].
+    Principal(Principal),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
     HoldKey(HoldId, HoldKey),
     /// Of [`RowKey::Closed`].
     Closed(Closing),
+    /// The same under authentication, with the lowest scope that all lines of the hold were within.
+    ClosedWithin(Closing, ScopeId),
     /// Of [`RowKey::Request`].
     Request(RequestId, Decided),
     /// Of [`RowKey::Key`].
@@ -167,7 +175,8 @@ impl Row {
             Self::Billing(hold, _) => RowKey::Billing(*hold),
             Self::Booking(booking) => RowKey::Booking(booking.id),
             Self::Hold(hold) => RowKey::Hold(hold.id),
-            Self::Closed(closing) => RowKey::Closed(closing.revision),
+            Self::Principal(principal) => RowKey::Principal(principal.id),
+            Self::Closed(closing) | Self::ClosedWithin(closing, _) => RowKey::Closed(closing.revision),
             Self::Request(id, _) => RowKey::Request(*id),
             Self::HoldKey(id, _) => RowKey::HoldKey(*id),
             Self::Key(slot, _) => RowKey::Key(*slot),
@@ -223,7 +232,8 @@ impl State {
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
-            RowKey::Closed(revision) => self.closed.at(revision).copied().map(Row::Closed),
+            RowKey::Principal(id) => self.directory.get(id).cloned().map(Row::Principal),
+            RowKey::Closed(revision) => self.closed.at(revision).map(|closing| self.closed_row(closing)),
             RowKey::Request(id) => self.requests.get(id).cloned().map(|decided| Row::Request(id, decided)),
         }
     }
@@ -245,9 +255,10 @@ impl State {
             .chain(self.prices.iter().map(|(key, steps)| Row::Price(*key, steps.clone())))
             .chain(self.billings.iter().map(|(id, billing)| Row::Billing(*id, billing.clone())))
             .chain(self.bookings.values().cloned().map(Row::Booking))
+            .chain(self.directory.iter().cloned().map(Row::Principal))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
-            .chain(self.closed.iter().copied().map(Row::Closed))
+            .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
             .chain(self.requests.iter().map(|(id, decided)| Row::Request(id, decided.clone())))
             .chain(self.keys_from(KeySlot(0)).map(|(slot, outcome)| Row::Key(slot, outcome)))
     }
@@ -271,6 +282,9 @@ impl State {
     /// Makes a row what it was. Rows come back in the reverse order of their changes, so that what
     /// a row needs is there.
     fn put_back(&mut self, key: RowKey, row: Option<Row>) {
+        if matches!(key, RowKey::Globals | RowKey::Scope(_)) {
+            self.directory.invalidate();
+        }
         match (key, row) {
             (
                 RowKey::Ledger,
@@ -317,7 +331,14 @@ impl State {
             (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),
             (RowKey::HoldKey(id), Some(Row::HoldKey(_, key))) => self.hold_keys.insert(id, key),
             (RowKey::Closed(revision), None) => self.closed.remove(revision),
-            (RowKey::Closed(_), Some(Row::Closed(closing))) => self.closed.insert(closing),
+            (RowKey::Closed(_), Some(Row::Closed(closing))) => self.closed.insert(closing, None),
+            (RowKey::Closed(_), Some(Row::ClosedWithin(closing, scope))) => {
+                self.closed.insert(closing, Some(scope));
+            }
+            (RowKey::Principal(id), None) => self.directory.set(id, None),
+            (RowKey::Principal(id), Some(Row::Principal(principal))) => {
+                self.directory.set(id, Some(principal));
+            }
             (key, row) => unreachable!("{key:?} never becomes {row:?} again"),
         }
     }
@@ -378,6 +399,12 @@ impl State {
         let promised = self.promise(id, resource);
         let parent = self.scope(id).parent;
         self.promise_more(parent, resource, promised - promised_before);
+    }
+
+    pub(crate) fn closed_row(&self, closing: &Closing) -> Row {
+        self.closed
+            .scope_at(closing.revision)
+            .map_or(Row::Closed(*closing), |scope| Row::ClosedWithin(*closing, scope))
     }
 
     fn ledger_row(&self) -> Row {

@@ -21,6 +21,8 @@ pub enum Setting {
     KeyWindow,
     /// How many outcomes the table of idempotency keys holds.
     KeyCapacity,
+    /// How many scopes a subtree may have before those with grants on it alone can make no more.
+    ScopeLimit,
 }
 
 /// A default is a rule: it never changes within a cluster version.
@@ -33,7 +35,7 @@ struct Bounds {
 
 impl Setting {
     /// Every setting.
-    pub const ALL: &[Self] = &[Self::RequestCapacity, Self::KeyWindow, Self::KeyCapacity];
+    pub const ALL: &[Self] = &[Self::RequestCapacity, Self::KeyWindow, Self::KeyCapacity, Self::ScopeLimit];
 
     #[inline]
     const fn bounds(self) -> Bounds {
@@ -41,6 +43,7 @@ impl Setting {
             Self::RequestCapacity => ("request_capacity", 1_000, request::CAPACITY as u64, 1_000_000_000),
             Self::KeyWindow => ("key_window_ms", 1_000, DAY_MS, 365 * DAY_MS),
             Self::KeyCapacity => ("key_capacity", 1, 20_000_000, 1_000_000_000),
+            Self::ScopeLimit => ("scope_limit", 1, 10_000, 1_000_000_000),
         };
         Bounds { field, least, default, most }
     }

@@ -11,6 +11,8 @@ use std::sync::Arc;
 
 use super::LogTime;
 use super::Revision;
+use super::access::Directory;
+use super::access::Permissions;
 use super::billing::Billing;
 use super::billing::Burn;
 use super::booking::Booking;
@@ -83,6 +85,7 @@ pub struct State {
     pub(super) requests: RequestTable,
     pub(super) keys: KeyTable,
     pub(super) hold_keys: HoldKeys,
+    pub(super) directory: Directory,
     pub(super) prices: BTreeMap<PriceKey, Vec<PriceStep>>,
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
@@ -124,6 +127,8 @@ pub struct Globals {
     pub floors: Floors,
     /// The cluster settings that were ever changed.
     pub settings: Settings,
+    /// The custom roles; `None` while authentication is off.
+    pub roles: Option<BTreeMap<Name, Permissions>>,
 }
 
 impl Default for Globals {
@@ -135,6 +140,7 @@ impl Default for Globals {
             epochs: Vec::new(),
             floors: Floors::default(),
             settings: Settings::default(),
+            roles: None,
         }
     }
 }
@@ -199,6 +205,7 @@ impl State {
             requests: RequestTable::default(),
             keys: KeyTable::default(),
             hold_keys: HoldKeys::default(),
+            directory: Directory::default(),
             prices: BTreeMap::new(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),

@@ -67,6 +67,7 @@ impl Event {
             | Body::Accrued { .. }
             | Body::BudgetExhausted { .. }
             | Body::BookingEnded { .. }
+            | Body::AccessChanged(_)
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),
         };

@@ -133,7 +133,8 @@ impl Command {
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),
             Self::Keyed(_) => ("an idempotency key".to_owned(), self.since()),
             Self::ByHoldKey(_) => ("naming a hold by its key".to_owned(), self.since()),
-            command => (command.name().to_owned(), command.since()),
+            Self::ApplyWithGrants(_) => ("a plan with grants".to_owned(), self.since()),
+            command => (command.verb().to_owned(), command.since()),
         };
         upgrade_required(&name, since, version)
     }

@@ -6,7 +6,9 @@ mod coalesce;
 
 use std::future::Future;
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::Context;
 use std::task::Poll;
 use std::time::Duration;
@@ -22,7 +24,7 @@ use tokio::time::sleep;
 
 use self::coalesce::Coalescing;
 
-type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
+pub(crate) type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// What a stream of bytes in both directions can do.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -40,12 +42,25 @@ pub struct Connection {
     _place: Option<OwnedSemaphorePermit>,
     /// Until the preface has come, with what has come of it.
     silence: Option<(Pin<Box<Sleep>>, usize)>,
+    pub(crate) origin: Origin,
+}
+
+/// What is known of the other end of a connection that was accepted.
+#[derive(Debug, Clone, Default)]
+pub struct Origin {
+    pub(crate) address: Option<IpAddr>,
+    /// The common name of a verified client certificate.
+    pub(crate) subject: Option<Arc<str>>,
+    /// The node that a verified certificate is bound to.
+    pub(crate) node_id: Option<u64>,
+    /// It is plaintext on a port that requires TLS, and is accepted only to be told so.
+    pub(crate) lacks_tls: bool,
 }
 
 impl Connection {
     /// Wraps a stream.
     pub fn new(stream: impl Stream) -> Self {
-        Self { stream: Box::new(stream), _place: None, silence: None }
+        Self { stream: Box::new(stream), _place: None, silence: None, origin: Origin::default() }
     }
 
     /// Gives the place back when it ends.
@@ -62,6 +77,16 @@ pub trait Net: Send + Sync + 'static {
 
     /// Connects to an address. The caller sets the deadline.
     fn connect<'a>(&'a self, address: &'a str) -> NetFuture<'a, Connection>;
+
+    /// Connects to the peer port of a node, which under TLS has to prove its id.
+    fn connect_to_node<'a>(&'a self, address: &'a str, _node_id: u64) -> NetFuture<'a, Connection> {
+        self.connect(address)
+    }
+
+    /// How long that may take.
+    fn connect_timeout(&self) -> Duration {
+        Duration::from_millis(300)
+    }
 }
 
 /// Takes connections.
@@ -94,9 +119,10 @@ impl Net for TcpNet {
 impl Listener for TcpListener {
     fn accept(&mut self) -> NetFuture<'_, Connection> {
         Box::pin(async move {
-            let (stream, _) = TcpListener::accept(self).await?;
+            let (stream, from) = TcpListener::accept(self).await?;
             stream.set_nodelay(true)?;
-            Ok(Connection::new(Coalescing::new(stream)))
+            let origin = Origin { address: Some(from.ip()), ..Origin::default() };
+            Ok(Connection { origin, ..Connection::new(Coalescing::new(stream)) })
         })
     }
 
@@ -152,7 +178,9 @@ impl AsyncWrite for Connection {
 }
 
 impl tonic::transport::server::Connected for Connection {
-    type ConnectInfo = ();
+    type ConnectInfo = Origin;
 
-    fn connect_info(&self) {}
+    fn connect_info(&self) -> Origin {
+        self.origin.clone()
+    }
 }

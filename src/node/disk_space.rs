@@ -125,8 +125,10 @@ impl DiskSpace {
         };
         let state = context.state();
         let is_admitted = |request: &Request| {
+            let own = request.with_own_keys();
+            let request = own.as_ref().unwrap_or(request);
             state.gives_back(&request.command)
-                || state.decided(request.id).is_some()
+                || state.decided(request.own_id()).is_some()
                 || state.knows_key_of(&request.command)
         };
         let refused = requests.enumerate().filter(|(_, request)| !is_admitted(request));

@@ -67,6 +67,7 @@ use self::disk_space::DiskSpace;
 pub use self::error::Error;
 pub use self::error::ErrorKind;
 use self::membership::Membership;
+pub(crate) use self::membership::SecurityReport;
 pub(crate) use self::membership::empty_disk_check;
 use self::membership::status::ClusterStatus;
 use self::proofs::Claim;
@@ -490,6 +491,22 @@ impl Node {
     /// Readable without the lock of the state.
     pub(crate) fn epochs(&self) -> &SharedEpochs {
         self.context.replica.epochs()
+    }
+
+    /// Readable without the lock of the state: it rises whenever rights may have changed, and is 0 on an open cluster.
+    pub(crate) fn access_generation(&self) -> u64 {
+        self.context.replica.access_generation()
+    }
+
+    /// Whether it follows a leader, which may know more than it has applied.
+    pub(crate) fn knows_leader(&self) -> bool {
+        use openraft::async_runtime::watch::WatchReceiver as _;
+        self.context.raft.metrics().borrow_watched().current_leader.is_some()
+    }
+
+    /// Has the status say what the server knows of its ports and certificates.
+    pub(crate) fn report_security(&self, report: SecurityReport) {
+        self.membership.status.security.get_or_init(|| report);
     }
 
     /// Whether it has applied any log entry.

@@ -30,6 +30,7 @@ use crate::ledger::version::NEWEST;
 use crate::ledger::version::OLDEST;
 use crate::ledger::version::Version;
 use crate::net::Net;
+use crate::net::Origin;
 use crate::replica::version::SharedVersion;
 
 /// Largest message between nodes. An append holds at most a few batches, each bounded; this only
@@ -41,8 +42,6 @@ pub const KEEPALIVE: Duration = Duration::from_millis(500);
 
 /// How much may be under way on one connection.
 pub const WINDOW_BYTES: u32 = 16 << 20;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 const CLUSTER: &str = "quorate-cluster";
 const FROM: &str = "quorate-from";
@@ -76,7 +75,7 @@ pub struct Peers {
     cluster: String,
     me: NodeId,
     version: SharedVersion,
-    channels: Mutex<BTreeMap<(String, Purpose), Channel>>,
+    channels: Mutex<BTreeMap<(String, NodeId, Purpose), Channel>>,
     book: AddressBook,
 }
 
@@ -108,7 +107,7 @@ impl Peers {
     /// The next calls to an address make new connections. Calls in flight go on.
     pub(crate) fn disconnect(&self, address: &str) {
         let mut channels = self.channels.lock().expect("nothing panics while it holds the connections");
-        channels.retain(|(to, _), _| to != address);
+        channels.retain(|(to, ..), _| to != address);
     }
 
     /// The same if the address has a name, which may have led elsewhere when the connections were made.
@@ -126,11 +125,11 @@ impl Peers {
         let address = &self.book.address_of(to, member);
         let caller = fence::caller(&self.book, self.me).filter(|_| purpose != Purpose::Relay);
         let mut channels = self.channels.lock().expect("nothing panics while it holds the connections");
-        let channel = match channels.get(&(address.to_owned(), purpose)) {
+        let channel = match channels.get(&(address.to_owned(), to, purpose)) {
             Some(channel) => channel.clone(),
             None => {
-                let channel = self.connect(address)?;
-                channels.insert((address.to_owned(), purpose), channel.clone());
+                let channel = self.connect(address, to)?;
+                channels.insert((address.to_owned(), to, purpose), channel.clone());
                 channel
             }
         };
@@ -146,7 +145,7 @@ impl Peers {
         Ok(InterceptedService::new(channel, introduce))
     }
 
-    fn connect(&self, address: &str) -> Result<Channel, Status> {
+    fn connect(&self, address: &str, to: NodeId) -> Result<Channel, Status> {
         let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| {
             Status::invalid_argument(format!("{address:?} is no address of a node: {error}"))
         })?;
@@ -155,10 +154,10 @@ impl Peers {
         let connector = service_fn(move |_: Uri| {
             let net = Arc::clone(&net);
             let address = address.clone();
-            async move { net.connect(&address).await.map(TokioIo::new) }
+            async move { net.connect_to_node(&address, to).await.map(TokioIo::new) }
         });
         Ok(endpoint
-            .connect_timeout(CONNECT_TIMEOUT)
+            .connect_timeout(self.net.connect_timeout())
             .http2_keep_alive_interval(KEEPALIVE)
             .keep_alive_timeout(KEEPALIVE)
             .keep_alive_while_idle(true)
@@ -265,6 +264,21 @@ impl Interceptor for Recognize {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
         let said =
             |key| request.metadata().get(key).and_then(|value| value.to_str().ok()).unwrap_or("nobody");
+        match request.extensions().get::<Origin>() {
+            Some(Origin { lacks_tls: true, .. }) => {
+                return Err(Status::unavailable(format!(
+                    "node {} requires TLS between nodes; see tls.peers",
+                    self.me
+                )));
+            }
+            Some(Origin { node_id: Some(id), .. }) if id.to_string() != said(FROM) => {
+                return Err(Status::unavailable(format!(
+                    "the call is from node {}, and its certificate of node {id}",
+                    said(FROM)
+                )));
+            }
+            _ => {}
+        }
         let (cluster, suffix) = lineage::split(said(CLUSTER));
         if cluster != &*self.cluster {
             return Err(Status::unavailable(format!(

@@ -177,6 +177,7 @@ impl Replica {
         };
         replica.adopt_version(version)?;
         replica.publish_epochs(&replica.current());
+        replica.publish_access(&replica.current().state, true);
         Ok(Arc::new(replica))
     }
 
@@ -426,6 +427,7 @@ impl Replica {
             }
         }
         self.adopt_version(current.state.version())?;
+        self.publish_access(&current.state, false);
         if current.position.last_applied.replace(id).is_none() || started.is_some() {
             self.publish_epochs(&current);
         }
@@ -469,6 +471,7 @@ impl Replica {
         let recovered = recover(&*self.store)?;
         self.adopt_version(recovered.state.version())?;
         self.publish_epochs(&recovered);
+        self.publish_access(&recovered.state, true);
         let progress = progress_of(&recovered);
         *self.current_mut() = recovered;
         self.generation.fetch_add(1, Ordering::SeqCst);

@@ -38,6 +38,7 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Price(_)
         | RowKey::Billing(_)
         | RowKey::Booking(_)
+        | RowKey::Principal(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }

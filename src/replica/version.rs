@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering;
 
 use super::Replica;
 use super::epoch::SharedEpochs;
+use crate::ledger::State;
 use crate::ledger::version::NEWEST;
 use crate::ledger::version::OLDEST;
 use crate::ledger::version::Version;
@@ -20,6 +22,8 @@ const _: () =
 pub(crate) struct SharedVersion {
     version: Arc<AtomicU32>,
     pub epochs: SharedEpochs,
+    /// [`State::access_generation`] as it was last seen, and how often it has changed.
+    access: Arc<[AtomicU64; 2]>,
 }
 
 impl Default for SharedVersion {
@@ -30,7 +34,7 @@ impl Default for SharedVersion {
 
 impl From<Version> for SharedVersion {
     fn from(version: Version) -> Self {
-        Self { version: Arc::new(version.into()), epochs: SharedEpochs::default() }
+        Self { version: Arc::new(version.into()), epochs: SharedEpochs::default(), access: Arc::default() }
     }
 }
 
@@ -41,6 +45,19 @@ impl SharedVersion {
 }
 
 impl Replica {
+    /// Rises whenever somebody's rights may have changed; 0 while authentication has never been on.
+    pub(crate) fn access_generation(&self) -> u64 {
+        self.version.access[1].load(Ordering::Acquire)
+    }
+
+    /// The generations of a state that was loaded say nothing of those before.
+    pub(super) fn publish_access(&self, state: &State, is_loaded: bool) {
+        let ([seen, changes], now) = (&*self.version.access, state.access_generation());
+        if seen.swap(now, Ordering::Relaxed) != now || is_loaded && now > 0 {
+            changes.fetch_add(1, Ordering::Release);
+        }
+    }
+
     pub(crate) fn shared_version(&self) -> SharedVersion {
         self.version.clone()
     }

@@ -23,11 +23,10 @@ use tokio::task::JoinSet;
 use tokio::time::Sleep;
 use tokio::time::sleep;
 
-use super::listen;
 use crate::api::http::Api;
 use crate::api::http::Parts;
 use crate::net::Connection;
-use crate::net::Listener;
+use futures_util::Stream;
 
 /// The request line and the headers together.
 const MAX_HEAD_BYTES: usize = 64 << 10;
@@ -43,13 +42,12 @@ type LazyApi = LazyLock<Api, Box<dyn FnOnce() -> Api + Send>>;
 
 /// Serves until `stopping` changes, and then until the requests under way are answered.
 pub(super) async fn serve(
-    listener: Box<dyn Listener>,
-    max_connections: usize,
+    incoming: impl Stream<Item = io::Result<Connection>>,
     parts: Parts,
     mut stopping: watch::Receiver<()>,
 ) {
     let api: Arc<LazyApi> = Arc::new(LazyLock::new(Box::new(|| Api::new(parts))));
-    let mut incoming = Box::pin(listen::incoming(listener, max_connections));
+    let mut incoming = Box::pin(incoming);
     let mut open = JoinSet::new();
     let unchanged = stopping.clone();
     loop {
@@ -66,7 +64,9 @@ pub(super) async fn serve(
 }
 
 async fn answer(connection: Connection, api: Arc<LazyApi>, mut stopping: watch::Receiver<()>) {
-    let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
+    let origin = connection.origin.clone();
+    let service = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
+        request.extensions_mut().insert(origin.clone());
         let api = Arc::clone(&api);
         async move { Ok::<_, Infallible>(api.answer(request.map(axum::body::Body::new)).await) }
     });

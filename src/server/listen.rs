@@ -5,18 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
+use futures_util::StreamExt;
 use futures_util::stream;
 use rustix::process::Resource;
 use rustix::process::Rlimit;
 use rustix::process::getrlimit;
 use rustix::process::setrlimit;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 use tonic::transport::Server;
 
 use crate::net::Connection;
 use crate::net::Listener;
 use crate::raft::peers::KEEPALIVE;
 use crate::raft::peers::WINDOW_BYTES;
+use crate::tls::Port;
+use crate::tls::Tls;
 
 /// Most calls under way on one connection.
 const MAX_STREAMS: u32 = 4_096;
@@ -27,6 +32,8 @@ const MAX_UNREAD_RESETS: usize = 4 * MAX_STREAMS as usize;
 
 /// How long to wait after a connection could not be taken (too many open files, say).
 const PAUSE: Duration = Duration::from_millis(50);
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// After so long a silence another node is asked whether it is still there…
 pub(super) const SILENT_PEER: Duration = KEEPALIVE.saturating_mul(4);
@@ -68,7 +75,31 @@ pub(super) fn most_connections() -> usize {
 pub(super) fn incoming(
     listener: Box<dyn Listener>,
     most: usize,
-) -> impl Stream<Item = io::Result<Connection>> {
+    tls: Option<(Arc<Tls>, Port)>,
+) -> impl Stream<Item = io::Result<Connection>> + use<> {
+    let accepted = accepted(listener, most);
+    let Some((tls, port)) = tls else {
+        return accepted.map(|(connection, place)| Ok(connection.in_place(place))).left_stream();
+    };
+    let handshake = move |(connection, place): (Connection, _)| {
+        let (tls, from) = (Arc::clone(&tls), connection.origin.address);
+        async move {
+            let done = timeout(HANDSHAKE_TIMEOUT, tls.accept(port, connection))
+                .await
+                .unwrap_or_else(|late| Err(late.into()));
+            let done =
+                done.inspect_err(|error| tracing::debug!(%error, ?from, ?port, "a TLS handshake failed"));
+            Some(Ok(done.ok()?.in_place(place)))
+        }
+    };
+    // A slow client holds up no other.
+    accepted.map(handshake).buffer_unordered(most).filter_map(std::future::ready).right_stream()
+}
+
+fn accepted(
+    listener: Box<dyn Listener>,
+    most: usize,
+) -> impl Stream<Item = (Connection, OwnedSemaphorePermit)> {
     let places = Arc::new(Semaphore::new(most));
     stream::unfold((listener, places, false), move |(mut listener, places, was_full)| async move {
         let is_full = places.available_permits() == 0;
@@ -78,7 +109,7 @@ pub(super) fn incoming(
         let place = Arc::clone(&places).acquire_owned().await.ok()?;
         loop {
             match listener.accept().await {
-                Ok(connection) => return Some((Ok(connection.in_place(place)), (listener, places, is_full))),
+                Ok(connection) => return Some(((connection, place), (listener, places, is_full))),
                 Err(error) => {
                     tracing::warn!(%error, "cannot take a connection");
                     tokio::time::sleep(PAUSE).await;
@@ -103,7 +134,7 @@ mod tests {
     async fn there_are_never_more_connections_than_places() {
         let listener = TcpNet.bind("127.0.0.1:0").await.expect("a port");
         let address = listener.address().expect("its address");
-        let mut connections = Box::pin(incoming(listener, 1));
+        let mut connections = Box::pin(incoming(listener, 1, None));
         let _clients = [TcpNet.connect(&address).await, TcpNet.connect(&address).await];
         let first = connections.next().await.expect("it listens").expect("a connection");
         assert!(connections.next().now_or_never().is_none(), "there is no place for another");
@@ -115,7 +146,7 @@ mod tests {
     async fn who_says_nothing_does_not_keep_a_place() {
         let listener = TcpNet.bind("127.0.0.1:0").await.expect("a port");
         let address = listener.address().expect("its address");
-        let mut connections = Box::pin(incoming(listener, 1));
+        let mut connections = Box::pin(incoming(listener, 1, None));
         let mut client = TcpNet.connect(&address).await.expect("a connection");
         client.write_all(b"P").await.expect("a part of the preface");
         let mut silent = connections.next().await.expect("it listens").expect("a connection");

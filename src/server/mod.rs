@@ -11,12 +11,15 @@ mod health;
 mod http;
 mod listen;
 mod reflection;
+mod security;
 
 use std::future::Future;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use futures_util::Stream;
 use futures_util::future::try_join;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::sync::Semaphore;
@@ -27,11 +30,13 @@ use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 
 use self::health::Health;
+use self::security::Protection;
 use crate::api;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::config::HttpSettings;
 use crate::config::Settings;
+use crate::net::Connection;
 use crate::net::Listener;
 use crate::net::Net;
 use crate::node;
@@ -63,6 +68,7 @@ use crate::service::Service;
 use crate::store::Opened;
 use crate::store::Store;
 use crate::store::StoreError;
+use crate::tls::Port;
 
 /// How long the calls of clients may take to end when the node stops.
 const DRAIN: Duration = Duration::from_secs(3);
@@ -113,6 +119,9 @@ pub enum ServerError {
     /// The consensus engine does not start.
     #[error(transparent)]
     Start(#[from] raft::StartError),
+    /// Its certificates or its OIDC settings cannot be used.
+    #[error("{0}; see docs/security.md")]
+    Security(String),
     /// Something broke while it ran.
     #[error("fault: {0}; the node stops rather than serve on top of it")]
     Fault(String),
@@ -129,7 +138,9 @@ pub async fn run_with(
     parts: Parts,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
-    let Settings { node: config, backup, http, metrics } = settings;
+    let Settings { node: config, backup, http, metrics, security } = settings;
+    let protection = Protection::load(security, &config, http.as_ref()).map_err(ServerError::Security)?;
+    let peer_net = protection.peer_net(Arc::clone(&parts.net));
     planted::choose();
     // Before anything is touched: a second process on the same ports ends here.
     let clients = bind(&*parts.net, "client.listen", &config.client.listen).await?;
@@ -149,7 +160,7 @@ pub async fn run_with(
     }
     let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
     if !identity.owns(&*log)? {
-        let connections = Peers::new(Arc::clone(&parts.net), &config.cluster, config.node_id);
+        let connections = Peers::new(Arc::clone(&peer_net), &config.cluster, config.node_id);
         empty_disk_check::check(&connections, config.node_id, &members(&config)).await?;
     }
     let secret = match raft::identity::signing_key(&*log)? {
@@ -165,7 +176,7 @@ pub async fn run_with(
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
     let log = Log::open(if web.is_some() { metrics.time_syncs(log) } else { log })?;
-    let connections = Peers::at_version(parts.net, &config.cluster, config.node_id, applied.shared_version());
+    let connections = Peers::at_version(peer_net, &config.cluster, config.node_id, applied.shared_version());
 
     let (faults, mut reports) = raft::fault::faults();
     let raft = raft::start(
@@ -203,11 +214,12 @@ pub async fn run_with(
         &mut tasks,
     )?;
     announce(&config, &*clients, &*peers, web.as_ref().map(|(listener, _)| &**listener));
+    protection.start(&node, &mut tasks);
     if let Some(backup) = backup {
         tasks.spawn(backup_schedule::run(Arc::clone(&node), parts.clock, backup));
     }
     tasks.spawn(serve_peers(
-        peers,
+        listen::incoming(peers, Semaphore::MAX_PERMITS, protection.port(Port::Peer)),
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),
         &node,
         &connections,
@@ -217,11 +229,12 @@ pub async fn run_with(
     ));
     let (finish, finished) = watch::channel(());
     let health = Health::default();
-    let service = Service::new(Arc::clone(&node), metrics);
+    let service = Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate));
     if web.is_some() {
         tasks.spawn(service.clone().refresh_ahead());
     }
-    let mut serving = tokio::spawn(serve_clients(&config, clients, web, service, health.clone(), finished));
+    let mut serving =
+        tokio::spawn(serve_clients(&config, &protection, clients, web, service, health.clone(), finished));
     tasks.spawn(health.clone().probe(Arc::clone(&node)));
 
     let result = tokio::select! {
@@ -330,14 +343,14 @@ fn wrong_port(config: &Config) -> String {
 }
 
 /// The answering side of the peer port.
-fn serve_peers(
-    listener: Box<dyn Listener>,
+fn serve_peers<I: Stream<Item = io::Result<Connection>>>(
+    incoming: I,
     raft: RaftService,
     node: &Arc<Node>,
     peers: &Arc<Peers>,
     recognize: Recognize,
     wrong_port: String,
-) -> impl Future<Output = ()> + use<> {
+) -> impl Future<Output = ()> + use<I> {
     let raft = RaftServer::new(raft)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -358,9 +371,7 @@ fn serve_peers(
     let routes = routes.into_axum_router().fallback_service(to_clients);
     let router = listen::server(listen::SILENT_PEER).add_routes(routes.into());
     async move {
-        if let Err(error) =
-            router.serve_with_incoming(listen::incoming(listener, Semaphore::MAX_PERMITS)).await
-        {
+        if let Err(error) = router.serve_with_incoming(incoming).await {
             tracing::error!(%error, "the peer server ended");
         }
     }
@@ -374,6 +385,7 @@ type Serving = std::pin::Pin<Box<dyn Future<Output = Result<(), tonic::transport
 /// The answering side of the client port and of the HTTP port, until `finished` changes.
 fn serve_clients(
     config: &Config,
+    protection: &Protection,
     listener: Box<dyn Listener>,
     web: Option<(Box<dyn Listener>, HttpSettings)>,
     service: Service,
@@ -391,7 +403,7 @@ fn serve_clients(
             async move { health.is_serving().await }.boxed()
         });
         let parts = api::http::Parts { service: service.clone(), config: config.clone(), settings, is_ready };
-        http::serve(listener, most, parts, finished.clone())
+        http::serve(listen::incoming(listener, most, protection.port(Port::Http)), parts, finished.clone())
     });
     let health = HealthServer::new(health)
         .accept_compressed(CompressionEncoding::Gzip)
@@ -400,7 +412,7 @@ fn serve_clients(
     let services = api::Services::of(service, config.client.max_message_bytes, others);
     let grpc = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
         services,
-        listen::incoming(listener, places),
+        listen::incoming(listener, places, protection.port(Port::Grpc)),
         // An error means that nobody can say so any more, which comes to the same.
         async move { drop(finished.changed().await) },
     );

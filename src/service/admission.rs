@@ -54,11 +54,12 @@ impl Service {
     pub(super) async fn propose_for(&self, caller: &Caller, mut request: Prepared) -> Result<Outcome, Error> {
         let given = self.give_id(&mut request, caller.deadline).await;
         let id = request.request.id;
-        let result = match given {
+        let mut result = match given {
             Ok(()) => self.propose(request, caller.deadline).await,
             Err(error) => Err(error),
         };
         self.metrics.note_commands(std::slice::from_ref(&result));
+        result.iter_mut().for_each(|outcome| caller.sight.verdict(&mut outcome.verdict));
         if let Some(trace) = &caller.trace {
             let revision = result.as_ref().ok().map(|outcome| outcome.revision);
             info_if!(trace.is_sampled(), traceparent = %trace, request_id = %id, revision, "command");

@@ -7,6 +7,7 @@ use rust_decimal::Decimal;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::access::Sight;
 use super::command::CommandResult;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
@@ -116,7 +117,8 @@ impl Service {
             command: command::decode(message)?,
         };
         let look = |state: &State, applied: &ledger::Applied, revision| {
-            let verdict = applied.outcomes.first().expect("it has one outcome").verdict.clone();
+            let mut verdict = applied.outcomes.first().expect("it has one outcome").verdict.clone();
+            caller.sight.verdict(&mut verdict);
             let granted = if verdict.is_ok() { &lines[..] } else { &[] };
             let blocking = match verdict.as_ref().map_err(|rejection| &**rejection) {
                 Err(Rejection::Denied(blocking)) => &blocking[..],
@@ -125,7 +127,7 @@ impl Service {
             let checked = |line: &v1::Line| v1::CheckedLine {
                 scope: line.scope.clone(),
                 resource: line.resource.clone(),
-                available: available(state, line, granted, time.max(state.time()))
+                available: available(state, &caller.sight, line, granted, time.max(state.time()))
                     .into_iter()
                     .chain(unbooked(line, blocking))
                     .min()
@@ -147,7 +149,7 @@ impl Service {
                 response.explanation = format!("fits{}", warnings.collect::<String>());
             }
             Err(rejection) => {
-                let failure = self.explained(Failure::rejected(rejection, revision, false), holders);
+                let failure = self.explained(caller, Failure::rejected(rejection, revision, false), holders);
                 let denial = failure.rejection().filter(describe::is_denial).ok_or(failure)?;
                 response.explanation = describe::sentence(&denial);
                 response.rejection = Some(denial);
@@ -158,14 +160,20 @@ impl Service {
 }
 
 /// The room at a line's scope, in a state that the `granted` lines have taken from already.
-fn available(state: &State, line: &v1::Line, granted: &[v1::Line], now: LogTime) -> Option<Decimal> {
+fn available(
+    state: &State,
+    sight: &Sight,
+    line: &v1::Line,
+    granted: &[v1::Line],
+    now: LogTime,
+) -> Option<Decimal> {
     let scope = state.scope_at(&Path::parse(&line.scope).ok()?)?;
     let resource = state.resource_id(&Name::parse(&line.resource).ok()?)?;
     let same = granted.iter().filter(|other| other.resource == line.resource);
     let taken: Vec<(Path, Decimal)> = same
         .filter_map(|other| Some((Path::parse(&other.scope).ok()?, other.amount.parse().ok()?)))
         .collect();
-    let rooms = state.path_up(scope.id).filter_map(|level| {
+    let rooms = state.path_up(scope.id).filter(|level| sight.sees(level.path.as_str())).filter_map(|level| {
         let left = room(state, level, resource, now)?.number();
         let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
         Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))

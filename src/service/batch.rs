@@ -2,6 +2,7 @@
 //! streams of commands.
 
 use std::pin::pin;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -88,7 +89,7 @@ impl Service {
     async fn run_batch(&self, caller: &Caller, message: Bytes) -> Result<Bytes, Failure> {
         let commands = independent_commands(&message);
         if let Some(commands) = &commands {
-            let room = self.node.has_room(&caller.actor, commands.len());
+            let room = self.node.has_room(caller.queue_name(), commands.len());
             room.inspect_err(|_| self.metrics.note_shed(commands.len()))?;
         }
         let answer = async move {
@@ -139,17 +140,20 @@ impl Service {
             |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
         match decided.first() {
             Some(Err(error)) if decided.iter().all(is_refused) => {
-                Err(self.node.put_off(&caller.actor, error.clone()).into())
+                Err(self.node.put_off(caller.queue_name(), error.clone()).into())
             }
-            _ => Ok(self.results(each.asked, decided, warnings).together()),
+            _ => Ok(self.results(caller, each.asked, decided, warnings).together()),
         }
     }
 
     /// The positions of the warnings are those of the requests.
     async fn decide_each(&self, caller: &Caller, requests: Vec<Prepared>) -> (Vec<Decided>, NameWarnings) {
         let mut names = self.new_names(requests.iter().map(|prepared| &prepared.request.command));
-        let decided = self.propose_all(requests, caller.deadline).await;
+        let mut decided = self.propose_all(requests, caller.deadline).await;
         self.metrics.note_commands(&decided);
+        if caller.sight.confined().is_some() {
+            decided.iter_mut().flatten().for_each(|outcome| caller.sight.verdict(&mut outcome.verdict));
+        }
         names.retain(|position| decided[position].as_ref().is_ok_and(|outcome| outcome.verdict.is_ok()));
         let revision = decided.iter().flatten().map(|outcome| outcome.revision).max().unwrap_or(0);
         if let Some(trace) = &caller.trace {
@@ -181,7 +185,13 @@ impl Service {
     }
 
     /// What is told of some commands, by what was decided of those that are not malformed.
-    fn results(&self, asked: Vec<Read>, decided: Vec<Decided>, mut warnings: NameWarnings) -> Results {
+    fn results(
+        &self,
+        caller: &Caller,
+        asked: Vec<Read>,
+        decided: Vec<Decided>,
+        mut warnings: NameWarnings,
+    ) -> Results {
         let mut decided = decided.into_iter().enumerate();
         let bytes = share(asked.len());
         let mut explained = 0;
@@ -198,9 +208,11 @@ impl Service {
                 Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
                 Err(failure) if holders > 0 && explained < MAX_EXPLAINED => {
                     explained += 1;
-                    results.add(&response::not_done(tag, &self.explained(failure, holders), bytes));
+                    results.add(&response::not_done(tag, &self.explained(caller, failure, holders), bytes));
                 }
-                Err(failure) => results.add(&response::not_done(tag, &self.explained(failure, 0), bytes)),
+                Err(failure) => {
+                    results.add(&response::not_done(tag, &self.explained(caller, failure, 0), bytes));
+                }
             }
         }
         results
@@ -216,7 +228,7 @@ impl Service {
         let v1::BatchRequest { request_id, key, mut commands, validate_only, .. } = batch;
         let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
         if let Err(failure) = self.convert_all(caller, &mut commands).await {
-            return self.none_done(&asked, failure);
+            return self.none_done(caller, &asked, failure);
         }
         let done = if validate_only {
             self.look_at_all(caller, &request_id, &key, commands).await
@@ -225,7 +237,7 @@ impl Service {
         };
         match done {
             Ok((command, done)) => Ok(all_done(&asked, &command, done)),
-            Err(failure) => self.none_done(&asked, failure),
+            Err(failure) => self.none_done(caller, &asked, failure),
         }
     }
 
@@ -256,7 +268,12 @@ impl Service {
 
     /// The answer to a batch of which nothing took effect: which command was in the way, or a failure
     /// when it was none of them.
-    fn none_done(&self, asked: &[Asked], failure: Failure) -> Result<v1::BatchResponse, Failure> {
+    fn none_done(
+        &self,
+        caller: &Caller,
+        asked: &[Asked],
+        failure: Failure,
+    ) -> Result<v1::BatchResponse, Failure> {
         let (revision, replayed, index, rejection) = match failure {
             Failure::Rejected { rejection, holders, revision, replayed } => match *rejection {
                 Rejection::PartFailed { index, rejection, .. } => (revision, replayed, index, rejection),
@@ -269,7 +286,7 @@ impl Service {
         };
         let failed = index as usize;
         let failure = Failure::Rejected { rejection, holders: Vec::new(), revision, replayed };
-        let failure = self.explained(failure, asked[failed].holders);
+        let failure = self.explained(caller, failure, asked[failed].holders);
         let result = |(position, asked): (usize, &Asked)| {
             if position == failed {
                 response::not_done(asked.tag, &failure, share(1))
@@ -283,20 +300,28 @@ impl Service {
 
     /// Executes a stream of encoded `BatchCommand`s, and yields an encoded `BatchResult` for each, in order. Commands
     /// that arrive while earlier ones are being decided are decided together. `E` is the transport's error.
-    pub(crate) fn execute_stream<E: From<Failure>, S: Stream<Item = Result<Bytes, E>> + Unpin>(
+    pub(crate) async fn execute_stream<E: From<Failure>, S: Stream<Item = Result<Bytes, E>> + Unpin>(
         &self,
         caller: Caller,
         commands: S,
-    ) -> impl Stream<Item = Result<Bytes, E>> + use<E, S> {
-        let service = self.clone();
+    ) -> Result<impl Stream<Item = Result<Bytes, E>> + use<E, S>, Failure> {
+        let caller = self.authorize(&caller, super::Operation::Submit.need(), None).await?.unwrap_or(caller);
+        let (service, gate, mut session) = (self.clone(), self.clone(), Arc::clone(&caller.session));
         let mut reader = self.reader(&caller);
         let commands = commands.map(move |message| {
             let message = message?;
+            // The ledger knows nothing of when a provider's token expires.
+            if let Some(renewed) = gate.renewed(&session)? {
+                session = renewed;
+            }
             Ok((reader.read(&message).map_err(Failure::Undecodable)?, message.len()))
         });
         let decide = move |commands: Vec<(Sent, usize)>| {
             let service = service.clone();
-            let caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
+            let mut caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
+            if let Ok(Some(session)) = service.renewed(&caller.session) {
+                (caller.sight, caller.session) = (session.sight.clone(), session);
+            }
             let mut each = Each::with_capacity(commands.len());
             commands
                 .into_iter()
@@ -304,10 +329,10 @@ impl Service {
             async move {
                 service.convert_waiting(&caller, &mut each, |_| String::new()).await;
                 let (decided, warnings) = service.decide_each(&caller, each.requests).await;
-                service.results(each.asked, decided, warnings)
+                service.results(&caller, each.asked, decided, warnings)
             }
         };
-        until_open(chunks(commands), decide)
+        Ok(until_open(chunks(commands), decide))
     }
 }
 

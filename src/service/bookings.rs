@@ -22,7 +22,11 @@ impl Service {
         let revision = state.revision();
         let unknown = |rejection: Rejection| Failure::not_found(rejection, revision);
         let booking = state.booking(request.booking_id).map_err(unknown)?;
-        Ok(v1::GetBookingResponse { booking: Some(view::booking(&state, booking)), revision })
+        let booking = caller.sight.booking(view::booking(&state, booking));
+        if booking.lines.is_empty() {
+            return Err(unknown(crate::ledger::booking::unknown(request.booking_id)));
+        }
+        Ok(v1::GetBookingResponse { booking: Some(booking), revision })
     }
 
     pub(super) async fn list_bookings(
@@ -53,7 +57,7 @@ impl Service {
         let (bookings, next_page_token) = page::take(
             state.bookings_from(first),
             size,
-            |booking| passes(booking).then(|| view::booking(&state, booking)),
+            |booking| passes(booking).then(|| caller.sight.booking(view::booking(&state, booking))),
             |booking| booking.id.to_string(),
         );
         Ok(v1::ListBookingsResponse { bookings, next_page_token, revision: state.revision() })

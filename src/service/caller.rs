@@ -5,8 +5,11 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::Trace;
+use super::access::Session;
+use super::access::Sight;
 use super::normalize::text::nfc;
 use crate::ledger::Malformed;
+use crate::ledger::access::Identity;
 use crate::ledger::command::MAX_REASON;
 use crate::ledger::text::check_length;
 use crate::ledger::text::check_printable;
@@ -14,7 +17,10 @@ use crate::proto::v1;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
-    /// Recorded in events, like the reason; "" for none.
+    pub(super) session: Arc<Session>,
+    /// Narrowed to the permission of its operation.
+    pub(super) sight: Sight,
+    /// Recorded in events, like the reason; "" for none. It is signed with the principal.
     pub(super) actor: Arc<str>,
     pub(super) reason: Arc<str>,
     pub(super) deadline: Instant,
@@ -25,8 +31,31 @@ pub(crate) struct Caller {
 
 impl Caller {
     /// A caller that names no actor, which is enough for calls that record nothing.
-    pub(crate) fn until(deadline: Instant) -> Self {
-        Self { actor: Arc::default(), reason: Arc::default(), deadline, trace: None, counts_reads: true }
+    pub(crate) fn until(session: Arc<Session>, deadline: Instant) -> Self {
+        Self::of(session, Arc::default(), Arc::default(), deadline)
+    }
+
+    fn of(session: Arc<Session>, actor: Arc<str>, reason: Arc<str>, deadline: Instant) -> Self {
+        let actor = match session.principal.as_str() {
+            "" => actor,
+            principal => session.identity().sign(if actor.is_empty() { principal } else { &actor }),
+        };
+        Self {
+            sight: session.sight.clone(),
+            session,
+            actor,
+            reason,
+            deadline,
+            trace: None,
+            counts_reads: true,
+        }
+    }
+
+    /// The same under a newer session.
+    pub(super) fn renewed(&self, session: Arc<Session>) -> Self {
+        let renewed =
+            Self::of(session, Identity::of(&self.actor).0.into(), Arc::clone(&self.reason), self.deadline);
+        Self { trace: self.trace.clone(), counts_reads: self.counts_reads, ..renewed }
     }
 
     pub(crate) fn traced(self, trace: Option<Trace>) -> Self {
@@ -38,17 +67,23 @@ impl Caller {
         Self { counts_reads: false, ..self }
     }
 
-    pub(crate) fn actor(&self) -> &str {
-        &self.actor
+    /// Whose turn it is in a fair queue.
+    pub(crate) fn queue_name(&self) -> &str {
+        self.session.queue_name(&self.actor)
     }
 
     /// Validates the actor and the reason as the transport received them: UTF-8.
-    pub(crate) fn new(actor: &[u8], reason: &[u8], deadline: Instant) -> Result<Self, Malformed> {
+    pub(crate) fn new(
+        session: Arc<Session>,
+        actor: &[u8],
+        reason: &[u8],
+        deadline: Instant,
+    ) -> Result<Self, Malformed> {
         let actor = printable(v1::ACTOR_KEY, actor)?;
         check_length(&actor).map_err(|problem| Malformed::new(v1::ACTOR_KEY, problem))?;
         let reason = printable(v1::REASON_KEY, reason)?;
         match reason.chars().count() {
-            0..=MAX_REASON => Ok(Self { actor, reason, deadline, trace: None, counts_reads: true }),
+            0..=MAX_REASON => Ok(Self::of(session, actor, reason, deadline)),
             count => {
                 let problem = format!("has {count} characters; at most {MAX_REASON} are allowed");
                 Err(Malformed::new(v1::REASON_KEY, problem))

@@ -5,6 +5,7 @@ use futures_util::TryStreamExt as _;
 
 use super::Caller;
 use super::Failure;
+use super::Operation;
 use super::Service;
 use crate::codec::settings;
 use crate::ledger::settings::Setting;
@@ -48,7 +49,11 @@ impl Service {
         caller: &Caller,
         request: v1::CreateBackupRequest,
     ) -> Result<impl Stream<Item = Result<v1::BackupChunk, Failure>> + use<>, Failure> {
+        let need = Operation::CreateBackup.need();
+        self.authorize(caller, need, None).await?;
         let chunks = self.node.backups().requested(request.local, caller.deadline).await?;
+        // This replica may have caught up meanwhile.
+        self.authorize_locally(caller, need, None)?;
         Ok(chunks.map_ok(|data| v1::BackupChunk { data }).err_into())
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::access::IssuedKey;
 use super::failure::Explanation;
 use super::identity;
 use super::lookalike::NameWarnings;
@@ -23,6 +24,8 @@ use crate::ledger::Rejection;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::access::Permission;
+use crate::ledger::access::Rights;
 use crate::ledger::command::LEADER_ONLY;
 use crate::ledger::command::NO_UPGRADE_IN_BATCH;
 use crate::ledger::command::Subject;
@@ -43,6 +46,7 @@ pub(super) struct CommandResult {
     /// How many bytes its warnings may take.
     pub warning_bytes: usize,
     pub name_warnings: NameWarnings,
+    pub key: Option<Box<IssuedKey>>,
 }
 
 impl CommandResult {
@@ -55,6 +59,7 @@ impl CommandResult {
             preview: None,
             warning_bytes: MAX_WARNINGS,
             name_warnings: NameWarnings::default(),
+            key: None,
         }
     }
 }
@@ -91,13 +96,14 @@ impl Service {
     ) -> Result<R, Failure> {
         let is_dry_run = take_dry_run(&mut message);
         self.normalize_text(&mut message)?;
+        let key = IssuedKey::complete(caller, &mut message);
         let result = if is_dry_run {
             // Boxed: it is rare, and would make the future of every command large.
             Box::pin(self.preview(caller, message)).await
         } else {
             self.decide(caller, message).await
         };
-        result.map(R::from)
+        result.map(|done| CommandResult { key, ..done }.into())
     }
 
     pub(super) async fn check(
@@ -116,7 +122,9 @@ impl Service {
         let holders = holders_asked(&message);
         self.convert(caller, &mut message).await?;
         let request = request(caller, message)?;
-        self.decide_prepared(caller, request).await.map_err(|failure| self.explained(failure, holders))
+        self.decide_prepared(caller, request)
+            .await
+            .map_err(|failure| self.explained(caller, failure, holders))
     }
 
     /// Has a decoded command decided.
@@ -133,7 +141,7 @@ impl Service {
 
     /// Adds to a denial what this node knows now: so many largest holders per blocking quota, the end of a period, and
     /// the bookings in the way.
-    pub(super) fn explained(&self, failure: Failure, holders: usize) -> Failure {
+    pub(super) fn explained(&self, caller: &Caller, failure: Failure, holders: usize) -> Failure {
         let is_timed = |blocking: &Blocking| matches!(blocking.rule, Rule::PeriodLimit | Rule::Booked);
         let Failure::Rejected { rejection, .. } = &failure else { return failure };
         if holders == 0
@@ -145,7 +153,7 @@ impl Service {
         let scans = holders > 0
             || matches!(&**rejection, Rejection::Denied(blocking) if blocking.iter().any(|blocking| blocking.rule == Rule::Booked));
         let now = self.node.log_time();
-        aside_if(scans, || explain(&self.node.state(), failure, holders, now))
+        aside_if(scans, || explain(&self.node.state(), &caller.session.rights, failure, holders, now))
     }
 
     /// What a command would do now; nothing is done.
@@ -159,7 +167,7 @@ impl Service {
         self.convert(caller, &mut message).await?;
         let command = command::decode(message)?;
         let seen = self.look(caller, id, command).await;
-        seen.map_err(|failure| self.explained(failure, holders))
+        seen.map_err(|failure| self.explained(caller, failure, holders))
     }
 
     /// What a decoded command would do now.
@@ -178,13 +186,16 @@ impl Service {
         };
         let names = self.new_names([&request.command]);
         let look = |state: &State, applied: &ledger::Applied, before| {
-            let Outcome { revision, replayed, verdict } =
+            let Outcome { revision, replayed, mut verdict } =
                 applied.outcomes.first().expect("it has one outcome").clone();
+            caller.sight.verdict(&mut verdict);
             // A repeat under a key would get its first outcome.
             let before = if replayed { revision } else { before };
             match verdict {
                 Ok(grant) => {
-                    let preview = preview(state, applied, &request.command, id);
+                    let mut preview = preview(state, applied, &request.command, id);
+                    caller.sight.events(&mut preview.events);
+                    preview.quota = preview.quota.map(|quota| caller.sight.quota(quota));
                     Ok(CommandResult {
                         preview: Some(Box::new(preview)),
                         name_warnings: names.warnings(state),
@@ -273,14 +284,16 @@ pub(super) fn holders_asked(message: &Message) -> usize {
     }
 }
 
-fn explain(state: &State, failure: Failure, count: usize, now: ledger::LogTime) -> Failure {
+fn explain(state: &State, rights: &Rights, failure: Failure, count: usize, now: ledger::LogTime) -> Failure {
     let Failure::Rejected { rejection, revision, replayed, .. } = failure else {
         return failure;
     };
     let holders = match &*rejection {
         Rejection::Denied(blocking) => {
-            let explanation = |(position, blocking)| {
-                explanation(state, blocking, if position < MAX_EXPLAINED { count } else { 0 }, now)
+            let explanation = |(position, blocking): (_, &Blocking)| {
+                let is_told = position < MAX_EXPLAINED
+                    && rights.at(blocking.quota.scope.as_str()).has(Permission::View);
+                explanation(state, blocking, if is_told { count } else { 0 }, now)
             };
             blocking.iter().enumerate().map_while(explanation).collect()
         }

@@ -10,13 +10,17 @@ use futures_util::stream;
 
 use super::Caller;
 use super::Failure;
+use super::Operation;
 use super::Service;
+use super::access::Need;
+use super::access::Sight;
 use super::normalize::text;
 use super::page;
 use super::size;
 use crate::codec::event::filter::Filter;
 use crate::ledger::Malformed;
 use crate::ledger::Revision;
+use crate::ledger::access::Permission;
 use crate::node::Node;
 use crate::node::watch::Item;
 use crate::node::watch::Message;
@@ -59,19 +63,35 @@ impl Service {
         }
         // Log time never goes back: what is before the time that is wanted is passed over at once.
         let from = self.node.first_at(filter.from_ms(), from, revision, caller.deadline).await?;
-        let (events, next_revision) =
-            self.page(from..revision.saturating_add(1), size, &filter, omit_commands).await?;
+        let (events, next_revision) = self
+            .page(from..revision.saturating_add(1), size, (&filter, &caller.sight), omit_commands)
+            .await?;
         let epoch_id = self.node.epochs().get().id_at(next_revision.saturating_sub(1));
         Ok(v1::ListEventsResponse { events, next_revision, revision, compacted_at, epoch_id })
     }
 
     /// The events that pass the filter of the request, as they come.
-    pub(crate) async fn watch(
+    pub(crate) async fn watch(&self, caller: &Caller, request: v1::WatchRequest) -> Result<Watched, Failure> {
+        self.watch_with(caller, Operation::Watch.need(), request).await
+    }
+
+    /// The same for an adapter that passes on only what a viewer may read.
+    pub(crate) async fn watch_usage(
         &self,
         caller: &Caller,
+        request: v1::WatchRequest,
+    ) -> Result<Watched, Failure> {
+        self.watch_with(caller, Need::Filtered(&[Permission::View]), request).await
+    }
+
+    async fn watch_with(
+        &self,
+        caller: &Caller,
+        need: Need,
         mut request: v1::WatchRequest,
     ) -> Result<Watched, Failure> {
         text::names(&mut request);
+        let guard = self.guard_watch(caller, need, &mut request).await?;
         let (epoch_id, wanted) = (request.epoch_id, wanted(request)?);
         let start = wanted.start;
         let watcher = self.node.watch(wanted, caller.deadline).await;
@@ -79,7 +99,7 @@ impl Service {
         if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
             self.check_position(from, epoch_id)?;
         }
-        Ok(Box::pin(messages(Arc::clone(&self.node), watcher?)))
+        Ok(guard.over(Box::pin(messages(Arc::clone(&self.node), watcher?))))
     }
 
     /// Refuses to go on after events that a restore or a recovery has lost.
@@ -125,13 +145,13 @@ impl Service {
         &self,
         range: Range<Revision>,
         size: usize,
-        filter: &Filter,
+        (filter, sight): (&Filter, &Sight),
         omit_commands: bool,
     ) -> Result<(Vec<v1::Event>, Revision), NoEvents> {
         let Range { start: from, end } = range;
         let (mut page, mut bytes, mut next) = (Vec::new(), 0, from);
         // Each that is looked at may be the last that is wanted.
-        let most = if filter.is_all() { size.min(READ) } else { READ };
+        let most = if filter.is_all() && sight.confined().is_none() { size.min(READ) } else { READ };
         while page.len() < size && bytes < page::MOST_BYTES && next - from < page::MOST_LOOKED_AT as u64 {
             let read = self.node.events_from(next, most).await?;
             if read.is_empty() {
@@ -146,7 +166,7 @@ impl Service {
                     return Ok((page, end.max(event.revision + 1)));
                 }
                 let revision = event.revision;
-                if filter.passes(&event) {
+                if filter.passes(&event) && sight.event(&mut event) {
                     if omit_commands {
                         (event.command, event.batch) = (None, None);
                     }
@@ -225,5 +245,5 @@ fn encode(message: Message, epoch_id: u64) -> v1::WatchResponse {
         Item::Snapshot(part) => Encoded::Snapshot(part),
         Item::SnapshotEnd(log_time_ms) => Encoded::SnapshotEnd(v1::SnapshotEnd { log_time_ms }),
     };
-    v1::WatchResponse { revision: message.revision, epoch_id, item: Some(item) }
+    v1::WatchResponse { revision: message.revision, epoch_id, item: Some(item), confined: false }
 }

@@ -9,6 +9,7 @@ use crate::describe;
 use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::Revision;
+use crate::ledger::access;
 use crate::ledger::booking;
 use crate::ledger::key;
 use crate::node;
@@ -199,8 +200,24 @@ fn failure_reason(kind: ErrorKind) -> &'static str {
 fn code(rejection: &Rejection) -> Code {
     match rejection {
         Rejection::Malformed(_) => Code::InvalidArgument,
+        Rejection::PreconditionFailed { reason, .. } if &**reason == access::UNAUTHENTICATED => {
+            Code::Unauthenticated
+        }
+        Rejection::PreconditionFailed { reason, .. } if &**reason == access::PERMISSION_DENIED => {
+            Code::PermissionDenied
+        }
+        Rejection::PreconditionFailed { reason, .. } if &**reason == access::API_KEY_EXISTS => {
+            Code::AlreadyExists
+        }
         Rejection::PreconditionFailed { reason, .. }
-            if matches!(&**reason, key::UNKNOWN_HOLD_KEY | booking::UNKNOWN_BOOKING) =>
+            if matches!(
+                &**reason,
+                key::UNKNOWN_HOLD_KEY
+                    | booking::UNKNOWN_BOOKING
+                    | access::UNKNOWN_API_KEY
+                    | access::UNKNOWN_ROLE
+                    | access::UNKNOWN_GRANT
+            ) =>
         {
             Code::NotFound
         }

@@ -82,6 +82,8 @@ impl Service {
                 Command::RegisterResource(new) => names.push((position, NewName::Resource(new.name.clone()))),
                 Command::Batch(batch) => names.extend(self.new_names(batch.commands()).0),
                 Command::ApplyPlan(plan) => names.extend(self.planned_names(position, plan)),
+                Command::ApplyWithGrants(command) => names
+                    .extend(self.new_names([command.plan()]).0.into_iter().map(|(_, name)| (position, name))),
                 Command::ApplyAndPrune(command) => names.extend(self.planned_names(position, &command.plan)),
                 _ => {}
             }

@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `operation` | the operations, and the handler of each request; generated |
 //! | `caller`, `failure` | who asks; why a call fails |
+//! | `access/` | authentication, permissions, and what tenants see |
 //! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
 //! | `command`, `response` | one ledger command, decided or as a dry run; its response |
 //! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
@@ -28,6 +29,7 @@
 //! Bad input is refused here with the field named, before anything is proposed.
 
 pub(crate) mod abbreviate;
+mod access;
 mod admission;
 mod allocation;
 mod batch;
@@ -72,6 +74,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+pub(crate) use self::access::Gate;
+pub(crate) use self::access::Presented;
+pub(crate) use self::access::Session;
 pub(crate) use self::allocation::Lines;
 pub(crate) use self::batch::EncodedBatch;
 pub(crate) use self::caller::Caller;
@@ -103,10 +108,11 @@ pub(crate) struct Service {
     last_times: Arc<identity::LastTimes>,
     metrics: Arc<Metrics>,
     refresh: Arc<refresh::Refresh>,
+    gate: Arc<Gate>,
 }
 
 impl Service {
-    pub(crate) fn new(node: Arc<Node>, metrics: Arc<Metrics>) -> Self {
+    pub(crate) fn new(node: Arc<Node>, metrics: Arc<Metrics>, gate: Arc<Gate>) -> Self {
         Self {
             node,
             decode_cache: Arc::default(),
@@ -114,6 +120,7 @@ impl Service {
             last_times: Arc::default(),
             metrics,
             refresh: Arc::default(),
+            gate,
         }
     }
 
@@ -124,7 +131,8 @@ impl Service {
         command: C,
     ) -> Result<C::Response, Failure> {
         let begun = Instant::now();
-        let result = command.execute(self, caller).await;
+        let authorized = self.authorize(caller, C::OPERATION.need(), None).await?;
+        let result = command.execute(self, authorized.as_ref().unwrap_or(caller)).await;
         self.metrics.note_call(C::OPERATION, begun.elapsed());
         result
     }
@@ -142,10 +150,25 @@ impl Service {
         if let Some(exact) = as_sent.take_if(|_| self.node.state().version() < EXTENDED_SINCE) {
             query = exact;
         }
-        let response = query.answer(self, caller).await?;
+        let response = self.answer_authorized(caller, query).await?;
         match as_sent {
-            Some(query) if Q::is_empty_page(&response) => Box::pin(query.answer(self, caller)).await,
+            Some(query) if Q::is_empty_page(&response) && caller.sight.confined().is_none() => {
+                Box::pin(self.answer_authorized(caller, query)).await
+            }
             _ => Ok(response),
+        }
+    }
+
+    /// A replica may learn of a revocation only while it catches up for the read, so the rights are compared afterwards.
+    async fn answer_authorized<Q: Query>(&self, caller: &Caller, query: Q) -> Result<Q::Response, Failure> {
+        loop {
+            let (mut asked, need) = (query.clone(), Q::OPERATION.need());
+            let authorized = self.authorize(caller, need, asked.scope_mut()).await?;
+            let authorized = authorized.as_ref().unwrap_or(caller);
+            let response = asked.answer(self, authorized).await;
+            if self.renewed(&authorized.session)?.is_none_or(|now| now.rights == authorized.session.rights) {
+                return response;
+            }
         }
     }
 }

@@ -23,6 +23,11 @@ pub(crate) trait Query: Texts + Clone + Send {
     const OPERATION: Operation;
     type Response: Send;
 
+    /// The subtree that it reads, if it can name one.
+    fn scope_mut(&mut self) -> Option<&mut String> {
+        None
+    }
+
     /// Whether the response is a page of a list, and has no items.
     fn is_empty_page(_: &Self::Response) -> bool {
         false

@@ -22,6 +22,7 @@ use crate::ledger::ResourceId;
 use crate::ledger::Scope;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::access::Rights;
 use crate::ledger::meter::Standing;
 use crate::ledger::scope::Account;
 use crate::node::Read;
@@ -215,9 +216,10 @@ impl Service {
         let size = page::size(request.page_size)?;
         let search = nfc(&request.search).to_lowercase();
         let (state, now) = self.view_and_time(caller, request.read).await?;
-        let scopes = match search.is_empty() {
-            true => children(&state, &request.scope, &request.page_token)?,
-            false => page::scopes(&state, &request.scope, &request.page_token)?,
+        let scopes = match (search.is_empty(), caller.sight.confined().filter(|_| request.scope.is_empty())) {
+            (only_roots, Some(rights)) => subtrees(&state, rights, &request.page_token, only_roots)?,
+            (true, None) => children(&state, &request.scope, &request.page_token)?,
+            (false, None) => page::scopes(&state, &request.scope, &request.page_token)?,
         };
         let is_found =
             |scope: &Scope| search.is_empty() || scope.path.as_str().to_lowercase().contains(&search);
@@ -229,6 +231,24 @@ impl Service {
         );
         Ok(v1::ListTreeResponse { entries, next_page_token, revision: state.revision() })
     }
+}
+
+/// A tenant's subtrees, or only their roots, after the scope in the token.
+fn subtrees<'a>(
+    state: &'a State,
+    rights: &Rights,
+    token: &str,
+    only_roots: bool,
+) -> Result<Box<dyn Iterator<Item = &'a Scope> + 'a>, Failure> {
+    let after = (!token.is_empty()).then(|| page::path_token(token)).transpose()?;
+    let roots = rights.roots().skip_while(|root| after.as_ref().is_some_and(|after| !after.is_within(root)));
+    let mut walks = Vec::new();
+    for root in roots.filter(|root| state.scope_at(root).is_some()) {
+        let after = after.clone().filter(|after| after.is_within(root));
+        let most = if only_roots { usize::from(after.is_none()) } else { usize::MAX };
+        walks.push(page::scopes_after(state, root.as_str(), after)?.take(most));
+    }
+    Ok(Box::new(walks.into_iter().flatten()))
 }
 
 /// The children of a scope, or the roots, after the one in the token.

@@ -5,6 +5,7 @@ use tokio::time::Instant;
 
 use super::Failure;
 use super::Service;
+use super::access::Sight;
 use super::page;
 use super::size;
 use crate::codec::command;
@@ -13,6 +14,8 @@ use crate::ledger::Malformed;
 use crate::ledger::ResourceId;
 use crate::ledger::Revision;
 use crate::ledger::ScopeId;
+use crate::node::Error;
+use crate::node::ErrorKind;
 use crate::projection::About;
 use crate::projection::ProjectionError;
 use crate::projection::denials;
@@ -217,6 +220,35 @@ impl Service {
             revision,
             compacted_at,
         })
+    }
+
+    /// Pages of what a tenant sees of a history: not even a page token tells of the rest.
+    pub(super) async fn confined_history(
+        &self,
+        sight: &Sight,
+        mut request: v1::GetHistoryRequest,
+        wanted: Wanted,
+    ) -> Result<v1::GetHistoryResponse, Failure> {
+        let page_size = page::size(request.page_size)?;
+        let mut events = Vec::new();
+        request.page_size = request.page_size.max(100);
+        loop {
+            let mut page = self.history(request.clone(), wanted).await?;
+            sight.events(&mut page.events);
+            events.append(&mut page.events);
+            let shown = size::fitting(&events, page::MOST_BYTES).clamp(1, page_size);
+            if events.len() > shown || page.next_page_token.is_empty() {
+                let next_page_token =
+                    if events.len() > shown { events[shown - 1].revision.to_string() } else { String::new() };
+                events.truncate(shown);
+                return Ok(v1::GetHistoryResponse { events, next_page_token, ..page });
+            }
+            if Instant::now() >= wanted.deadline {
+                return Err(Error::new(ErrorKind::Unavailable, "the history was not searched in time").into());
+            }
+            request.page_token = page.next_page_token;
+            tokio::task::yield_now().await;
+        }
     }
 
     pub(super) async fn holders(

@@ -104,7 +104,7 @@ impl Service {
             .resource_id(&name)
             .ok_or_else(|| rejected(Rejection::UnknownResources(vec![name.clone()])))?;
         match view::quota_at(&state, scope, resource, now) {
-            Some(quota) => Ok(v1::GetQuotaResponse { quota: Some(quota), revision }),
+            Some(quota) => Ok(v1::GetQuotaResponse { quota: Some(caller.sight.quota(quota)), revision }),
             None => {
                 let quota = QuotaName { scope: path, resource: name };
                 Err(rejected(Rejection::UnknownQuotas(vec![quota])))
@@ -136,7 +136,13 @@ impl Service {
             rest.chain(scopes.flat_map(|scope| looked_at(scope, None))),
             size,
             |(scope, account)| {
-                view::quota_at(&state, scope, account.filter(|account| passes(scope, account))?.resource, now)
+                let quota = view::quota_at(
+                    &state,
+                    scope,
+                    account.filter(|account| passes(scope, account))?.resource,
+                    now,
+                );
+                quota.map(|quota| caller.sight.quota(quota))
             },
             |(scope, account)| {
                 let resource = account.map(|account| account.resource.0.to_string()).unwrap_or_default();
@@ -155,19 +161,26 @@ impl Service {
         let revision = state.revision();
         let id = match (request.hold_id, request.hold_key.as_str()) {
             (id, "") => id,
-            (0, key) => state
-                .hold_with_key(&crate::codec::idempotency::key("hold_key", key)?, state.time())
-                .map_err(|unknown| Failure::not_found(unknown, revision))?,
+            (0, key) => {
+                let mut key = crate::codec::idempotency::key("hold_key", key)?;
+                if !caller.session.principal.is_empty() {
+                    key.own(&caller.session.principal);
+                }
+                state
+                    .hold_with_key(&key, state.time())
+                    .map_err(|unknown| Failure::not_found(unknown, revision))?
+            }
             _ => {
                 return Err(
                     Malformed::new("hold_key", "is given together with hold_id; give one of them").into()
                 );
             }
         };
+        let is_seen = caller.sight.confined().is_none_or(|rights| rights.sees_hold(&state, id));
         let hold = match (state.hold(id), state.closing(id)) {
-            (Some(hold), _) => view::hold(&state, hold),
-            (None, Some(closing)) => view::closed_hold(closing),
-            (None, None) => return Err(Failure::not_found(Rejection::UnknownHold(id), revision)),
+            (Some(hold), _) if is_seen => caller.sight.hold(view::hold(&state, hold)),
+            (None, Some(closing)) if is_seen => view::closed_hold(closing),
+            _ => return Err(Failure::not_found(Rejection::UnknownHold(id), revision)),
         };
         Ok(v1::GetHoldResponse { hold: Some(hold), revision })
     }
@@ -190,7 +203,7 @@ impl Service {
         let (holds, next_page_token) = page::take(
             filter.candidates(&state, from),
             size,
-            |hold| filter.passes(&state, hold).then(|| view::hold(&state, hold)),
+            |hold| filter.passes(&state, hold).then(|| caller.sight.hold(view::hold(&state, hold))),
             |hold| hold.id.to_string(),
         );
         Ok(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision() })
@@ -212,7 +225,7 @@ impl Service {
     ) -> Result<v1::GetConsumerViewResponse, Failure> {
         let path = command::path("scope", &request.scope)?;
         let (state, now) = self.view_and_time(caller, request.read).await?;
-        usage::consumer_view(&state, &path, now)
+        usage::consumer_view(&state, &caller.sight, &path, now)
     }
 
     pub(super) async fn get_usage_series(
@@ -229,8 +242,20 @@ impl Service {
         caller: &Caller,
         request: v1::GetHistoryRequest,
     ) -> Result<v1::GetHistoryResponse, Failure> {
+        if let Some(v1::get_history_request::Of::Quota(quota)) = &request.of
+            && !caller.sight.sees(&quota.scope)
+        {
+            self.authorize_locally(
+                caller,
+                super::Operation::GetHistory.need(),
+                Some(&mut quota.scope.clone()),
+            )?;
+        }
         let wanted = self.wanted(caller, request.read).await?;
-        self.history(request, wanted).await
+        match caller.sight.confined() {
+            Some(_) => self.confined_history(&caller.sight, request, wanted).await,
+            None => self.history(request, wanted).await,
+        }
     }
 
     pub(super) async fn list_holders(

@@ -3,6 +3,7 @@
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
 
+use super::Caller;
 use super::Service;
 use crate::ledger::LogTime;
 use crate::ledger::Name;
@@ -55,14 +56,17 @@ pub(super) fn quotas_on<'a>(state: &'a State, scope: &str, resource: &str) -> Ve
 
 impl Service {
     /// The rates on the paths of some (scope, resource) as this node has them now, the tightest first.
-    pub(crate) fn rate_limits(&self, lines: &[(&str, &str)]) -> Vec<RateLimit> {
+    pub(crate) fn rate_limits(&self, caller: &Caller, lines: &[(&str, &str)]) -> Vec<RateLimit> {
         let now = self.now_ms();
         let state = self.node.state();
         let now = now.max(state.time());
         let mut limits = Vec::new();
         for (scope, resource) in lines {
             for (level, quota) in quotas_on(&state, scope, resource) {
-                if let Some(tokens) = quota.tokens_at(now).filter(|_| quota.is_enforced()) {
+                if let Some(tokens) = quota
+                    .tokens_at(now)
+                    .filter(|_| quota.is_enforced() && caller.sight.sees(level.path.as_str()))
+                {
                     limits.push(RateLimit::new(format!("{}:{resource}", level.path), &tokens, now));
                 }
             }

@@ -17,6 +17,7 @@ use tokio::time::timeout_at;
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::access::Need;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::size;
@@ -78,6 +79,7 @@ impl Service {
         requests: S,
         max_message_bytes: usize,
     ) -> Result<impl Stream<Item = Response> + use<E, S>, E> {
+        self.authorize(caller, super::Operation::PreparePlan.need(), None).await?;
         let Ok(Ok(permit)) = timeout_at(caller.deadline, Arc::clone(&self.plans.calls).acquire_owned()).await
         else {
             let problem = format!("this node is checking {MAX_CALLS} large plans; try again later");
@@ -91,6 +93,7 @@ impl Service {
         let time = self.node.linearize(caller.deadline).await.map_err(Failure::from)?;
         // Room for the rest of a request: its id, and the tags around the plan.
         let part_bytes = MAX_PART_BYTES.min(max_message_bytes.saturating_sub(128));
+        let caller = self.authorize_locally(caller, Need::AnyGrant, None)?.unwrap_or_else(|| caller.clone());
         let (sender, mut receiver) = mpsc::channel(2);
         let service = self.clone();
         tokio::spawn(async move {
@@ -98,7 +101,7 @@ impl Service {
             let checked = tokio::select! {
                 biased;
                 () = sender.closed() => return,
-                checked = Box::pin(service.check_plan(request, time, part_bytes)) => checked,
+                checked = Box::pin(service.check_plan(&caller, request, time, part_bytes)) => checked,
             };
             drop(service);
             match checked {
@@ -117,6 +120,7 @@ impl Service {
 
     async fn check_plan(
         &self,
+        caller: &Caller,
         request: v1::PreparePlanRequest,
         time: LogTime,
         part_bytes: usize,
@@ -124,17 +128,26 @@ impl Service {
         let _turn = self.plans.check.acquire().await.expect("it is never closed");
         let mut state = self.node.copy_of_state().await?;
         let revision = state.revision();
-        let rejected = |rejection| Failure::rejected(Box::new(rejection), revision, false);
+        let rejected = |mut rejection| {
+            caller.sight.rejection(&mut rejection);
+            Failure::rejected(Box::new(rejection), revision, false)
+        };
+        let actor = Arc::clone(&caller.actor);
         // The semaphore bounds it, so it takes none of the few threads that the node's own long work has.
         wait_aside(|| {
             let message = self.normalized(&state, request.plan)?;
             let command = plan::decode_command(message, request.prune, rollout::MAX_ITEMS)?;
             Ok(match request.diff {
                 true => {
-                    let changes = rollout::difference(&mut state, time, command).map_err(rejected)?;
-                    events(revision, changes.into_iter().map(|change| encode(&state, &change)).collect())
+                    let changes = rollout::difference(&mut state, time, actor, command).map_err(rejected)?;
+                    let mut changes = changes.into_iter().map(|change| encode(&state, &change)).collect();
+                    caller.sight.events(&mut changes);
+                    events(revision, changes)
                 }
-                false => parts(revision, rollout::parts(state, time, command, part_bytes).map_err(rejected)?),
+                false => parts(
+                    revision,
+                    rollout::parts(state, time, actor, command, part_bytes).map_err(rejected)?,
+                ),
             })
         })
     }
@@ -163,7 +176,7 @@ async fn receive<E: From<Failure>>(
         whole.diff |= diff;
         let piece = plan.unwrap_or_default();
         bytes += piece.encoded_len();
-        items += piece.resources.len();
+        items += piece.resources.len() + piece.grants.len();
         items += piece.templates.iter().map(|template| 1 + template.quotas.len()).sum::<usize>();
         items += piece.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum::<usize>();
         if bytes > MAX_PLAN_BYTES || items > rollout::MAX_ITEMS {
@@ -178,6 +191,7 @@ async fn receive<E: From<Failure>>(
         plan.resources.extend(piece.resources);
         plan.templates.extend(piece.templates);
         plan.scopes.extend(piece.scopes);
+        plan.grants.extend(piece.grants);
     }
     Ok(whole)
 }
@@ -219,6 +233,12 @@ fn parts(revision: Revision, parts: Vec<rollout::Part>) -> Responses {
         let mut message = v1::PlanPart { changed: count(part.changes), ..Default::default() };
         match &part.command {
             Command::ApplyPlan(part) => message.plan = Some(plan::encode(part)),
+            Command::ApplyWithGrants(_) => {
+                let Message::ApplyPlan(request) = command::encode(&part.command) else {
+                    unreachable!("it does not prune")
+                };
+                message.plan = request.plan;
+            }
             Command::Batch(batch) => {
                 let one = |deletion| v1::BatchCommand { tag: 0, command: Some(command::encode(deletion)) };
                 message.deletions = batch.commands().iter().map(one).collect();

@@ -5,6 +5,7 @@ use super::Failure;
 use super::Service;
 use super::command::identified;
 use super::command::result;
+use crate::codec::access::encode_hash;
 use crate::ledger::Command;
 use crate::ledger::Malformed;
 use crate::ledger::RequestId;
@@ -52,6 +53,18 @@ impl Service {
                     failure.detail(usize::MAX).message
                 );
                 Error::new(ErrorKind::Unavailable, problem)
+            })?;
+        }
+        if let Some(hash) = self.gate.first_token.filter(|_| version > OLDEST) {
+            let init = v1::InitAuthRequest { token_hash: encode_hash(&hash), ..Default::default() };
+            Box::pin(self.execute(caller, init)).await.map_err(|failure| {
+                let cause = failure.detail(usize::MAX).message;
+                Error::new(
+                    ErrorKind::Unavailable,
+                    format!(
+                        "the cluster is formed, but may have no API key ({cause}); run: quorate auth init"
+                    ),
+                )
             })?;
         }
         Ok(v1::InitializeResponse { members, cluster_version: version })

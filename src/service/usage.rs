@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use super::Failure;
+use super::access::Sight;
 use super::page;
 use super::size;
 use super::walk::Walk;
@@ -231,6 +232,7 @@ pub(super) fn room(state: &State, scope: &Scope, resource: ResourceId, now: LogT
 /// What a client of a scope may know.
 pub(super) fn consumer_view(
     state: &State,
+    sight: &Sight,
     path: &Path,
     now: LogTime,
 ) -> Result<v1::GetConsumerViewResponse, Failure> {
@@ -244,6 +246,7 @@ pub(super) fn consumer_view(
         .collect();
     resources.sort_unstable();
     resources.dedup();
+    let lineage = || lineage().filter(|scope| sight.sees(scope.path.as_str()));
     let quotas = resources.into_iter().map(|id| {
         let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
         let least = |amounts: &mut dyn Iterator<Item = Amount>| {

@@ -344,6 +344,7 @@ pub fn watched(revisions: std::ops::RangeInclusive<u64>) -> WatchResponse {
     let revision = *revisions.end();
     let events = revisions.map(|revision| Event { revision, ..Default::default() }).collect();
     WatchResponse {
+        confined: false,
         revision,
         epoch_id: 0,
         item: Some(watch_response::Item::Events(WatchedEvents { events })),
@@ -351,5 +352,10 @@ pub fn watched(revisions: std::ops::RangeInclusive<u64>) -> WatchResponse {
 }
 
 pub fn caught_up(revision: u64) -> WatchResponse {
-    WatchResponse { revision, epoch_id: 0, item: Some(watch_response::Item::CaughtUp(CaughtUp::default())) }
+    WatchResponse {
+        confined: false,
+        revision,
+        epoch_id: 0,
+        item: Some(watch_response::Item::CaughtUp(CaughtUp::default())),
+    }
 }

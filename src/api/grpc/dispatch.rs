@@ -2,6 +2,7 @@
 //! `proto/codegen/server.rs`.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -33,6 +34,7 @@ use crate::service::Failure;
 use crate::service::Operation;
 use crate::service::Query;
 use crate::service::Service;
+use crate::service::Session;
 
 type Call = http::Request<Bounded>;
 
@@ -85,11 +87,13 @@ impl Adapter {
         let mut grpc = self.grpc(Undecoded);
         let Self { service, max_message_bytes } = self;
         let submit = move |request: Request<Streaming<Bytes>>| {
-            let results = actor_of(&request).map(|caller| {
+            let (service, caller) = (service.clone(), actor_of(&request));
+            async move {
                 let explain = move |status| size_limit::explained_status(status, max_message_bytes);
-                Response::new(service.execute_stream(caller, request.into_inner().map_err(explain)))
-            });
-            std::future::ready(results.map_err(Status::from))
+                Ok(Response::new(
+                    service.execute_stream(caller?, request.into_inner().map_err(explain)).await?,
+                ))
+            }
         };
         Box::pin(async move { Ok(grpc.streaming(service_fn(submit), call).await) })
     }
@@ -162,6 +166,7 @@ impl Adapter {
 fn actor_of<T>(request: &Request<T>) -> Result<Caller, Failure> {
     let headers = request.metadata().as_ref();
     Ok(Caller::new(
+        session_of(request),
         &metadata::actor(headers)?,
         &metadata::reason(headers)?,
         deadline(request, DEFAULT_TIMEOUT),
@@ -171,5 +176,9 @@ fn actor_of<T>(request: &Request<T>) -> Result<Caller, Failure> {
 
 /// The caller of a read, whose actor is neither recorded nor validated.
 fn reader_of<T>(request: &Request<T>) -> Caller {
-    Caller::until(deadline(request, DEFAULT_TIMEOUT))
+    Caller::until(session_of(request), deadline(request, DEFAULT_TIMEOUT))
+}
+
+fn session_of<T>(request: &Request<T>) -> Arc<Session> {
+    Arc::clone(request.extensions().get().expect("a call is authenticated before it is dispatched"))
 }

@@ -1,6 +1,7 @@
 //! Admission of a gRPC call, from its headers alone.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -13,10 +14,12 @@ use crate::node::deadline::timeout;
 use crate::proto::v1;
 use crate::service::DEFAULT_TIMEOUT;
 use crate::service::Service;
+use crate::service::Session;
 
 /// A sheddable call that has not been decoded yet.
 pub(super) struct Admission {
     service: Service,
+    session: Arc<Session>,
     actor: Option<HeaderValue>,
     /// `None` once the node has had to wait for the body.
     received_at: Option<Instant>,
@@ -24,12 +27,23 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    pub(super) fn new(service: Service, received_at: Instant, headers: &HeaderMap) -> Self {
+    pub(super) fn new(
+        service: Service,
+        session: Arc<Session>,
+        received_at: Instant,
+        headers: &HeaderMap,
+    ) -> Self {
         let actor = match metadata::actor(headers) {
             Ok(Cow::Owned(decoded)) => HeaderValue::try_from(decoded).ok(),
             _ => headers.get(v1::ACTOR_KEY).cloned(),
         };
-        Self { service, actor, received_at: Some(received_at), timeout: timeout(headers, DEFAULT_TIMEOUT) }
+        Self {
+            service,
+            session,
+            actor,
+            received_at: Some(received_at),
+            timeout: timeout(headers, DEFAULT_TIMEOUT),
+        }
     }
 
     /// Time spent waiting for the client is no queueing delay.
@@ -42,6 +56,6 @@ impl Admission {
         let actor =
             self.actor.as_ref().and_then(|actor| str::from_utf8(actor.as_bytes()).ok()).unwrap_or_default();
         let waited = self.received_at.map_or(Duration::ZERO, |received_at| received_at.elapsed());
-        Ok(self.service.admit(actor, self.timeout, waited)?)
+        Ok(self.service.admit(self.session.queue_name(actor), self.timeout, waited)?)
     }
 }

@@ -35,10 +35,14 @@ use self::body_limit::BodyBudget;
 use self::dispatch::Adapter;
 use self::dispatch::Answer;
 use self::load_shed::Admission;
+use super::metadata;
 use crate::long_work::Aside;
 use crate::node::Node;
 use crate::node::deadline::Came;
 use crate::service;
+use crate::service::Failure;
+use crate::service::Operation;
+use crate::service::Session;
 
 /// All services that clients may call.
 #[derive(Clone)]
@@ -54,7 +58,15 @@ impl Services {
     /// Those of a node, of which requests over `max_message_bytes` are refused, and others.
     pub fn new(node: &Arc<Node>, max_message_bytes: usize, others: Routes) -> Self {
         let metrics = Arc::new(service::Metrics::new(Default::default(), None));
-        Self::of(service::Service::new(Arc::clone(node), metrics), max_message_bytes, others)
+        Self::of(
+            service::Service::new(
+                Arc::clone(node),
+                metrics,
+                Arc::new(service::Gate::new(Default::default(), None, None)),
+            ),
+            max_message_bytes,
+            others,
+        )
     }
 
     /// The same over a service that other transports share.
@@ -81,12 +93,52 @@ impl Service<Request<Body>> for Services {
         };
         let received_at = Instant::now();
         request.extensions_mut().insert(Came(received_at));
-        let admission = operation
-            .is_sheddable()
-            .then(|| Admission::new(all.adapter.service.clone(), received_at, request.headers()));
-        let request = request.map(|body| all.budget.bound(body, admission));
-        let answer = operation.schedule(all.adapter.clone().dispatch(operation, request));
+        // Before the body is read: a stranger costs no memory.
+        let answer = match all
+            .adapter
+            .service
+            .known_session(metadata::presented(request.headers(), request.extensions()))
+        {
+            Some(session) => all.answer(operation, request, received_at, session),
+            None => {
+                let all = Arc::clone(&self.0);
+                Either::Left(Box::pin(async move {
+                    let (head, body) = request.into_parts();
+                    let session = all
+                        .adapter
+                        .service
+                        .authenticate(metadata::presented(&head.headers, &head.extensions))
+                        .await;
+                    all.answer(operation, Request::from_parts(head, body), received_at, session).await
+                }) as Answer)
+            }
+        };
         Answering { answer, max_message_bytes: Some(all.adapter.max_message_bytes) }
+    }
+}
+
+impl All {
+    fn answer(
+        &self,
+        operation: Operation,
+        mut request: Request<Body>,
+        received_at: Instant,
+        session: Result<Arc<Session>, Failure>,
+    ) -> Either<Answer, Aside<Answer>> {
+        let session = match session {
+            Ok(session) => session,
+            Err(failure) => {
+                return Either::Left(Box::pin(std::future::ready(Ok(
+                    tonic::Status::from(failure).into_http()
+                ))));
+            }
+        };
+        let admission = operation.is_sheddable().then(|| {
+            Admission::new(self.adapter.service.clone(), Arc::clone(&session), received_at, request.headers())
+        });
+        request.extensions_mut().insert(session);
+        let request = request.map(|body| self.budget.bound(body, admission));
+        operation.schedule(self.adapter.clone().dispatch(operation, request))
     }
 }
 

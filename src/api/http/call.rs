@@ -28,6 +28,7 @@ use super::json::read::Scalar;
 use super::parameters;
 use super::rate_limit;
 use super::routes::Route;
+use super::sign_in;
 use crate::api::metadata;
 use crate::ledger::Malformed;
 use crate::long_work::aside_if;
@@ -35,6 +36,7 @@ use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::DEFAULT_TIMEOUT;
 use crate::service::Service;
+use crate::service::Session;
 use crate::values::duration;
 
 const KEY_HEADER: &str = "Idempotency-Key";
@@ -69,24 +71,31 @@ impl Call {
 pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: Request) -> Response {
     let has_precondition = request.headers().contains_key(header::IF_MATCH);
     let mut is_command = false;
-    let mut rated = Vec::new();
+    let mut rated = None;
     let answered = async {
         let (mut head, body) = request.into_parts();
         if route.method == "get" && body.is_end_stream() {
             // Some clients send one type with every request.
             head.headers.remove(header::CONTENT_TYPE);
         }
+        // Before the body is read: a stranger costs no memory.
+        let session = if route.is_public() {
+            Session::public()
+        } else {
+            sign_in::authenticate(&shared.service, &head).await?
+        };
         let (body, _budget) = shared.bodies.read(&head.headers, body).await?;
         let timeout = timeout(&head.headers)?;
-        let caller = caller(&head.headers, timeout)?;
+        let caller = caller(session, &head.headers, timeout)?;
         let caller = if route.is_rest() && route.is_command() { caller.uncounted() } else { caller };
         if route.operation.is_sheddable() {
-            shared.service.admit(caller.actor(), timeout, Duration::ZERO)?;
+            shared.service.admit(caller.queue_name(), timeout, Duration::ZERO)?;
         }
         let handled = pin!(async {
             let call = decode(Arc::clone(&shared), route, caller, head, body).await?;
             is_command = route.is_command() && !call.message.has_field_by_name("validate_only");
-            rated = rate_limit::lines_of(route.operation, &call.message);
+            rated = rate_limit::is_sent_for(route.operation)
+                .then(|| (call.caller.clone(), rate_limit::lines_of(&call.message)));
             (route.handler)(call).await
         });
         route.operation.schedule(handled).await
@@ -97,7 +106,9 @@ pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: 
             problem.of_call(is_command, has_precondition, shared.service.now_ms()).into_response()
         }
     };
-    rate_limit::add(&shared.service, &rated, &mut response);
+    if let Some((caller, lines)) = rated {
+        rate_limit::add(&shared.service, &caller, &lines, &mut response);
+    }
     response
 }
 
@@ -108,10 +119,10 @@ fn timeout(headers: &HeaderMap) -> Result<Duration, Malformed> {
     Ok(Duration::from_millis(ms).min(MAX_TIMEOUT))
 }
 
-fn caller(headers: &HeaderMap, timeout: Duration) -> Result<Caller, Malformed> {
+fn caller(session: Arc<Session>, headers: &HeaderMap, timeout: Duration) -> Result<Caller, Malformed> {
     let actor = metadata::utf8(headers, v1::ACTOR_KEY, v1::ACTOR_BIN_KEY)?;
     let reason = metadata::utf8(headers, v1::REASON_KEY, v1::REASON_BIN_KEY)?;
-    Ok(Caller::new(&actor, &reason, Instant::now() + timeout)?.traced(metadata::trace(headers)))
+    Ok(Caller::new(session, &actor, &reason, Instant::now() + timeout)?.traced(metadata::trace(headers)))
 }
 
 async fn decode(

@@ -3,6 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `guard` | refuses requests of other sites; CORS |
+//! | `sign_in` | authentication; the OIDC code flow |
 //! | `routes` | the routes that the protos declare |
 //! | `call`, `body`, `parameters`, `aliases` | from a request to a caller and a message |
 //! | `json/` | the JSON form of messages |
@@ -28,6 +29,7 @@ mod rate_limit;
 mod rest;
 mod routes;
 mod rpc;
+mod sign_in;
 
 use std::sync::Arc;
 
@@ -108,8 +110,9 @@ impl Api {
         let trace = metadata::trace(request.headers());
         let given = request.headers().get(REQUEST_ID).filter(|id| id.len() <= MAX_REQUEST_ID_BYTES).cloned();
         let id = given.unwrap_or_else(|| self.new_request_id());
-        let mut response = match self.guard.check(&request) {
-            Ok(()) => {
+        let mut response = match self.guard.check(&request).map(|()| sign_in::redirect_to_tls(&request)) {
+            Ok(Some(redirect)) => redirect,
+            Ok(None) => {
                 routes::escape_scope(request.uri_mut());
                 let Ok(response) = self.router.clone().oneshot(request).await;
                 response

@@ -18,7 +18,11 @@ use utoipa_swagger_ui::Config;
 use super::Shared;
 use super::no_route;
 use super::openapi;
+use super::problem::Problem;
+use super::sign_in;
 use crate::long_work::aside;
+use crate::service::Caller;
+use crate::service::DEFAULT_TIMEOUT;
 
 const DASHBOARD_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
@@ -40,9 +44,15 @@ const DASHBOARD: [(&str, &str, &[u8]); 5] = [
 static OPENAPI: LazyLock<String> = LazyLock::new(|| openapi::document().to_string());
 
 pub(super) fn router(shared: Arc<Shared>) -> Router {
-    let metrics = async move || {
+    let metrics = async move |request: Request| {
+        let (head, _) = request.into_parts();
+        let session = sign_in::authenticate(&shared.service, &head).await?;
+        shared
+            .service
+            .authorize_scrape(&Caller::until(session, tokio::time::Instant::now() + DEFAULT_TIMEOUT))
+            .await?;
         let text = shared.service.scrape((shared.is_ready)().await).await;
-        ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
+        Ok::<_, Problem>(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text))
     };
     let document = async |headers: HeaderMap| {
         file(&headers, "application/json", DASHBOARD_POLICY, aside(|| OPENAPI.as_bytes()).into())

@@ -110,6 +110,8 @@ fn status(code: Code, reason: &str) -> StatusCode {
         (_, "EVENTS_COMPACTED" | "HISTORY_COMPACTED" | "POSITION_LOST") => StatusCode::GONE,
         (Code::InvalidArgument, _) | (_, "UNCOUNTABLE") => StatusCode::BAD_REQUEST,
         (Code::NotFound, _) => StatusCode::NOT_FOUND,
+        (Code::Unauthenticated, _) => StatusCode::UNAUTHORIZED,
+        (Code::PermissionDenied, _) => StatusCode::FORBIDDEN,
         (Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted | Code::OutOfRange, _) => {
             StatusCode::CONFLICT
         }
@@ -153,6 +155,12 @@ impl IntoResponse for Problem {
         let (status, retry_after) = (self.status, self.retry_after);
         let mut response = json::write::with_type("application/problem+json", self.into_json());
         *response.status_mut() = status;
+        if status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(
+                header::WWW_AUTHENTICATE,
+                header::HeaderValue::from_static("Bearer realm=\"quorate\""),
+            );
+        }
         if let Some(pause) = retry_after {
             let seconds = pause.as_secs() + u64::from(pause.subsec_nanos() > 0);
             response.headers_mut().insert(header::RETRY_AFTER, seconds.max(1).into());

@@ -9,6 +9,7 @@ use axum::response::Response;
 use prost_reflect::DynamicMessage;
 use prost_reflect::Value;
 
+use crate::service::Caller;
 use crate::service::Operation;
 use crate::service::Service;
 
@@ -25,11 +26,8 @@ pub(super) fn is_sent_for(operation: Operation) -> bool {
     matches!(operation, Operation::Reserve | Operation::Consume)
 }
 
-/// The scopes and resources that a request takes of, flat or as lines; none if its answer has no such headers.
-pub(super) fn lines_of(operation: Operation, request: &DynamicMessage) -> Vec<(String, String)> {
-    if !is_sent_for(operation) {
-        return Vec::new();
-    }
+/// The scopes and resources that a request takes of, flat or as lines.
+pub(super) fn lines_of(request: &DynamicMessage) -> Vec<(String, String)> {
     let text = |line: &DynamicMessage, field| {
         Some(line.get_field_by_name(field)?.as_str()?.to_owned()).filter(|text| !text.is_empty())
     };
@@ -40,13 +38,13 @@ pub(super) fn lines_of(operation: Operation, request: &DynamicMessage) -> Vec<(S
 }
 
 /// Tells a grant or a denial the rates on the paths of its lines, the emptiest first.
-pub(super) fn add(service: &Service, lines: &[(String, String)], response: &mut Response) {
+pub(super) fn add(service: &Service, caller: &Caller, lines: &[(String, String)], response: &mut Response) {
     let status = response.status();
     if lines.is_empty() || !(status.is_success() || status == StatusCode::TOO_MANY_REQUESTS) {
         return;
     }
     let lines: Vec<_> = lines.iter().map(|(scope, resource)| (scope.as_str(), resource.as_str())).collect();
-    let limits = service.rate_limits(&lines);
+    let limits = service.rate_limits(caller, &lines);
     let (mut policies, mut states) = (String::new(), String::new());
     for limit in limits {
         let name = quoted(&limit.name);

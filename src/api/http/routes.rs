@@ -96,10 +96,16 @@ impl Route {
         is_rest(&self.rpc)
     }
 
+    /// Whether it needs no token.
+    pub(super) fn is_public(&self) -> bool {
+        self.is_rest() && matches!(self.rpc.name(), "Health" | "Ready" | "ReadSignIn" | "ExchangeCode")
+    }
+
     /// Whether it may change something.
     pub(super) fn is_command(&self) -> bool {
         use Operation::*;
         self.method != "get"
+            && !self.is_public()
             && !matches!(self.operation, Check | CheckAllocation | PreparePlan | CreateBackup)
     }
 

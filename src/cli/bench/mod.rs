@@ -37,6 +37,7 @@ use crate::bench::Skew;
 use crate::bench::Target;
 use crate::bench::Work;
 use crate::client::ClientOptions;
+use crate::client::Credentials;
 use crate::client::Read;
 
 const HELP: &str = "\
@@ -232,7 +233,12 @@ enum To {
 }
 
 impl BenchArgs {
-    pub(super) async fn run(&self, global: &Global, output: &mut Output) -> Result<(), Failure> {
+    pub(super) async fn run(
+        &self,
+        global: &Global,
+        credentials: Credentials,
+        output: &mut Output,
+    ) -> Result<(), Failure> {
         let plan = self.plan(global)?;
         let options = Options {
             realistic: self.common.realistic,
@@ -240,7 +246,14 @@ impl BenchArgs {
             http_call: self.http_call(global)?,
             http_suite: self.mode.is_none(),
             http_endpoints: self.common.http_endpoints.clone(),
+            credentials,
         };
+        if options.http_call.is_some()
+            && self.common.spawn.is_none()
+            && (options.credentials.token.is_some() || options.credentials.use_tls(&global.endpoints))
+        {
+            return Err(Failure::Usage("--protocol http measures open clusters only".to_owned()));
+        }
         let bar = Arc::new(Bar::new(std::io::stderr().is_terminal()));
         let observer: Arc<dyn Observer> = Arc::<Bar>::clone(&bar);
         // Before the first node is started, which must not outlive this program.

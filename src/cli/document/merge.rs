@@ -41,6 +41,7 @@ pub(in crate::cli) struct Places {
     scopes: IndexMap<Box<str>, Origin>,
     /// By the index of the scope and the resource; with its index in the scope.
     quotas: HashMap<(usize, Box<str>), (Origin, usize)>,
+    grants: Vec<Mark>,
     /// The first quota on each resource.
     resource_uses: HashMap<String, Mark>,
     /// The first scope with each template.
@@ -86,6 +87,10 @@ pub(super) fn merge(encoder: Encoder) -> Result<(v1::Plan, Places), Conflict> {
         }
         for scope in part.scopes {
             places.add_scope(&mut plan.scopes, scope, origin)?;
+        }
+        for grant in part.grants {
+            plan.grants.push(grant);
+            places.grants.push(mark);
         }
     }
     Ok((plan, places))
@@ -227,6 +232,7 @@ impl Places {
             return None;
         };
         match (list, first_step(rest)) {
+            ("grants", _) => self.within::<v1::RoleGrant>(*self.grants.get(index)?, rest),
             ("resources", _) => self.within::<v1::Resource>(self.resources.get_index(index)?.1.mark, rest),
             ("templates", _) => {
                 self.within::<v1::PlannedTemplate>(self.templates.get_index(index)?.1.mark, rest)

@@ -26,6 +26,7 @@ pub use self::bulk::Submission;
 pub use self::plans::Rollout;
 pub use self::watch::Watcher;
 use super::DECODE_LIMIT_BYTES;
+use crate::proto::v1::auth_client::AuthClient;
 use crate::proto::v1::cluster_client::ClusterClient;
 use crate::proto::v1::events_client::EventsClient;
 use crate::proto::v1::ledger_client::LedgerClient;
@@ -46,6 +47,10 @@ fn query(channel: Channel) -> QueryClient<Channel> {
 
 fn events(channel: Channel) -> EventsClient<Channel> {
     EventsClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
+}
+
+fn auth(channel: Channel) -> AuthClient<Channel> {
+    AuthClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
 }
 
 fn cluster(channel: Channel) -> ClusterClient<Channel> {

@@ -269,7 +269,7 @@ impl Client {
 
 fn items(plan: &v1::Plan) -> usize {
     let scopes: usize = plan.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum();
-    plan.resources.len() + plan.templates.len() + scopes
+    plan.resources.len() + plan.templates.len() + scopes + plan.grants.len()
 }
 
 fn may_fit(plan: &v1::Plan) -> bool {
@@ -305,5 +305,6 @@ fn pieces(plan: &v1::Plan) -> Vec<v1::Plan> {
     let mut pieces = cut(&plan.resources, |resources| v1::Plan { resources, ..Default::default() });
     pieces.extend(cut(&plan.templates, |templates| v1::Plan { templates, ..Default::default() }));
     pieces.extend(cut(&plan.scopes, |scopes| v1::Plan { scopes, ..Default::default() }));
+    pieces.extend(cut(&plan.grants, |grants| v1::Plan { grants, ..Default::default() }));
     pieces
 }

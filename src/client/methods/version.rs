@@ -24,6 +24,9 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
     const TIMING: &str = "a period or a rate";
     let plan = |plan: &Option<v1::Plan>| {
         let plan = plan.as_ref()?;
+        if !plan.grants.is_empty() {
+            return Some("a plan with grants");
+        }
         let of_templates = plan.templates.iter().flat_map(|template| &template.quotas);
         let mut quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
         quotas.any(|quota| has_timing(&quota.policy)).then_some(TIMING)
@@ -76,7 +79,14 @@ impl Client {
             return Ok(());
         }
         // The asked node alone needs no quorum, but it may lag.
-        let own = self.status(false, true).await?.nodes;
+        let own = match self.status(false, true).await {
+            // Only a cluster of that version has permissions.
+            Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::PermissionDenied => {
+                self.inner.knows_newer_fields.store(true, Ordering::Relaxed);
+                return Ok(());
+            }
+            status => status?.nodes,
+        };
         if !own.iter().any(|node| node.cluster_version >= SINCE) {
             let message = v1::GetClusterSettingsRequest::default();
             let version = call!(self, Repeat::Read, cluster.get_cluster_settings, message)?.cluster_version;

@@ -185,6 +185,7 @@ impl Position {
 
     /// Takes note of a message, or says why it cannot come next. Then nothing is changed.
     fn advance(&mut self, message: &WatchResponse) -> Result<(), String> {
+        let is_all = self.is_all && !message.confined;
         let mut seen = self.seen;
         match &message.item {
             Some(Item::Snapshot(_)) => {
@@ -194,7 +195,7 @@ impl Position {
             Some(Item::Events(WatchedEvents { events })) => {
                 for event in events {
                     if let Some(last) = seen
-                        && (event.revision <= last || self.is_all && event.revision != last + 1)
+                        && (event.revision <= last || is_all && event.revision != last + 1)
                     {
                         return Err(format!("it sent revision {} after {last}", event.revision));
                     }
@@ -205,7 +206,7 @@ impl Position {
             // Also what a newer node may say beyond these.
             Some(Item::Bookmark(_) | Item::CaughtUp(_) | Item::FellBehind(_)) | None => {}
         }
-        let is_gap = |seen| message.revision < seen || self.is_all && message.revision != seen;
+        let is_gap = |seen| message.revision < seen || is_all && message.revision != seen;
         if let Some(seen) = seen.filter(|seen| is_gap(*seen)) {
             return Err(format!("it says to have sent everything up to {} after {seen}", message.revision));
         }
@@ -235,11 +236,21 @@ mod tests {
     fn events(revisions: &[u64], revision: u64) -> WatchResponse {
         let event = |revision: &u64| Event { revision: *revision, ..Default::default() };
         let events = revisions.iter().map(event).collect();
-        WatchResponse { revision, epoch_id: 0, item: Some(Item::Events(WatchedEvents { events })) }
+        WatchResponse {
+            confined: false,
+            revision,
+            epoch_id: 0,
+            item: Some(Item::Events(WatchedEvents { events })),
+        }
     }
 
     fn bookmark(revision: u64) -> WatchResponse {
-        WatchResponse { revision, epoch_id: 0, item: Some(Item::Bookmark(Bookmark::default())) }
+        WatchResponse {
+            confined: false,
+            revision,
+            epoch_id: 0,
+            item: Some(Item::Bookmark(Bookmark::default())),
+        }
     }
 
     #[test]
@@ -292,12 +303,20 @@ mod tests {
     #[test]
     fn a_state_that_is_cut_off_begins_again_and_a_complete_one_does_not() {
         let mut position = all(Start::Snapshot(true));
-        let part =
-            WatchResponse { revision: 9, epoch_id: 0, item: Some(Item::Snapshot(Snapshot::default())) };
+        let part = WatchResponse {
+            confined: false,
+            revision: 9,
+            epoch_id: 0,
+            item: Some(Item::Snapshot(Snapshot::default())),
+        };
         position.advance(&part).expect("a part");
         assert_eq!(position.next(), None);
-        let end =
-            WatchResponse { revision: 9, epoch_id: 0, item: Some(Item::SnapshotEnd(SnapshotEnd::default())) };
+        let end = WatchResponse {
+            confined: false,
+            revision: 9,
+            epoch_id: 0,
+            item: Some(Item::SnapshotEnd(SnapshotEnd::default())),
+        };
         position.advance(&end).expect("the end");
         assert_eq!(position.next(), Some(10));
     }

@@ -22,6 +22,7 @@ mod template;
 mod timed;
 pub(super) mod tree;
 
+use super::access;
 use super::idempotency;
 use super::idempotency::Keys;
 use super::settings;
@@ -40,6 +41,7 @@ use crate::ledger::version::UnusedIds;
 use crate::ledger::version::UpgradeCluster;
 pub(super) use crate::proto::storage::v1::request::Command as Logged;
 use crate::proto::v1;
+use crate::proto::v1::access_changed::Change;
 pub use crate::proto::v1::batch_command::Command as Message;
 pub(super) use plain::plain_reserve;
 pub(super) use plain::read_plain_reserve;
@@ -189,6 +191,14 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::CreateBooking(message) => timed::create_booking(&message),
         Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)),
         Message::CountDenials(message) => timed::count_denials(&message),
+        Message::InitAuth(message) => access_change(&Change::InitAuth(message)),
+        Message::CreateApiKey(message) => access_change(&Change::CreateApiKey(message)),
+        Message::RotateApiKey(message) => access_change(&Change::RotateApiKey(message)),
+        Message::RevokeApiKey(message) => access_change(&Change::RevokeApiKey(message)),
+        Message::GrantRole(message) => access_change(&Change::GrantRole(message)),
+        Message::RevokeRole(message) => access_change(&Change::RevokeRole(message)),
+        Message::PutRole(message) => access_change(&Change::PutRole(message)),
+        Message::DeleteRole(message) => access_change(&Change::DeleteRole(message)),
         Message::CreateScope(message) => tree::create_scope(message),
         Message::UpdateScope(message) => tree::update_scope(message),
         Message::MoveScope(message) => tree::move_scope(&message),
@@ -224,6 +234,10 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         }
         Message::UpgradeCluster(message) => upgrade(message).map(Command::UpgradeCluster),
     }
+}
+
+fn access_change(change: &Change) -> Result<Command, Malformed> {
+    access::decode(change).map(|change| Command::Access(Box::new(change)))
 }
 
 fn upgrade(message: v1::UpgradeClusterRequest) -> Result<UpgradeCluster, Malformed> {
@@ -318,6 +332,17 @@ pub fn encode(command: &Command) -> Message {
         Command::Forced(forced) => {
             let mut message = encode(forced.command());
             *force_mut(&mut message).expect("only these are forced") = true;
+            message
+        }
+        Command::Access(change) => access::into_command(access::encode(change)),
+        Command::ApplyWithGrants(command) => {
+            let mut message = encode(command.plan());
+            let (Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
+            | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. })) = &mut message
+            else {
+                unreachable!("it is a plan")
+            };
+            plan.grants = command.grants().iter().map(access::encode_assignment).collect();
             message
         }
         Command::Keyed(keyed) => idempotency::encode_keyed(keyed),

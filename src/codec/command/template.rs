@@ -7,6 +7,7 @@ use crate::codec::policy;
 use crate::ledger::Command;
 use crate::ledger::Malformed;
 use crate::ledger::command::ApplyTemplate;
+use crate::ledger::command::MAX_BATCH;
 use crate::ledger::command::Plan;
 use crate::ledger::command::PutTemplate;
 use crate::ledger::command::TemplateQuota;
@@ -41,7 +42,7 @@ pub(super) fn encode_apply_template(command: &ApplyTemplate) -> v1::ApplyTemplat
 
 pub(super) fn apply_plan(message: v1::ApplyPlanRequest) -> Result<Command, Malformed> {
     let plan = message.plan.ok_or_else(|| Malformed::new("plan", "is missing"))?;
-    plan::decode(plan).map(Command::ApplyPlan)
+    plan::decode_command(plan, false, MAX_BATCH)
 }
 
 pub(super) fn encode_apply_plan(plan: &Plan) -> v1::ApplyPlanRequest {

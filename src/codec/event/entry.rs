@@ -18,6 +18,7 @@ use crate::codec::command::Logged;
 use crate::ledger::Request;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
+use crate::ledger::access::Identity;
 use crate::ledger::apply::RefusedClock;
 use crate::ledger::apply::Stamp;
 use crate::proto::v1;
@@ -87,7 +88,7 @@ pub fn decode_entry(events: &mut [Recorded]) -> Result<(Stamp, Vec<Request>), Co
                 _ => return Err(at(&event, "does not say what was asked")),
             },
         };
-        if !seen.insert(request.id) {
+        if !seen.insert(request.own_id()) {
             return Err(at(&event, "answers a request that was answered before"));
         }
         requests.push(request);
@@ -141,10 +142,13 @@ fn request(event: &Stored<'_>, asked: Asked<'_>) -> Result<Request, Corrupt> {
     }
     let command = command::decode_logged(asked).map_err(|error| at(event, &error.to_string()))?;
     let text = |bytes| std::str::from_utf8(bytes).map_err(|error| at(event, &error.to_string()));
+    let ([principal, credential], groups) = &event.identity;
+    let groups = groups.iter().copied().map(text).collect::<Result<_, _>>()?;
+    let identity = Identity { principal: text(principal)?, credential: text(credential)?, groups };
     Ok(Request {
         id: RequestId::from_bytes(id.into_bytes()).map_err(|problem| Corrupt::new(WHAT, problem))?,
         fingerprint,
-        actor: Arc::from(text(event.actor)?),
+        actor: identity.sign(text(event.actor)?),
         reason: Arc::from(text(event.reason)?),
         command,
     })

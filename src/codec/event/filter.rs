@@ -27,6 +27,8 @@ pub struct Filter {
     kinds: Vec<Kind>,
     /// "" is any.
     actor: String,
+    /// "" is any.
+    principal: String,
     /// As events write it; "" is any.
     request_id: String,
     from_ms: u64,
@@ -43,7 +45,8 @@ impl Filter {
     }
 
     fn decode_message(message: v1::EventFilter) -> Result<Self, Malformed> {
-        let v1::EventFilter { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id } = message;
+        let v1::EventFilter { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id, principal } =
+            message;
         let scope = said(&scope).map(|scope| command::path("filter.scope", scope)).transpose()?;
         let resource = said(&resource).map(|name| command::name("filter.resource", name)).transpose()?;
         let known = |(position, given): (usize, &String)| {
@@ -64,7 +67,7 @@ impl Filter {
             let problem = format!("is {to_ms}, not after from_ms, which is {from_ms}");
             return Err(Malformed::new("filter.to_ms", problem));
         }
-        Ok(Self { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id })
+        Ok(Self { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id, principal })
     }
 
     /// The subtree that is wanted; `None` for everything.
@@ -104,6 +107,7 @@ impl Filter {
         event.log_time_ms >= self.from_ms
             && (self.to_ms == 0 || event.log_time_ms < self.to_ms)
             && is(&self.actor, &event.actor)
+            && is(&self.principal, &event.principal)
             && is(&self.request_id, &event.request_id)
             && (self.kinds.is_empty()
                 || event.body.as_ref().is_some_and(|body| self.kinds.iter().any(|kind| kind.matches(body))))

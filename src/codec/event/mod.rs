@@ -29,6 +29,7 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::Corrupt;
+use super::access;
 use super::array;
 use super::command::name;
 use super::command::path;
@@ -47,6 +48,7 @@ use crate::ledger::Event;
 use crate::ledger::RequestId;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
+use crate::ledger::access::Identity;
 use crate::ledger::epoch::EpochCause;
 use crate::ledger::event::Annotated;
 use crate::ledger::event::Part;
@@ -58,6 +60,7 @@ use crate::proto::v1;
 use crate::proto::v1::event::Body as Message;
 pub use entry::Recorded;
 pub use entry::decode_entry;
+pub(crate) use names::names_scope;
 pub(super) use tree::decode_rules;
 pub(super) use tree::decode_template;
 pub(super) use tree::decode_versions;
@@ -86,8 +89,8 @@ pub struct Position {
 
 /// The message of an event.
 pub fn encode(event: &Event, position: Position) -> v1::Event {
-    let (request_id, fingerprint, actor) = match event.cause.request() {
-        Some((id, fingerprint, actor)) => (id.to_string(), fingerprint.to_vec(), actor.to_string()),
+    let (request_id, fingerprint, (actor, identity)) = match event.cause.request() {
+        Some((id, fingerprint, actor)) => (id.to_string(), fingerprint.to_vec(), Identity::of(actor)),
         None => Default::default(),
     };
     let (key, key_fingerprint) = match &event.cause {
@@ -103,7 +106,10 @@ pub fn encode(event: &Event, position: Position) -> v1::Event {
         raft_index: position.index,
         request_id,
         fingerprint,
-        actor,
+        actor: actor.to_owned(),
+        principal: identity.principal.to_owned(),
+        credential: identity.credential.to_owned(),
+        groups: identity.groups.into_iter().map(str::to_owned).collect(),
         touched: event.touched.iter().map(encode_touched).collect(),
         part: event.part.map(|part| v1::Part { index: part.index, of: part.of }),
         body: Some(encode_body(event)),
@@ -121,6 +127,9 @@ pub fn without_commands(event: &v1::Event) -> v1::Event {
         request_id: event.request_id.clone(),
         fingerprint: event.fingerprint.clone(),
         actor: event.actor.clone(),
+        principal: event.principal.clone(),
+        credential: event.credential.clone(),
+        groups: event.groups.clone(),
         touched: event.touched.clone(),
         part: event.part,
         reason: event.reason.clone(),
@@ -142,12 +151,17 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
     } else {
         let id = uuid::Uuid::parse_str(&message.request_id).map_err(|error| Corrupt::new(WHAT, error))?;
         let id = RequestId::from_bytes(id.into_bytes()).map_err(|problem| Corrupt::new(WHAT, problem))?;
+        let groups = message.groups.iter().map(String::as_str).collect();
+        let identity = Identity { principal: &message.principal, credential: &message.credential, groups };
         let (fingerprint, actor) =
-            (array(&message.fingerprint, WHAT, "fingerprint")?, Arc::from(message.actor));
+            (array(&message.fingerprint, WHAT, "fingerprint")?, identity.sign(&message.actor));
         if message.key.is_empty() {
             Cause::Request { id, fingerprint, actor }
         } else {
-            let key = idempotency::key("key", &message.key).map_err(Corrupt::from_malformed(WHAT))?;
+            let mut key = idempotency::key("key", &message.key).map_err(Corrupt::from_malformed(WHAT))?;
+            if !identity.principal.is_empty() {
+                key.own(identity.principal);
+            }
             let key_fingerprint = array(&message.key_fingerprint, WHAT, "key_fingerprint")?;
             Cause::Keyed(Arc::new(KeyedCause { id, fingerprint, actor, key, key_fingerprint }))
         }
@@ -206,6 +220,9 @@ fn encode_body(event: &Event) -> Message {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::Resized { .. } => hold::encode(body),
+        Body::AccessChanged(change) => {
+            Message::AccessChanged(v1::AccessChanged { change: Some(access::encode(change)) })
+        }
         Body::ResourceUpdated(raised) => Message::ResourceUpdated(tree::encode_raised(raised)),
         Body::ResourceDeleted { id, name } => {
             Message::ResourceDeleted(v1::ResourceDeleted { resource_id: id.0, resource: name.to_string() })
@@ -278,6 +295,10 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::BudgetExhausted(_)
         | Message::BookingCreated(_)
         | Message::BookingEnded(_) => timed::decode(message, decimals),
+        Message::AccessChanged(body) => {
+            let change = access::decode(&required(body.change, WHAT, "the change")?);
+            Ok(Body::AccessChanged(Box::new(change.map_err(Corrupt::from_malformed(WHAT))?)))
+        }
         Message::ResourceUpdated(body) => tree::decode_raised(&body, decimals).map(Body::ResourceUpdated),
         Message::ResourceDeleted(body) => Ok(Body::ResourceDeleted {
             id: ResourceId(body.resource_id),

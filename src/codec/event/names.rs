@@ -19,6 +19,11 @@ pub(super) fn any<'a>(event: &'a v1::Event, mut is_it: impl FnMut(Named<'a>) -> 
     event.any(&mut is_it)
 }
 
+/// Whether an event names a scope for which `is_it` holds.
+pub(crate) fn names_scope(event: &v1::Event, is_it: impl Fn(&str) -> bool) -> bool {
+    any(event, |named| matches!(named, Named::Scope(path) if is_it(path)))
+}
+
 type Look<'a, 'l> = &'l mut dyn FnMut(Named<'a>) -> bool;
 
 /// Implemented from the field names in the protos: see `proto/codegen/names.rs`.

@@ -12,7 +12,10 @@ use rust_decimal::Decimal;
 
 use super::Position;
 use super::WHAT;
+use super::write::CREDENTIAL;
+use super::write::GROUPS;
 use super::write::KEY;
+use super::write::PRINCIPAL;
 use crate::codec::Corrupt;
 use crate::codec::fields::Fields;
 use crate::ledger::HoldId;
@@ -48,6 +51,8 @@ pub struct Stored<'a> {
     pub batch: Option<&'a [u8]>,
     /// The idempotency key of the request; nothing without one.
     pub(super) key: &'a [u8],
+    /// Who was authenticated, with what, and the groups.
+    pub(super) identity: ([&'a [u8]; 2], Vec<&'a [u8]>),
     /// At the first that it touched, so that those need not be looked for among all fields.
     touched: Option<Fields<'a>>,
     body: (u32, &'a [u8]),
@@ -71,6 +76,7 @@ impl<'a> Stored<'a> {
             command: None,
             batch: None,
             key: &[],
+            identity: Default::default(),
             touched: None,
             body: (0, &[]),
         };
@@ -90,6 +96,9 @@ impl<'a> Stored<'a> {
                 11 => event.command = Some(fields.bytes()?),
                 12 => event.batch = Some(fields.bytes()?),
                 KEY => event.key = fields.bytes()?,
+                PRINCIPAL => event.identity.0[0] = fields.bytes()?,
+                CREDENTIAL => event.identity.0[1] = fields.bytes()?,
+                GROUPS => event.identity.1.push(fields.bytes()?),
                 body if Body::is_field(body) => event.body = (body, fields.bytes()?),
                 _ => {}
             }

@@ -20,6 +20,7 @@ use crate::ledger::Body;
 use crate::ledger::Cause;
 use crate::ledger::Event;
 use crate::ledger::Request;
+use crate::ledger::access::split_signed;
 use crate::ledger::event::EventLine;
 use crate::ledger::event::HoldAfter;
 use crate::ledger::event::Reserved;
@@ -60,13 +61,14 @@ impl<'a, C: AsRef<[u8]>> Answered<'a, C> {
 
     /// Has the next event written, with why it was asked for and what was.
     pub(super) fn by(&mut self, event: &Event, write: impl FnOnce(&str, &mut Unwritten<'a>)) {
-        let Some((id, fingerprint, _)) = event.cause.request() else {
+        let Some((id, fingerprint, actor)) = event.cause.request() else {
             return write("", &mut Unwritten::Nothing);
         };
         if event.part.is_none_or(|part| part.index == 0) {
             // A request that was refused unrecorded leaves its id to another command.
-            let answered =
-                self.unanswered.find(|(request, _)| request.id == *id && request.fingerprint == *fingerprint);
+            let answered = self.unanswered.find(|(request, _)| {
+                request.id == *id && request.fingerprint == *fingerprint && request.actor == *actor
+            });
             let (request, command) = answered.expect("an event answers a request of its entry");
             self.reason = &request.reason;
             self.asked = Unwritten::of(request, command.as_ref(), event.part.is_some());
@@ -115,6 +117,9 @@ impl<'a> Unwritten<'a> {
 pub(super) const COMMAND: u32 = 11;
 const BATCH: u32 = 12;
 const CONSUMED: u32 = crate::proto::v1::event::Body::CONSUMED;
+pub(super) const PRINCIPAL: u32 = 13;
+pub(super) const CREDENTIAL: u32 = 14;
+pub(super) const GROUPS: u32 = 15;
 pub(super) const KEY: u32 = 50;
 pub(super) const RESERVED: u32 = 34;
 
@@ -130,10 +135,11 @@ pub(in crate::codec) fn write(
     bytes.number(2, event.time);
     bytes.number(3, position.term);
     bytes.number(4, position.index);
-    if let Some((id, fingerprint, actor)) = event.cause.request() {
+    let mut signed = split_signed(event.cause.request().map_or(&[], |(.., actor)| actor.as_bytes()));
+    if let Some((id, fingerprint, _)) = event.cause.request() {
         bytes.bytes(5, &id.text());
         bytes.bytes(6, fingerprint);
-        bytes.text(7, actor);
+        bytes.bytes(7, signed.next().unwrap_or_default());
     }
     for touched in &event.touched {
         bytes.message(8, |bytes| write_touched(bytes, touched));
@@ -146,6 +152,7 @@ pub(in crate::codec) fn write(
     }
     bytes.text(10, reason);
     asked.write(bytes);
+    write_identity(bytes, signed);
     write_body(bytes, event);
     if let Cause::Keyed(cause) = &event.cause {
         bytes.text(KEY, cause.key.as_str());
@@ -153,6 +160,14 @@ pub(in crate::codec) fn write(
     }
     if let Body::Annotated(_) = event.body {
         bytes.fields(&super::timed::encode_annotations(&event.body));
+    }
+}
+
+/// The parts of a signed actor after the actor itself.
+#[inline]
+pub(super) fn write_identity<'a>(bytes: &mut Writer<'_>, parts: impl Iterator<Item = &'a [u8]>) {
+    for (field, part) in [PRINCIPAL, CREDENTIAL].into_iter().chain(std::iter::repeat(GROUPS)).zip(parts) {
+        bytes.bytes(field, part);
     }
 }
 

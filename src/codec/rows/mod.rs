@@ -10,6 +10,7 @@ use std::sync::Arc;
 pub use self::abridged::count;
 pub use self::abridged::in_full;
 use super::Corrupt;
+use super::access;
 use super::array;
 use super::booking;
 use super::command::decode_resource;
@@ -39,11 +40,13 @@ use super::settings;
 use super::timing;
 use super::verdict;
 use crate::ledger::Hold;
+use crate::ledger::Name;
 use crate::ledger::Quota;
 use crate::ledger::RequestId;
 use crate::ledger::ResourceId;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::access::Permissions;
 use crate::ledger::epoch::Epoch;
 use crate::ledger::floors::Floors;
 use crate::ledger::hold::Closing;
@@ -90,7 +93,7 @@ pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {
         }
         RowKey::Closed(revision) => record(USUAL_HOLDS, |bytes| {
             for closing in state.closings(keys::holds_beside(revision)) {
-                bytes.message(ROWS, |bytes| write_row(bytes, &Row::Closed(*closing)));
+                bytes.message(ROWS, |bytes| write_row(bytes, &state.closed_row(closing)));
             }
         }),
         RowKey::Request(id) => {
@@ -173,6 +176,13 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         }
         Row::Globals(globals) => Message::Globals(storage::GlobalsRow {
             cluster_version: globals.version,
+            auth_enabled: globals.roles.is_some(),
+            roles: globals
+                .roles
+                .iter()
+                .flatten()
+                .map(|(name, role)| (name.to_string(), role.bits()))
+                .collect(),
             settings: (!globals.settings.is_empty()).then(|| settings::encode(&globals.settings)),
             deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
             recent_minutes: globals.recent_minutes.clone(),
@@ -220,7 +230,9 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             billing: Some(cost::encode_billing(billing)),
         }),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
-        Row::Closed(closing) => Message::ClosedHold(storage::ClosedHoldRow {
+        Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
+        Row::Closed(closing) | Row::ClosedWithin(closing, _) => Message::ClosedHold(storage::ClosedHoldRow {
+            scope_id: if let Row::ClosedWithin(_, scope) = row { Some(scope.0) } else { None },
             revision: closing.revision,
             hold_id: closing.hold,
             state: hold::encode_state(closing.state).into(),
@@ -264,6 +276,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         },
         Message::Globals(row) => Row::Globals(Globals {
             version: row.cluster_version,
+            roles: row.auth_enabled.then(|| row.roles.iter().map(decode_role).collect()).transpose()?,
             settings: settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?,
             deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
             recent_minutes: row.recent_minutes,
@@ -311,11 +324,12 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         ),
         Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
         Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
-        Message::ClosedHold(row) => Row::Closed(Closing {
-            hold: row.hold_id,
-            state: hold::decode_state(row.state)?,
-            revision: row.revision,
-        }),
+        Message::Principal(row) => Row::Principal(access::decode_row(row)?),
+        Message::ClosedHold(row) => {
+            let closing =
+                Closing { hold: row.hold_id, state: hold::decode_state(row.state)?, revision: row.revision };
+            row.scope_id.map_or(Row::Closed(closing), |scope| Row::ClosedWithin(closing, ScopeId(scope)))
+        }
         Message::Request(row) => Row::Request(
             RequestId::from_bytes(array(&row.request_id, WHAT, "request_id")?)
                 .map_err(|problem| Corrupt::new(WHAT, problem))?,
@@ -326,6 +340,12 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             },
         ),
     })
+}
+
+fn decode_role((role, bits): (&String, &u32)) -> Result<(Name, Permissions), Corrupt> {
+    let permissions = Permissions::from_bits(*bits)
+        .ok_or_else(|| Corrupt::new(WHAT, "a role has an unknown permission"))?;
+    Ok((name("role", role).map_err(Corrupt::from_malformed(WHAT))?, permissions))
 }
 
 fn decode_scope(row: storage::ScopeRow) -> Result<Row, Corrupt> {

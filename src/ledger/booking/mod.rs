@@ -33,6 +33,11 @@ pub const MAX_DRAWS: usize = 1024;
 /// The reason of the rejection that says there is no such booking.
 pub const UNKNOWN_BOOKING: &str = "UNKNOWN_BOOKING";
 
+pub(crate) fn unknown(id: BookingId) -> Rejection {
+    let violation = format!("there is no booking {id}; one that has ended is forgotten");
+    Rejection::PreconditionFailed { reason: UNKNOWN_BOOKING.into(), violations: vec![violation] }
+}
+
 /// A booking that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Booking {
@@ -88,10 +93,7 @@ impl Booking {
 impl State {
     /// A booking that has not ended.
     pub fn booking(&self, id: BookingId) -> Result<&Booking, Rejection> {
-        self.bookings.get(&id).ok_or_else(|| Rejection::PreconditionFailed {
-            reason: UNKNOWN_BOOKING.into(),
-            violations: vec![format!("there is no booking {id}; one that has ended is forgotten")],
-        })
+        self.bookings.get(&id).ok_or_else(|| unknown(id))
     }
 
     /// The bookings from an id on, oldest first.

@@ -40,6 +40,17 @@ use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::Resource;
 use crate::ledger::Revision;
+use crate::ledger::access;
+use crate::ledger::access::AccessChange;
+use crate::ledger::access::Allowed;
+use crate::ledger::access::Permission;
+use crate::ledger::access::Permission::Book;
+use crate::ledger::access::Permission::Cluster;
+use crate::ledger::access::Permission::Resources;
+use crate::ledger::access::Permission::Scopes;
+use crate::ledger::access::Permission::Settle;
+use crate::ledger::access::Permit;
+use crate::ledger::access::PlanWithGrants;
 use crate::ledger::booking::BookingId;
 use crate::ledger::cost::Cost;
 use crate::ledger::decide;
@@ -85,6 +96,7 @@ macro_rules! commands {
         $name:ident($command:ident: $type:ty) {
             since: $since:expr,
             subject: $subject:expr,
+            permit: $permit:expr,
             cost: $cost:expr,
             grows: $grows:expr,
             decide: $decide:expr,
@@ -114,6 +126,12 @@ macro_rules! commands {
                 match self { $(Self::$name($command) => $subject,)* }
             }
 
+            /// Whether a principal may ask for it.
+            #[inline]
+            pub(in crate::ledger) fn permit(&self, may: Permit<'_>) -> Allowed {
+                match self { $(Self::$name($command) => may.by($permit),)* }
+            }
+
             #[inline]
             pub(in crate::ledger) fn cost(&self) -> Cost<'_> {
                 match self { $(Self::$name($command) => $cost,)* }
@@ -136,6 +154,7 @@ commands! {
     CreateScope(command: CreateScope) {
         since: 12,
         subject: Subject::Scope(&command.path),
+        permit: |may| may.place(&command.path),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::tree::create,
@@ -144,6 +163,7 @@ commands! {
     UpdateScope(command: UpdateScope) {
         since: 12,
         subject: Subject::Scope(&command.path),
+        permit: |may| may.change(Scopes, &command.path),
         cost: match (&command.schema, command.child_policy) {
             (None, None) => Cost::Small,
             _ => Cost::Subtree(&command.path),
@@ -155,6 +175,7 @@ commands! {
     MoveScope(command: MoveScope) {
         since: if command.from.parent().is_none() { 13 } else { 12 },
         subject: Subject::Scope(&command.from),
+        permit: |may| may.relocate(command),
         cost: Cost::Subtree(&command.from),
         grows: Grows::Always,
         decide: decide::tree::relocate,
@@ -163,6 +184,7 @@ commands! {
     DeleteScope(command: DeleteScope) {
         since: 12,
         subject: Subject::Scope(&command.path),
+        permit: |may| may.remove(&command.path),
         cost: Cost::Subtree(&command.path),
         grows: Grows::Never,
         decide: decide::tree::delete,
@@ -171,6 +193,7 @@ commands! {
     RegisterResource(command: Resource) {
         since: 12,
         subject: Subject::Resource(&command.name),
+        permit: |may| may.top(Resources),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::tree::register_resource,
@@ -179,6 +202,7 @@ commands! {
     UpdateResource(command: UpdateResource) {
         since: UpdateResource::SINCE,
         subject: Subject::Resource(command.resource()),
+        permit: |may| may.top(Resources),
         cost: Cost::Ledger,
         grows: Grows::Always,
         decide: decide::decimals::update_resource,
@@ -187,6 +211,7 @@ commands! {
     DeleteResource(name: Name) {
         since: 13,
         subject: Subject::Resource(name),
+        permit: |may| may.top(Resources),
         cost: Cost::Ledger,
         grows: Grows::Never,
         decide: decide::tree::delete_resource,
@@ -195,6 +220,7 @@ commands! {
     SetQuota(command: Box<SetQuota>) {
         since: command.since(),
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Always,
         decide: decide::quota::set,
@@ -203,6 +229,7 @@ commands! {
     AdjustQuota(command: AdjustQuota) {
         since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: match command.delta.is_sign_positive() {
             // A higher limit fits what lies below already.
             true => Cost::Small,
@@ -215,6 +242,7 @@ commands! {
     DeleteQuota(command: DeleteQuota) {
         since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::quota::delete,
@@ -223,6 +251,7 @@ commands! {
     LockQuota(command: LockQuota) {
         since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::quota::lock,
@@ -231,6 +260,7 @@ commands! {
     UnlockQuota(command: UnlockQuota) {
         since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::quota::unlock,
@@ -239,6 +269,7 @@ commands! {
     OverrideQuota(command: Box<OverrideQuota>) {
         since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Always,
         decide: decide::schedule::replace,
@@ -247,6 +278,7 @@ commands! {
     CancelSchedule(command: CancelSchedule) {
         since: 12,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Limits(&command.scope, &command.resource),
         grows: Grows::Never,
         decide: decide::schedule::cancel,
@@ -255,6 +287,7 @@ commands! {
     TransferQuota(command: Box<TransferQuota>) {
         since: 12,
         subject: Subject::Quota(&command.from, &command.resource),
+        permit: |may| may.quota(&command.from).and_then(|()| may.quota(&command.to)),
         cost: Cost::Transfer(command),
         grows: Grows::Always,
         decide: decide::transfer::transfer,
@@ -263,6 +296,7 @@ commands! {
     PutTemplate(command: PutTemplate) {
         since: super::policy::since(command.quotas.iter().map(|quota| &quota.policy)),
         subject: Subject::Template(&command.name),
+        permit: |may| may.top(Resources),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::template::put,
@@ -271,6 +305,7 @@ commands! {
     ApplyTemplate(command: ApplyTemplate) {
         since: 12,
         subject: Subject::Scope(&command.scope),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Template(command),
         grows: Grows::Always,
         decide: decide::in_parts,
@@ -279,6 +314,7 @@ commands! {
     ApplyPlan(command: Plan) {
         since: command.since(),
         subject: Subject::Ledger,
+        permit: |may| may.plan(command),
         cost: Cost::Plan(command),
         grows: Grows::Always,
         decide: decide::in_parts,
@@ -287,6 +323,7 @@ commands! {
     ApplyAndPrune(command: Box<ApplyAndPrune>) {
         since: 13,
         subject: Subject::Ledger,
+        permit: |may| may.plan(&command.plan),
         cost: Cost::Prune(&command.plan),
         grows: Grows::Always,
         decide: decide::in_parts,
@@ -295,6 +332,7 @@ commands! {
     Reserve(command: Reserve) {
         since: 12,
         subject: Subject::Lines(command.lines()),
+        permit: |may| may.reserve(command),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::reserve::reserve,
@@ -303,6 +341,7 @@ commands! {
     Commit(command: Commit) {
         since: 12,
         subject: Subject::Hold(command.hold),
+        permit: |may| may.hold(Settle, command.hold, &command.lines),
         cost: Cost::Small,
         grows: Grows::BeyondHeld(command.hold, &command.lines),
         decide: decide::settle::commit,
@@ -311,6 +350,7 @@ commands! {
     Release(command: Release) {
         since: 12,
         subject: Subject::Hold(command.hold),
+        permit: |may| may.hold(Settle, command.hold, &command.lines),
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::settle::release,
@@ -319,6 +359,7 @@ commands! {
     Renew(command: Renew) {
         since: 12,
         subject: Subject::Hold(command.hold),
+        permit: |may| may.hold(Settle, command.hold, &[]),
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::settle::renew,
@@ -327,6 +368,7 @@ commands! {
     Resize(command: Resize) {
         since: if command.has_zero() { 13 } else { 12 },
         subject: Subject::Hold(command.hold),
+        permit: |may| may.hold(Settle, command.hold, &command.lines),
         cost: Cost::Small,
         grows: Grows::BeyondLive(command.hold, &command.lines),
         decide: decide::settle::resize,
@@ -335,6 +377,7 @@ commands! {
     Consume(command: Consume) {
         since: 13,
         subject: Subject::Amounts(&command.lines),
+        permit: |may| may.consume(command),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::spend::consume,
@@ -343,6 +386,7 @@ commands! {
     Refund(command: Refund) {
         since: 13,
         subject: Subject::Amounts(&command.lines),
+        permit: |may| may.amounts(Permission::Refund, &command.lines),
         cost: Cost::Limits(&command.lines[0].scope, &command.lines[0].resource),
         grows: Grows::Never,
         decide: decide::spend::refund,
@@ -351,6 +395,7 @@ commands! {
     CommitAndClose(command: Commit) {
         since: 13,
         subject: Subject::Hold(command.hold),
+        permit: |may| may.hold(Settle, command.hold, &command.lines),
         cost: Cost::Small,
         grows: Grows::BeyondHeld(command.hold, &command.lines),
         decide: decide::settle::commit_and_close,
@@ -359,6 +404,7 @@ commands! {
     ResetQuota(command: ResetQuota) {
         since: 13,
         subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.quota(&command.scope),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::spend::reset,
@@ -367,6 +413,7 @@ commands! {
     CountDenials(command: CountDenials) {
         since: 13,
         subject: Subject::Ledger,
+        permit: |may| may.top(Cluster),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::spend::count_denials,
@@ -375,6 +422,7 @@ commands! {
     SetPrice(command: Box<SetPrice>) {
         since: 13,
         subject: Subject::Resource(&command.resource),
+        permit: |may| may.top(Resources),
         cost: Cost::Ledger,
         grows: Grows::Always,
         decide: decide::price::set,
@@ -383,6 +431,7 @@ commands! {
     CreateBooking(command: Box<CreateBooking>) {
         since: 13,
         subject: Subject::Amounts(&command.lines),
+        permit: |may| may.amounts(Book, &command.lines),
         cost: Cost::Ledger,
         grows: Grows::Always,
         decide: decide::booking::create,
@@ -391,6 +440,7 @@ commands! {
     CancelBooking(id: BookingId) {
         since: 13,
         subject: Subject::Booking(*id),
+        permit: |may| may.booking(Book, *id),
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::booking::cancel,
@@ -399,6 +449,7 @@ commands! {
     ReserveBooked(command: Box<ReserveBooked>) {
         since: 13,
         subject: Subject::Lines(command.reserve.lines()),
+        permit: |may| may.reserve(&command.reserve).and_then(|()| may.draws_on(command.booking)),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::reserve::reserve_booked,
@@ -407,6 +458,7 @@ commands! {
     Forced(forced: Box<Forced>) {
         since: 13,
         subject: forced.command().subject(),
+        permit: |may| may.forced(forced.command()),
         cost: forced.command().cost(),
         grows: forced.command().grows(),
         decide: decide::forced,
@@ -415,6 +467,7 @@ commands! {
     CompactEvents(command: Revision) {
         since: 12,
         subject: Subject::Ledger,
+        permit: |may| may.top(Cluster),
         cost: Cost::Small,
         grows: Grows::Never,
         decide: decide::compact,
@@ -423,6 +476,7 @@ commands! {
     UpgradeCluster(command: UpgradeCluster) {
         since: 12,
         subject: Subject::Ledger,
+        permit: |may| may.top(Cluster),
         cost: Cost::Small,
         // One small row; and forming a cluster must not depend on free space.
         grows: Grows::Never,
@@ -432,6 +486,7 @@ commands! {
     UpdateClusterSettings(settings: Settings) {
         since: 13,
         subject: Subject::Ledger,
+        permit: |may| may.top(Cluster),
         cost: Cost::Small,
         // It is how room is made in a full table of keys.
         grows: Grows::Never,
@@ -441,14 +496,38 @@ commands! {
     ClaimKey(digest: Box<str>) {
         since: 13,
         subject: Subject::Ledger,
+        permit: Permit::any_grant,
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::claim_key,
+    }
+    /// Changes an API key, a grant or a role.
+    Access(change: Box<AccessChange>) {
+        since: 13,
+        subject: Subject::Ledger,
+        permit: |may| may.access(change),
+        cost: Cost::Small,
+        // A key can be revoked on a full disk.
+        grows: match **change {
+            AccessChange::RevokeKey(_) | AccessChange::RotateKey(_) | AccessChange::Revoke(_) => Grows::Never,
+            _ => Grows::Always,
+        },
+        decide: access::decide,
+    }
+    /// Applies a plan, and then makes grants.
+    ApplyWithGrants(command: Box<PlanWithGrants>) {
+        since: 13,
+        subject: Subject::Ledger,
+        permit: |may| may.plan_with_grants(command),
+        cost: command.plan().cost(),
+        grows: Grows::Always,
+        decide: decide::in_parts,
     }
     /// A command on the hold that was reserved under a key.
     ByHoldKey(by_key: Box<ByHoldKey>) {
         since: by_key.command().since().max(13),
         subject: Subject::HoldKey(by_key.key()),
+        permit: |may| may.by_hold_key(by_key),
         cost: by_key.command().cost(),
         grows: Grows::ByHoldKey(by_key),
         decide: decide::by_hold_key,
@@ -457,6 +536,7 @@ commands! {
     Keyed(keyed: Box<Keyed>) {
         since: keyed.command().since().max(13),
         subject: keyed.command().subject(),
+        permit: |may| keyed.command().permit(may),
         cost: keyed.command().cost(),
         grows: keyed.command().grows(),
         decide: decide::keyed,
@@ -465,6 +545,7 @@ commands! {
     Batch(command: Batch) {
         since: command.commands().iter().map(Command::since).fold(12, Version::max),
         subject: Subject::Each(command.commands()),
+        permit: |may| may.batch(command.commands()),
         cost: Cost::Each(command.commands()),
         grows: Grows::Any(command.commands()),
         decide: decide::in_parts,

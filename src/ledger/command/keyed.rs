@@ -86,12 +86,27 @@ impl Command {
         }
     }
 
+    /// Makes its keys those of one principal.
+    pub(in crate::ledger) fn own_keys(&mut self, principal: &str) {
+        match self {
+            Self::Keyed(keyed) => {
+                keyed.key.own(principal);
+                keyed.command.own_keys(principal);
+            }
+            Self::ByHoldKey(by_key) => by_key.key.own(principal),
+            Self::Batch(batch) => batch.commands.iter_mut().for_each(|command| command.own_keys(principal)),
+            _ => {}
+        }
+    }
+
     /// The name of what is asked, whatever keys it carries.
     pub(crate) fn verb(&self) -> &'static str {
         match self.unkeyed() {
             Self::ByHoldKey(by_key) => by_key.command.verb(),
             Self::Forced(forced) => forced.0.verb(),
             Self::CommitAndClose(_) => "Commit",
+            Self::Access(change) => change.name(),
+            Self::ApplyWithGrants(command) => command.plan().name(),
             Self::ReserveBooked(_) => "Reserve",
             command => command.name(),
         }

@@ -105,6 +105,7 @@ impl Batch {
                 Command::Batch(_)
                     | Command::ApplyPlan(_)
                     | Command::ApplyAndPrune(_)
+                    | Command::ApplyWithGrants(_)
                     | Command::ApplyTemplate(_)
             )
         };

@@ -11,6 +11,7 @@ use crate::ledger::hold::HoldLine;
 use crate::ledger::hold::HoldLines;
 use crate::ledger::hold::HoldState;
 use crate::ledger::rows::RowKey;
+use crate::ledger::scope::ScopeId;
 use crate::ledger::state::State;
 use crate::planted::Bug;
 use crate::planted::planted;
@@ -20,6 +21,7 @@ impl State {
         let Some((.., actor)) = event.cause.request() else {
             unreachable!("nothing is reserved by time");
         };
+        let actor = self.plain_actor(actor);
         self.mark(RowKey::Hold(reserved.hold));
         self.put_hold(Hold {
             id: reserved.hold,
@@ -27,7 +29,7 @@ impl State {
             created_at: event.time,
             expires_at: reserved.expires_at,
             revision: event.revision,
-            actor: actor.clone(),
+            actor,
             tags: reserved.tags.clone(),
         });
         self.add_hold_key(reserved.hold, event);
@@ -58,6 +60,7 @@ impl State {
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
+        let within = self.has_auth().then(|| self.common_scope(id));
         self.end_draw(id);
         self.mark(RowKey::Hold(id));
         if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
@@ -69,7 +72,14 @@ impl State {
             self.closed.remove(forgotten);
         }
         self.mark(RowKey::Closed(event.revision));
-        self.closed.insert(Closing { hold: id, state: closed, revision: event.revision });
+        self.closed.insert(Closing { hold: id, state: closed, revision: event.revision }, within);
+    }
+
+    /// The lowest scope that all lines of a live hold are within; they are in one tree.
+    fn common_scope(&self, id: HoldId) -> ScopeId {
+        let lines = &self.hold(id).expect("a closed hold was live").lines;
+        let is_common = |above: &ScopeId| lines[1..].iter().all(|line| self.is_within(line.scope, *above));
+        self.path_up(lines[0].scope).map(|scope| scope.id).find(is_common).expect("a tree has a root")
     }
 
     pub(super) fn change_hold(&mut self, id: HoldId, revision: u64, change: impl FnOnce(&mut Hold)) {

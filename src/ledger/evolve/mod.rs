@@ -13,6 +13,7 @@ mod tree;
 
 use self::time::Settled;
 use super::LogTime;
+use super::access::IdSpaces;
 use super::epoch;
 use super::epoch::Epoch;
 use super::event::Body;
@@ -43,7 +44,7 @@ impl State {
     /// When the event is not the next one or names what is not there.
     pub fn evolve(&mut self, event: &Event) {
         self.fold(event);
-        let Some((id, fingerprint, _)) = event.cause.request() else {
+        let Some((id, fingerprint, actor)) = event.cause.request() else {
             return;
         };
         let verdict = match (event.part, event.verdict()) {
@@ -59,7 +60,7 @@ impl State {
         if let Cause::Keyed(cause) = &event.cause {
             self.remember_key(&cause.key, cause.key_fingerprint, verdict.clone());
         }
-        self.remember(*id, *fingerprint, verdict);
+        self.remember(IdSpaces::default().own(*id, actor), *fingerprint, verdict);
     }
 
     /// Folds the next event into a state that is only read from: what was decided about requests is
@@ -287,6 +288,7 @@ impl State {
                 // As for hold ids, the range of the epoch lies above all numbers of the lost future.
                 self.skip_numbers_through(self.epoch().hold_offset().saturating_add(event.revision));
             }
+            Body::AccessChanged(change) => self.fold_access(change),
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
             _ => self.fold_policy(event),
         }

@@ -99,6 +99,7 @@ impl State {
             }
             Body::BookingCreated { id, lines, windows, purpose, lapse_after_ms } => {
                 let (.., actor) = event.cause.request().expect("nothing is booked by time");
+                let actor = self.plain_actor(actor);
                 let line = |line: &EventLine| BookedLine {
                     scope: line.scope,
                     resource: line.resource,
@@ -109,7 +110,7 @@ impl State {
                     lines: lines.iter().map(line).collect(),
                     windows: windows.clone(),
                     purpose: purpose.clone(),
-                    actor: actor.clone(),
+                    actor,
                     lapse_after_ms: *lapse_after_ms,
                     claimed: false,
                     holds: Default::default(),

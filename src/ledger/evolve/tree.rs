@@ -46,6 +46,7 @@ impl State {
 
     /// Hangs a scope where a path says, with everything below it. A root stays a root.
     pub(in crate::ledger) fn place_scope(&mut self, id: ScopeId, path: &Path) {
+        self.directory.invalidate();
         let scope = self.scope(id);
         let (name, parent) = (scope.path.name().to_owned(), scope.parent);
         let above = path.parent().map(|above| self.scope_at(&above).expect("the new parent is there").id);
@@ -101,6 +102,7 @@ impl State {
     }
 
     pub(in crate::ledger) fn drop_scope(&mut self, id: ScopeId) {
+        self.directory.invalidate();
         self.promise_all(id, self.scope(id).parent, -1);
         let scope = self.scopes[id.0 as usize].take().expect("a deleted scope is there");
         assert!(scope.children.is_empty(), "what lies below was deleted first");

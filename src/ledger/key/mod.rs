@@ -3,12 +3,14 @@
 //! | file | subject |
 //! |---|---|
 //! | `table` | the outcome under each key, until its window ends |
+//! | `shares` | how much of it each principal takes |
 //! | `holds` | the keys of live holds, which outlast that window |
 //!
 //! Unlike a request id, a key says nothing of its age, so a forgotten one cannot be refused. A full table therefore
 //! refuses new keys, and never evicts old ones.
 
 mod holds;
+mod shares;
 mod table;
 
 use std::sync::Arc;
@@ -70,6 +72,11 @@ impl Key {
         }
         check_printable(text).map_err(|problem| Malformed::new(field, problem))?;
         Ok(Self { text: text.into(), hash })
+    }
+
+    /// Makes it a key of one principal alone.
+    pub(crate) fn own(&mut self, principal: &str) {
+        self.hash = shares::own(&self.hash, principal);
     }
 
     /// As the caller gave it.
@@ -140,14 +147,25 @@ impl State {
         Some(Outcome { revision, replayed: false, verdict: Err(Box::new(failed(KEY_REUSED, violation))) })
     }
 
-    /// Refuses a new key while the table is full, unless its command gives back.
-    pub(super) fn check_room_for_key(&self, command: &Command, now: LogTime) -> Result<(), Rejection> {
+    /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
+    pub(super) fn check_room_for_key(
+        &self,
+        command: &Command,
+        is_tenant: bool,
+        now: LogTime,
+    ) -> Result<(), Rejection> {
         let Command::Keyed(keyed) = command else { return Ok(()) };
         let capacity = self.settings().get(Setting::KeyCapacity);
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
         let lacks_hold = || matches!(&keyed.command, Command::ByHoldKey(by_key) if self.hold_with_key(by_key.key(), now).is_err());
+        let takes = || !self.gives_back(&keyed.command) || lacks_hold();
         match self.keys.full_until(capacity, now) {
-            Some(until) if !self.gives_back(&keyed.command) || lacks_hold() => {
+            None if is_tenant && self.keys.is_share_taken(keyed.key.hash, capacity, now) && takes() => {
+                let violation = "this principal has used its share of the table of idempotency keys, so nothing was \
+                     done or recorded; retry when its older keys have expired";
+                Err(failed(KEY_TABLE_FULL, violation.to_owned()))
+            }
+            Some(until) if takes() => {
                 let violation = format!(
                     "the table of idempotency keys is full (capacity {capacity}), so nothing was done or recorded; \
                      retry in {}, when its oldest key expires, or make room: quorate cluster settings --key-capacity N",

@@ -10,6 +10,7 @@ use std::num::NonZeroU64;
 
 use super::KeyFingerprint;
 use super::KeyHash;
+use super::shares::Shares;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::ledger::hold::HoldId;
@@ -133,6 +134,7 @@ struct Second {
     first: usize,
     entries: VecDeque<Entry>,
     weight: u64,
+    shares: Shares,
 }
 
 impl Second {
@@ -158,6 +160,7 @@ pub(in crate::ledger) struct KeyTable {
     /// A tree rather than a hash table: it never stops to grow.
     index: BTreeSet<Pointer>,
     weight: u64,
+    shares: Shares,
 }
 
 impl KeyTable {
@@ -217,6 +220,9 @@ impl KeyTable {
         self.index.insert(pointer(entry.hash, slot));
         self.weight += entry.weight();
         second.weight += entry.weight();
+        [&mut self.shares, &mut second.shares]
+            .into_iter()
+            .for_each(|shares| shares.add(entry.hash, entry.weight()));
         second.entries.push_back(entry);
         true
     }
@@ -230,6 +236,9 @@ impl KeyTable {
         let entry = second.entries.pop_front().expect("no second is empty");
         second.first += 1;
         second.weight -= entry.weight();
+        [&mut self.shares, &mut second.shares]
+            .into_iter()
+            .for_each(|shares| shares.remove(entry.hash, entry.weight()));
         if second.entries.is_empty() {
             first.remove();
         }
@@ -251,6 +260,18 @@ impl KeyTable {
             weight -= second.weight;
         }
         None
+    }
+
+    /// Whether the principal of a key takes as much as is still free. So none can take more than half of what the others leave.
+    pub(super) fn is_share_taken(&self, hash: KeyHash, capacity: u64, now: LogTime) -> bool {
+        let (mut share, mut weight) = (self.shares.of(hash), self.weight);
+        for (_, expired) in self.seconds.iter().take_while(|(second, _)| is_expired(**second, now)) {
+            if share + weight < capacity {
+                break;
+            }
+            (share, weight) = (share - expired.shares.of(hash), weight - expired.weight);
+        }
+        share + weight >= capacity
     }
 
     pub(super) fn usage(&self, now: LogTime) -> KeyUsage {

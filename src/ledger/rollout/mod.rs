@@ -12,7 +12,11 @@ mod order;
 mod pack;
 
 use self::order::Removal;
+use std::sync::Arc;
+
 use super::LogTime;
+use super::access::Identity;
+use super::access::SYSTEM;
 use super::apply::apply;
 use super::bulk;
 use super::command::ApplyAndPrune;
@@ -46,10 +50,11 @@ pub(crate) struct Part {
 pub(crate) fn difference(
     state: &mut State,
     time: LogTime,
+    actor: Arc<str>,
     command: Command,
 ) -> Result<Vec<Event>, Rejection> {
     apply(state, time, &[]);
-    let request = request(state, time, command)?;
+    let request = request(state, time, actor, command)?;
     run(state, time, &request, MAX_CHANGES)
 }
 
@@ -58,12 +63,17 @@ pub(crate) fn difference(
 pub(crate) fn parts(
     mut state: State,
     time: LogTime,
+    actor: Arc<str>,
     command: Command,
     part_bytes: usize,
 ) -> Result<Vec<Part>, Rejection> {
     apply(&mut state, time, &[]);
-    let mut whole = request(&state, time, command)?;
-    let deletions = match &whole.command {
+    let mut whole = request(&mut state, time, actor, command)?;
+    let (plain, grants) = match &whole.command {
+        Command::ApplyWithGrants(command) => (command.plan(), command.grants().to_vec()),
+        plain => (plain, Vec::new()),
+    };
+    let deletions = match plain {
         Command::ApplyAndPrune(command) => prune::deletions(context(&state, time, &whole), command)?,
         _ => Vec::new(),
     };
@@ -76,10 +86,15 @@ pub(crate) fn parts(
             |deletion: &Command| removal == Removal::Last && matches!(deletion, Command::DeleteQuota(_));
         let (late, early) = deletions.iter().cloned().partition(is_late);
         let steps = pack::steps(order::steps(&state, &before, plan, &events, removal), part_bytes);
-        [pack::deletions(early, part_bytes), steps, pack::deletions(late, part_bytes)]
-            .into_iter()
-            .flatten()
-            .collect()
+        [
+            pack::deletions(early, part_bytes),
+            steps,
+            pack::deletions(late, part_bytes),
+            pack::grants(&grants, part_bytes),
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
     };
     let removes_limits = events
         .iter()
@@ -126,7 +141,12 @@ fn dry_run(state: &mut State, time: LogTime, commands: Vec<Command>) -> Result<V
 }
 
 /// The request of a whole plan. A template that an interrupted rollout has put already meets its `if_version`.
-fn request(state: &State, time: LogTime, mut command: Command) -> Result<Request, Rejection> {
+fn request(
+    state: &mut State,
+    time: LogTime,
+    actor: Arc<str>,
+    mut command: Command,
+) -> Result<Request, Rejection> {
     // The cluster version must admit its parts, which are plain plans also when it prunes.
     let mut plain = Request { command: Command::ApplyPlan(std::mem::take(plan_of(&mut command))), ..blank() };
     plain.check_version(state.version())?;
@@ -140,14 +160,18 @@ fn request(state: &State, time: LogTime, mut command: Command) -> Result<Request
         });
         template.if_version = (!is_put).then_some(expected);
     }
-    Ok(Request { command, ..blank })
+    if let Some(asker) = state.asker(&actor, time) {
+        asker.permit(state, time)?.request(&command)?;
+    }
+    Ok(Request { actor, command, ..blank })
 }
 
 fn blank() -> Request {
     Request {
         id: Default::default(),
         fingerprint: Default::default(),
-        actor: Default::default(),
+        // The whole plan is checked against the grants of its caller.
+        actor: Identity::named(SYSTEM).sign(""),
         reason: Default::default(),
         command: Command::ApplyPlan(Plan::default()),
     }
@@ -159,6 +183,7 @@ fn context<'a>(state: &'a State, time: LogTime, request: &'a Request) -> Context
 
 fn plan_of(command: &mut Command) -> &mut Plan {
     match command {
+        Command::ApplyWithGrants(command) => plan_of(&mut command.plan),
         Command::ApplyPlan(plan) => plan,
         Command::ApplyAndPrune(command) => {
             let ApplyAndPrune { plan, .. } = &mut **command;

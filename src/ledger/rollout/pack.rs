@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use super::order::Step;
 use super::order::Steps;
+use crate::ledger::access::Assignment;
+use crate::ledger::access::PlanWithGrants;
 use crate::ledger::command::Batch;
 use crate::ledger::command::Command;
 use crate::ledger::command::MAX_BATCH;
@@ -150,4 +152,15 @@ impl Draft {
         }
         Command::ApplyPlan(plan)
     }
+}
+
+/// Plans of grants alone.
+pub(super) fn grants(grants: &[Assignment], part_bytes: usize) -> Vec<Command> {
+    let bytes = |grant: &Assignment| {
+        let scope = grant.scope.as_ref().map_or(0, |path| path.as_str().len());
+        ITEM_BYTES + grant.principal.as_str().len() + grant.role.as_str().len() + scope
+    };
+    let size = (part_bytes / grants.iter().map(bytes).max().unwrap_or(1)).max(1);
+    let plan = |grants: &[_]| PlanWithGrants::command(Command::ApplyPlan(Plan::default()), grants.to_vec());
+    grants.chunks(size).map(|grants| plan(grants).expect("they are few enough")).collect()
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use super::retention::ACTOR;
+use super::retention::own_actor;
 use crate::codec::batch::Prepared;
 use crate::ledger::Command;
 use crate::ledger::RequestId;
@@ -44,7 +44,8 @@ impl DenialRecorder {
         let is_full = counts.counts().len() == crate::ledger::command::MAX_COUNTED;
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let id = RequestId::made_at(times.for_request_id(&self.context.state()), random);
-        let request = Prepared::new(id, Arc::from(ACTOR), Arc::from(""), Command::CountDenials(counts));
+        let request =
+            Prepared::new(id, own_actor(&self.context.state()), Arc::from(""), Command::CountDenials(counts));
         match self.writes.decide(request, deadline).await {
             Ok(outcome) => (is_full && outcome.verdict.is_ok()).then_some(()),
             Err(error) => {

@@ -16,6 +16,9 @@ use crate::ledger::Command;
 use crate::ledger::Outcome;
 use crate::ledger::Rejection;
 use crate::ledger::RequestId;
+use crate::ledger::State;
+use crate::ledger::access::Identity;
+use crate::ledger::access::SYSTEM;
 use crate::node::context::Context;
 use crate::node::read::events::EventReader;
 use crate::node::read::projections::Projections;
@@ -43,7 +46,9 @@ const SOME: u64 = 16;
 const LONG: Duration = Duration::from_secs(3_600);
 
 /// Who is said to have asked for it.
-pub(super) const ACTOR: &str = "quorate";
+pub(super) fn own_actor(state: &State) -> Arc<str> {
+    Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("quorate")
+}
 
 /// How long events are kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -154,7 +159,7 @@ impl Compactor {
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let reason = Arc::from("the settings say how long events are kept");
         let id = RequestId::made_at(times.for_request_id(&self.context.state()), random);
-        let request = Prepared::new(id, Arc::from(ACTOR), reason, command);
+        let request = Prepared::new(id, own_actor(&self.context.state()), reason, command);
         self.writes.decide(request, Instant::now() + PATIENCE).await.map(Some)
     }
 

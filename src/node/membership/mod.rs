@@ -16,6 +16,8 @@ mod idempotency;
 pub(super) mod leadership;
 pub(super) mod status;
 
+pub(crate) use self::status::SecurityReport;
+
 use std::sync::Arc;
 
 use self::addresses::Addresses;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -41,7 +42,11 @@ pub(in crate::node) struct ClusterStatus {
     pub(super) addresses: Arc<Addresses>,
     backups: Arc<Backups>,
     verifier_key: String,
+    pub(in crate::node) security: OnceLock<SecurityReport>,
 }
+
+/// Adds to the status of this node.
+pub(crate) type SecurityReport = Box<dyn Fn(&mut v1::NodeStatus) + Send + Sync>;
 
 impl ClusterStatus {
     pub(in crate::node) fn new(
@@ -52,7 +57,7 @@ impl ClusterStatus {
         verifier_key: String,
     ) -> Self {
         let addresses = Arc::new(Addresses::new(context.clone(), verifier_key.clone()));
-        Self { context, clock, disk, addresses, backups, verifier_key }
+        Self { context, clock, disk, addresses, backups, verifier_key, security: OnceLock::new() }
     }
 
     pub(in crate::node) fn verifier_key(&self) -> &str {
@@ -149,7 +154,7 @@ impl ClusterStatus {
             self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
         });
         let index = |log_id: &Option<crate::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
-        v1::NodeStatus {
+        let mut status = v1::NodeStatus {
             member: Some(encode_member(id, &member.cloned().unwrap_or_default())),
             role: role(metrics.state).into(),
             term: metrics.current_term,
@@ -182,7 +187,10 @@ impl ClusterStatus {
             epoch,
             epoch_id,
             last_backup_ms: backups.last_ms,
-        }
+            ..Default::default()
+        };
+        self.security.get().inspect(|report| report(&mut status));
+        status
     }
 
     /// A vote raises the majority at once: given to a node that cannot confirm anything, it can

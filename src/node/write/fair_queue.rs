@@ -80,7 +80,7 @@ impl FairQueue {
         };
         self.commands += group.requests.len();
         self.came += 1;
-        let actor = Arc::clone(&first.prepared.request.actor);
+        let actor = first.prepared.request.queue_name();
         let line = match self.places.get(&actor) {
             Some(place) => self.lines.get_mut(place).expect("an actor who has a place has a line"),
             None => {

@@ -104,7 +104,7 @@ impl WritePath {
 
     /// Has a request decided, by this node or through the leader, and returns its outcome.
     pub(super) async fn decide(&self, request: Prepared, deadline: Instant) -> Result<Outcome, Error> {
-        let actor = Arc::clone(&request.request.actor);
+        let actor = request.request.queue_name();
         let mut results = self.decide_all(vec![request], deadline).await;
         results
             .pop()

@@ -426,7 +426,7 @@ impl Queue {
         let actor = requests
             .clone()
             .next()
-            .map_or_else(|| Arc::from(""), |first| first.prepared.request.actor.clone());
+            .map_or_else(|| Arc::from(""), |first| first.prepared.request.queue_name());
         self.admit(&actor, requests.map(|request| request.load()).sum()).map(Arc::new)
     }
 

@@ -71,6 +71,7 @@ pub(crate) struct Metrics {
     local_reads: IntCounter,
     leader_reads: IntCounter,
     http_responses: IntCounterVec,
+    failed_sign_ins: [IntCounter; 2],
     violations: Violations,
 }
 
@@ -109,6 +110,12 @@ impl Metrics {
             "Checks and reads, by whether the replica alone answered or the leader was asked.",
             &["source"],
         );
+        let failed = counters(
+            &registry,
+            "quorate_auth_failures_total",
+            "Calls without a valid identity, by whether they had a token.",
+            &["token"],
+        );
         let durations = timed("quorate_request_duration_seconds", "Time to answer a call, on any transport.");
         Self {
             settings,
@@ -129,6 +136,7 @@ impl Metrics {
                 "HTTP responses, by status.",
                 &["code"],
             ),
+            failed_sign_ins: ["missing", "invalid"].map(|token| failed.with_label_values(&[token])),
             violations: Violations::default(),
             registry,
         }
@@ -148,6 +156,10 @@ impl Metrics {
 
     pub(crate) fn note_http_response(&self, code: &str) {
         self.http_responses.with_label_values(&[code]).inc();
+    }
+
+    pub(crate) fn note_failed_sign_in(&self, has_token: bool) {
+        self.failed_sign_ins[usize::from(has_token)].inc();
     }
 
     /// Commands that were shed before they were decoded.

@@ -19,6 +19,11 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
             "1 while `cluster status` shows a problem.",
             u64::from(!status.problem.is_empty()),
         ),
+        (
+            "quorate_security_warnings",
+            "How many security warnings `cluster status` shows.",
+            status.security_warnings.len() as u64,
+        ),
         ("quorate_raft_term", "The Raft term; it rises with every election.", status.term),
         ("quorate_raft_applied_index", "The last applied log index.", status.applied_index),
         (
@@ -70,6 +75,15 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
             "quorate_backup_interval_seconds",
             "The time between scheduled backups.",
             seconds(interval),
+        );
+    }
+    if status.certificate_expires_at_ms > 0 {
+        let help = "When the first of this node's certificates expires.";
+        gauge(
+            registry,
+            "quorate_certificate_expiry_timestamp_seconds",
+            help,
+            seconds(status.certificate_expires_at_ms),
         );
     }
     if status.last_backup_ms > 0 {

@@ -126,7 +126,7 @@ pub(super) async fn open(
     let watch =
         v1::WatchRequest { start: Some(start), filter: Some(filter.clone()), epoch_id, ..Default::default() };
     let watch = service
-        .watch(caller, watch)
+        .watch_usage(caller, watch)
         .await
         .map_err(|failure| failure.renamed(|field| field.strip_prefix("filter.")))?;
     if let Some(cursor) = resumed {

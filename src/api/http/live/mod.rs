@@ -33,6 +33,8 @@ use super::call::Answer;
 use super::call::Call;
 use super::json::write;
 use crate::ledger::Malformed;
+use crate::ledger::access::PERMISSION_DENIED;
+use crate::ledger::access::UNAUTHENTICATED;
 use crate::proto::rest::v1 as rest;
 
 /// A reader has nothing to say but pings.
@@ -59,6 +61,7 @@ pub(super) async fn serve(mut call: Call) -> Answer {
     let upgrade = WebSocketUpgrade::from_request_parts(&mut call.head, &()).await;
     let upgrade = upgrade.map_err(|rejection| Malformed::new("Upgrade", rejection.body_text()))?;
     let upgrade = upgrade
+        .protocols([super::sign_in::SUBPROTOCOL])
         .read_buffer_size(MAX_INCOMING_BYTES)
         .max_message_size(MAX_INCOMING_BYTES)
         .max_frame_size(MAX_INCOMING_BYTES);
@@ -100,9 +103,12 @@ async fn send_all(mut socket: WebSocket, mut updates: Updates) -> Result<(), axu
             }
             Some(Ok(Update::Position(_))) => socket.send(Message::Ping(Default::default())).await?,
             Some(Err(failure)) => {
-                let reason = Problem::from(failure).reason().into();
+                let problem = Problem::from(failure);
+                let is_refused =
+                    matches!(problem.reason(), UNAUTHENTICATED | PERMISSION_DENIED | "UNKNOWN_SCOPE");
+                let code = if is_refused { close_code::POLICY } else { close_code::AGAIN };
                 return socket
-                    .send(Message::Close(Some(CloseFrame { code: close_code::AGAIN, reason })))
+                    .send(Message::Close(Some(CloseFrame { code, reason: problem.reason().into() })))
                     .await;
             }
             None => return Ok(()),

@@ -34,9 +34,10 @@ A replicated quota ledger. Any node answers every route.
 timeout of 10 seconds.";
 
 /// The errors of every route, and then those that only routes with other methods than GET have.
-const ERRORS: [(u16, &str); 13] = [
+const ERRORS: [(u16, &str); 14] = [
     (400, "Malformed: the problem names the field."),
-    (403, "The Host or the Origin is not allowed."),
+    (401, "The token is missing, unknown, expired or revoked."),
+    (403, "The principal lacks a permission, or the Host or the Origin is not allowed."),
     (404, "Not found."),
     (409, "In conflict with what is there."),
     (410, "Those events were compacted or lost; see resume_from."),
@@ -49,7 +50,7 @@ const ERRORS: [(u16, &str); 13] = [
     (423, "A quota is locked."),
     (429, "Denied: it does not fit a quota. Retry-After says when it will, if that is known."),
 ];
-const ERRORS_OF_READS: usize = 6;
+const ERRORS_OF_READS: usize = 7;
 
 const RATE_LIMIT: &str =
     "Of each rate on the paths: the tokens that are left, and the seconds until it is full.";
@@ -99,7 +100,13 @@ pub(super) fn document() -> Value {
         },
         "tags": tags,
         "paths": paths,
-        "components": {"responses": Map::from_iter(ERRORS.map(error)), "schemas": schemas.into_json()},
+        // An open cluster needs no token.
+        "security": [{"bearer": []}, {}],
+        "components": {
+            "securitySchemes": {"bearer": {"type": "http", "scheme": "bearer"}},
+            "responses": Map::from_iter(ERRORS.map(error)),
+            "schemas": schemas.into_json(),
+        },
     })
 }
 
@@ -147,6 +154,9 @@ fn operation(route: &Route, first: &Route, schemas: &mut Schemas) -> Value {
         "parameters": all,
         "responses": responses(route, schemas),
     });
+    if route.is_public() {
+        operation["security"] = json!([]);
+    }
     if route.has_body {
         let mut schema = schemas.object(&request, Direction::Input, &route.variables);
         schema["title"] = request.name().into();

@@ -49,6 +49,8 @@ pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {
         // As short as that, and never shed.
         "Health" => (Operation::ListMembers, |_| Box::pin(async { Ok(ok()) })),
         "Ready" => (Operation::ListMembers, |call| Box::pin(ready(call))),
+        "ReadSignIn" => (Operation::ListMembers, |call| Box::pin(super::sign_in::read(call))),
+        "ExchangeCode" => (Operation::ListMembers, |call| Box::pin(super::sign_in::exchange(call))),
         _ => return None,
     })
 }

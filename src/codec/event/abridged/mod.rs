@@ -17,7 +17,7 @@
 //! | what | how |
 //! |---|---|
 //! | cause | 1: time. 2 and 16 bytes: a request with this id. 2 + n: one whose id is n more than the last |
-//! | of a request | 16 bytes of fingerprint; *bytes* of the actor |
+//! | of a request | 16 bytes of fingerprint; *bytes* of the actor, as it is signed |
 //! | accounts | how many; then of each which it is, the change of `used`, and that of `held` |
 //! | which account | n: the n-th that became known. 0: one that becomes known, perhaps once more, with *bytes* of the fields 1 to 4 of its `Touched`, its decimals, and `used`, `held` and `sequence` before the event |
 //! | of a request | *bytes* of the reason; where the path of the last account was cut out of the command, or 0; *bytes* of what is left of the command |

@@ -16,11 +16,13 @@ use crate::codec::event::stored::Stored;
 use crate::codec::event::stored::Touched;
 use crate::codec::event::write::COMMAND;
 use crate::codec::event::write::RESERVED;
+use crate::codec::event::write::write_identity;
 use crate::codec::fields::Fields;
 use crate::codec::fields::Writer;
 use crate::ledger::LogTime;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
+use crate::ledger::access::split_signed;
 use crate::ledger::amount::MAX_DECIMALS;
 use crate::ledger::amount::number_of;
 use crate::ledger::name::MAX_DEPTH;
@@ -109,7 +111,10 @@ impl<'a> Reader<'a> {
         let bytes = &mut Writer(bytes);
         bytes.number(1, revision);
         bytes.0.extend_from_slice(&self.common);
-        let actor = if cause == BY_TIME { &[] } else { self.request(bytes, cause - BY_REQUEST)? };
+        let mut signed =
+            split_signed(if cause == BY_TIME { &[] } else { self.request(bytes, cause - BY_REQUEST)? });
+        let actor = signed.next().unwrap_or_default();
+        bytes.bytes(7, actor);
         self.touched.clear();
         for _ in 0..self.rest.varint()? {
             self.account(bytes, touched)?;
@@ -117,11 +122,12 @@ impl<'a> Reader<'a> {
         if cause != BY_TIME {
             bytes.bytes(10, self.rest.counted()?);
             self.command(bytes)?;
+            write_identity(bytes, signed);
         }
         Ok(Gist { revision, time: self.time, actor, body: self.body(bytes, revision)? })
     }
 
-    /// Returns its actor.
+    /// Returns its actor, as it is signed.
     fn request(&mut self, bytes: &mut Writer<'_>, step: u64) -> Result<&'a [u8], Corrupt> {
         self.request = match step {
             0 => u128::from_be_bytes(self.rest.array()?),
@@ -131,9 +137,7 @@ impl<'a> Reader<'a> {
         };
         bytes.bytes(5, &RequestId::floor_from_bytes(self.request.to_be_bytes()).text());
         bytes.bytes(6, self.rest.take(16)?);
-        let actor = self.rest.counted()?;
-        bytes.bytes(7, actor);
-        Ok(actor)
+        self.rest.counted()
     }
 
     fn account(&mut self, bytes: &mut Writer<'_>, touched: &mut Vec<Touched<'a>>) -> Result<(), Corrupt> {

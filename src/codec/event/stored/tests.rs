@@ -14,7 +14,7 @@ use crate::proto::v1::event::Body;
 pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
     // What a newer version adds is passed over.
     let mut bytes = bytes.to_vec();
-    Writer(&mut bytes).number(15, 1u64);
+    Writer(&mut bytes).number(9_999, 1u64);
     Writer(&mut bytes).text(10_000, "new");
     let event = Stored::new(&bytes).expect("an event");
     assert_eq!((event.revision, event.time), (message.revision, message.log_time_ms));

@@ -1,0 +1,47 @@
+//! A token is a prefix, by which secret scanners find it, and 256 random bits in hex. So a fast hash is enough.
+
+use sha2::Digest;
+use sha2::Sha256;
+
+use crate::codec::access::encode_hash;
+use crate::ledger::access::TokenHash;
+
+const PREFIX: &str = "qrt_";
+
+/// No provider's token is longer.
+const MAX_BYTES: usize = 16 << 10;
+
+pub(crate) fn generate() -> String {
+    let secret = ring::rand::generate(&ring::rand::SystemRandom::new()).expect("the system has randomness");
+    format!("{PREFIX}{}", encode_hash(&secret.expose()))
+}
+
+pub(crate) fn hash(token: &str) -> TokenHash {
+    Sha256::digest(token).into()
+}
+
+/// As the protocol and the configuration have it.
+pub(crate) fn hash_text(token: &str) -> String {
+    encode_hash(&hash(token))
+}
+
+/// Whether it has the form of an API key's token.
+pub(crate) fn is_ours(token: &str) -> bool {
+    token
+        .strip_prefix(PREFIX)
+        .is_some_and(|rest| rest.len() == 64 && rest.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+/// The token in an `Authorization` header (RFC 6750); "" if it is malformed. `None` for another scheme, which may be
+/// meant for a proxy.
+pub fn bearer_token(header: &[u8]) -> Option<&str> {
+    let (scheme, rest) =
+        header.split_at(header.iter().position(|byte| *byte == b' ').unwrap_or(header.len()));
+    let is_token = |token: &&str| {
+        token.len() <= MAX_BYTES
+            && token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte))
+    };
+    scheme
+        .eq_ignore_ascii_case(b"bearer")
+        .then(|| str::from_utf8(rest.trim_ascii()).ok().filter(is_token).unwrap_or_default())
+}

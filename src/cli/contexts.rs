@@ -1,0 +1,201 @@
+//! Named contexts: endpoints with their credentials, in a file that only its owner can read.
+
+use std::collections::BTreeMap;
+use std::fs::DirBuilder;
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use serde::Deserialize;
+use serde::Serialize;
+use serde_json::json;
+
+use super::Global;
+use super::credentials::CredentialArgs;
+use super::failure::Failure;
+use super::output::Output;
+use super::output::table;
+use super::secret_file;
+use crate::client::Client;
+use crate::client::ClientOptions;
+
+#[derive(Debug, Clone, Subcommand)]
+#[command(after_help = "The file is $QUORATE_CONTEXTS, or else ~/.config/quorate/contexts.toml.")]
+pub enum ContextCommand {
+    /// Save --endpoints, --token, --ca-cert, --client-cert and --client-key under a name; the first becomes current
+    Set {
+        /// Such as prod
+        name: String,
+    },
+    /// Make a context the current one
+    Use {
+        /// As `context list` shows it
+        name: String,
+    },
+    /// Show the contexts, without their tokens
+    List,
+    /// Remove a context
+    Delete {
+        /// As `context list` shows it
+        name: String,
+    },
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Named {
+    pub(super) endpoints: Vec<String>,
+    pub(super) token: Option<String>,
+    pub(super) ca_cert: Option<PathBuf>,
+    pub(super) client_cert: Option<PathBuf>,
+    pub(super) client_key: Option<PathBuf>,
+}
+
+impl Named {
+    fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        [&mut self.ca_cert, &mut self.client_cert, &mut self.client_key].into_iter().flatten()
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Contexts {
+    current: Option<String>,
+    contexts: BTreeMap<String, Named>,
+}
+
+fn variable(name: &str) -> Option<PathBuf> {
+    std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
+}
+
+fn path() -> Option<PathBuf> {
+    let directory = || variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")?.join(".config")));
+    variable("QUORATE_CONTEXTS").or_else(|| Some(directory()?.join("quorate/contexts.toml")))
+}
+
+impl Contexts {
+    pub(super) fn only(name: &str, context: Named) -> Self {
+        Self { current: Some(name.to_owned()), contexts: [(name.to_owned(), context)].into() }
+    }
+
+    pub(super) fn load() -> Result<Self, Failure> {
+        let Some(path) = path() else { return Ok(Self::default()) };
+        let wrong = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
+        let mode = match std::fs::metadata(&path) {
+            Ok(metadata) => metadata.permissions().mode(),
+            // A service may run with a home that it cannot enter.
+            Err(_) if variable("QUORATE_CONTEXTS").is_none() => return Ok(Self::default()),
+
+            Err(error) => return Err(wrong(error.to_string())),
+        };
+        if mode & 0o077 != 0 {
+            return Err(wrong(format!(
+                "others can read or change it, and it is for tokens; run: chmod 600 {}",
+                path.display()
+            )));
+        }
+        let text = std::fs::read_to_string(&path).map_err(|error| wrong(error.to_string()))?;
+        // The words of the parser are left out: they may quote a token.
+        toml::from_str(&text).map_err(|error: toml::de::Error| {
+            let line = 1 + text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count();
+            wrong(format!(
+                "line {line} is not understood; the file has current = \"NAME\", and [contexts.NAME] with endpoints (a list), \
+                 token, ca_cert, client_cert and client_key"
+            ))
+        })
+    }
+
+    pub(super) fn save_as(&self, path: &Path) -> Result<(), Failure> {
+        let text = toml::to_string(self).map_err(io::Error::other);
+        let written = text.and_then(|text| {
+            path.parent().map_or(Ok(()), |directory| {
+                DirBuilder::new().recursive(true).mode(0o700).create(directory)
+            })?;
+            secret_file::write(path, &text)
+        });
+        written.map_err(|error| Failure::file(path, &error))
+    }
+
+    /// Its files count from the directory of the contexts.
+    pub(super) fn get(&self, name: &str) -> Result<Named, Failure> {
+        let unknown = || Failure::Usage(format!("there is no context {name:?}; see: quorate context list"));
+        let mut context = self.contexts.get(name).ok_or_else(unknown)?.clone();
+        let file = path().unwrap_or_default();
+        context.files().for_each(|path| *path = file.parent().unwrap_or(&file).join(&*path));
+        Ok(context)
+    }
+
+    pub(super) fn current(&self) -> Result<Option<Named>, Failure> {
+        self.current.as_deref().map(|name| self.get(name)).transpose()
+    }
+
+    fn show(&self, output: &mut Output) -> io::Result<()> {
+        let is_current = |name: &String| self.current.as_ref() == Some(name);
+        if output.is_json() {
+            let one = |(name, context): (_, &Named)| json!({"name": name, "current": is_current(name), "endpoints": context.endpoints, "has_token": context.token.is_some()});
+            return output
+                .line(&json!({"contexts": self.contexts.iter().map(one).collect::<Vec<_>>()}).to_string());
+        }
+        let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
+        let row = |(name, context): (&String, &Named)| {
+            vec![
+                name.clone(),
+                yes(is_current(name)),
+                context.endpoints.join(","),
+                yes(context.token.is_some()),
+            ]
+        };
+        output.line(&table(&["context", "current", "endpoints", "token"], self.contexts.iter().map(row)))
+    }
+}
+
+impl ContextCommand {
+    pub(super) fn run(
+        &self,
+        global: &Global,
+        given: CredentialArgs,
+        output: &mut Output,
+    ) -> Result<(), Failure> {
+        let is_new =
+            matches!(self, Self::Set { .. } | Self::List) && path().is_some_and(|path| !path.exists());
+        let mut all = if is_new { Contexts::default() } else { Contexts::load()? };
+        let done = match self.clone() {
+            Self::List => return Ok(all.show(output)?),
+            Self::Set { name } if name.is_empty() => {
+                return Err(Failure::Usage("the name of the context is empty".to_owned()));
+            }
+            Self::Set { name } => {
+                let mut context = given.over(global, all.get(&name).unwrap_or_default());
+                for file in context.files() {
+                    *file = std::path::absolute(&*file).map_err(|error| Failure::file(file, &error))?;
+                }
+                // What could not be used is not saved.
+                Client::with_credentials(
+                    &context.endpoints,
+                    ClientOptions::default(),
+                    &context.credentials()?,
+                )?;
+                all.current.get_or_insert_with(|| name.clone());
+                all.contexts.insert(name.clone(), context);
+                format!("set: context {name}")
+            }
+            Self::Use { name } => {
+                all.get(&name)?;
+                format!("current: context {}", all.current.insert(name))
+            }
+            Self::Delete { name } => {
+                all.get(&name)?;
+                all.contexts.remove(&name);
+                all.current.take_if(|current| *current == name);
+                format!("deleted: context {name}")
+            }
+        };
+        let no_home =
+            || Failure::Usage("there is no home directory; name a file in QUORATE_CONTEXTS".to_owned());
+        all.save_as(&path().ok_or_else(no_home)?)?;
+        Ok(if output.is_json() { all.show(output) } else { output.line(&done) }?)
+    }
+}

@@ -1,0 +1,114 @@
+//! Where a verb gets its endpoints, token and certificates: flags, the environment, or a named context.
+
+use std::fmt;
+use std::path::Path;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::Global;
+use super::contexts::Contexts;
+use super::contexts::Named;
+use super::failure::Failure;
+use crate::client::Credentials;
+
+#[derive(Clone, Default, PartialEq, Eq, Args)]
+#[command(next_help_heading = "Credentials")]
+pub struct CredentialArgs {
+    /// Of an API key or an OIDC provider; other users can read flags, so prefer the variable or a context
+    #[arg(long, global = true, env = "QUORATE_TOKEN", hide_env_values = true, value_name = "TOKEN")]
+    token: Option<String>,
+    /// Take endpoints and credentials from this context [default: the current one, for its own endpoints]
+    #[arg(long, global = true, env = "QUORATE_CONTEXT", value_name = "NAME")]
+    context: Option<String>,
+    /// Use TLS, and trust the authorities in this PEM file
+    #[arg(long, global = true, env = "QUORATE_CA_CERT", value_name = "FILE")]
+    ca_cert: Option<PathBuf>,
+    /// Use TLS, with this client certificate
+    #[arg(long, global = true, env = "QUORATE_CLIENT_CERT", value_name = "FILE")]
+    client_cert: Option<PathBuf>,
+    /// Its private key
+    #[arg(long, global = true, env = "QUORATE_CLIENT_KEY", value_name = "FILE")]
+    client_key: Option<PathBuf>,
+}
+
+impl fmt::Debug for CredentialArgs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CredentialArgs").finish_non_exhaustive()
+    }
+}
+
+/// Whether they are not the default.
+pub(super) fn has_endpoints(global: &Global) -> bool {
+    global.invocation.iter().any(|word| word == "--endpoints" || word.starts_with("--endpoints="))
+        || global.endpoints.join(",") != super::DEFAULT_ENDPOINTS
+        || std::env::var_os("QUORATE_ENDPOINTS").is_some()
+}
+
+/// So that no message repeats it.
+pub(super) fn hide_token(invocation: &mut [String]) {
+    let mut is_next = false;
+    for word in invocation {
+        if std::mem::replace(&mut is_next, word == "--token") {
+            "TOKEN".clone_into(word);
+        } else if word.starts_with("--token=") {
+            "--token=TOKEN".clone_into(word);
+        }
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+    std::fs::read(path).map_err(|error| Failure::Usage(format!("read {}: {error}", path.display())))
+}
+
+impl CredentialArgs {
+    /// What was given, over what a context has.
+    pub(super) fn over(self, global: &Global, context: Named) -> Named {
+        let given = has_endpoints(global) || context.endpoints.is_empty();
+        Named {
+            endpoints: if given { global.endpoints.clone() } else { context.endpoints },
+            token: self.token.filter(|token| !token.is_empty()).or(context.token),
+            ca_cert: self.ca_cert.or(context.ca_cert),
+            client_cert: self.client_cert.or(context.client_cert),
+            client_key: self.client_key.or(context.client_key),
+        }
+    }
+
+    pub(super) fn resolve(self, global: &Global) -> Result<(Vec<String>, Credentials), Failure> {
+        let contexts = Contexts::load()?;
+        let context = match self.context.as_deref().filter(|name| !name.is_empty()) {
+            Some(name) => Some(contexts.get(name)?),
+            // Its token must not go to another cluster unasked.
+            None => contexts.current()?.filter(|current| {
+                !has_endpoints(global) || global.endpoints.iter().all(|given| current.has_endpoint(given))
+            }),
+        };
+        let named = self.over(global, context.unwrap_or_default());
+        let credentials = named.credentials()?;
+        Ok((named.endpoints, credentials))
+    }
+}
+
+impl Named {
+    fn has_endpoint(&self, endpoint: &str) -> bool {
+        // Without its scheme it is the same only if TLS is used anyway.
+        let is_it = |own: &String| {
+            own == endpoint || self.ca_cert.is_some() && own.strip_prefix("https://") == Some(endpoint)
+        };
+        self.endpoints.iter().any(is_it)
+    }
+
+    pub(super) fn credentials(&self) -> Result<Credentials, Failure> {
+        let client_certificate = match (&self.client_cert, &self.client_key) {
+            (Some(certificate), Some(key)) => Some((read(certificate)?, read(key)?)),
+            (None, None) => None,
+            _ => {
+                return Err(Failure::Usage(
+                    "--client-cert and --client-key go together; give both".to_owned(),
+                ));
+            }
+        };
+        let ca_certificate = self.ca_cert.as_deref().map(read).transpose()?;
+        Ok(Credentials { token: self.token.clone(), ca_certificate, client_certificate })
+    }
+}

@@ -1,0 +1,205 @@
+//! API keys, grants and roles: as commands, events and rows.
+
+use super::Corrupt;
+use super::array;
+use super::command::Message;
+use super::command::name;
+use super::command::path;
+use crate::ledger::Malformed;
+use crate::ledger::Path;
+use crate::ledger::ScopeId;
+use crate::ledger::access::AccessChange;
+use crate::ledger::access::ApiKey;
+use crate::ledger::access::Assignment;
+use crate::ledger::access::NewKey;
+pub(crate) use crate::ledger::access::Permission;
+use crate::ledger::access::Permissions;
+use crate::ledger::access::Principal;
+use crate::ledger::access::PrincipalName;
+use crate::ledger::access::TokenHash;
+use crate::proto::storage::v1 as storage;
+use crate::proto::v1;
+use crate::proto::v1::access_changed::Change;
+
+const WHAT: &str = "a principal";
+
+/// How the top is written: an omitted scope must not grant everything.
+pub(crate) const TOP: &str = "/";
+
+pub(crate) fn scope(field: &str, text: &str) -> Result<Option<Path>, Malformed> {
+    match text {
+        TOP => Ok(None),
+        "" => Err(Malformed::new(field, "is missing; give a path, or / for everything")),
+        text => path(field, text).map(Some),
+    }
+}
+
+pub(crate) fn encode_scope(scope: Option<&Path>) -> String {
+    scope.map_or(TOP, Path::as_str).to_owned()
+}
+
+pub(crate) fn encode_hash(hash: &TokenHash) -> String {
+    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(crate) fn hash(field: &str, text: &str) -> Result<TokenHash, Malformed> {
+    let digits: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c.to_digit(16)?).ok()).collect();
+    let digits = digits.filter(|digits| digits.len() == 64);
+    // It is not quoted: it may be a token by mistake.
+    let digits = digits.ok_or_else(|| Malformed::new(field, "is not a SHA-256: 64 hexadecimal digits"))?;
+    Ok(std::array::from_fn(|at| digits[2 * at] << 4 | digits[2 * at + 1]))
+}
+
+fn new_key(name: &str, token_hash: &str, expires_at_ms: u64) -> Result<NewKey, Malformed> {
+    let (name, hash) = (PrincipalName::of_key("name", name)?, hash("token_hash", token_hash)?);
+    Ok(NewKey { name, hash, expires_at: Some(expires_at_ms).filter(|ms| *ms > 0) })
+}
+
+pub(super) fn assignment(principal: &str, role: &str, place: &str) -> Result<Assignment, Malformed> {
+    let principal = PrincipalName::parse("principal", principal)?;
+    Ok(Assignment { principal, role: name("role", role)?, scope: scope("scope", place)? })
+}
+
+pub(super) fn encode_assignment(grant: &Assignment) -> v1::RoleGrant {
+    let (principal, role) = (grant.principal.to_string(), grant.role.to_string());
+    v1::RoleGrant { principal, role, scope: encode_scope(grant.scope.as_ref()) }
+}
+
+fn permissions(names: &[String]) -> Result<Permissions, Malformed> {
+    let parse = |(at, text): (usize, &String)| Permission::parse(&format!("permissions[{at}]"), text);
+    match names.iter().enumerate().map(parse).collect::<Result<Vec<_>, _>>()? {
+        all if all.is_empty() => Err(Malformed::new("permissions", "is empty; give at least one")),
+        all => Ok(all.into_iter().fold(Permissions::default(), |sum, one| sum.with(Permissions::of(&[one])))),
+    }
+}
+
+pub(super) fn decode(change: &Change) -> Result<AccessChange, Malformed> {
+    Ok(match change {
+        Change::InitAuth(init) => {
+            let name = if init.name.is_empty() { "admin" } else { &init.name };
+            AccessChange::Init { key: new_key(name, &init.token_hash, 0)?, keep_open: init.keep_open }
+        }
+        Change::CreateApiKey(create) => AccessChange::CreateKey(
+            new_key(&create.name, &create.token_hash, create.expires_at_ms)?,
+            name("role", &create.role)?,
+            scope("scope", &create.scope)?,
+        ),
+        Change::RotateApiKey(rotate) => {
+            AccessChange::RotateKey(new_key(&rotate.name, &rotate.token_hash, rotate.expires_at_ms)?)
+        }
+        Change::RevokeApiKey(revoke) => AccessChange::RevokeKey(PrincipalName::of_key("name", &revoke.name)?),
+        Change::GrantRole(grant) => {
+            AccessChange::Grant(assignment(&grant.principal, &grant.role, &grant.scope)?)
+        }
+        Change::RevokeRole(grant) => {
+            AccessChange::Revoke(assignment(&grant.principal, &grant.role, &grant.scope)?)
+        }
+        Change::PutRole(put) => {
+            AccessChange::PutRole(name("name", &put.name)?, permissions(&put.permissions)?)
+        }
+        Change::DeleteRole(delete) => AccessChange::DeleteRole(name("name", &delete.name)?),
+    })
+}
+
+pub(super) fn encode(change: &AccessChange) -> Change {
+    let parts = |key: &NewKey| (key.name.to_string(), encode_hash(&key.hash), key.expires_at.unwrap_or(0));
+    match change {
+        AccessChange::Init { key, keep_open } => {
+            let ((name, token_hash, _), keep_open) = (parts(key), *keep_open);
+            Change::InitAuth(v1::InitAuthRequest { name, token_hash, keep_open, ..Default::default() })
+        }
+        AccessChange::CreateKey(key, role, scope) => {
+            let (name, token_hash, expires_at_ms) = parts(key);
+            let (role, scope) = (role.to_string(), encode_scope(scope.as_ref()));
+            Change::CreateApiKey(v1::CreateApiKeyRequest {
+                name,
+                token_hash,
+                role,
+                scope,
+                expires_at_ms,
+                ..Default::default()
+            })
+        }
+        AccessChange::RotateKey(key) => {
+            let (name, token_hash, expires_at_ms) = parts(key);
+            Change::RotateApiKey(v1::RotateApiKeyRequest {
+                name,
+                token_hash,
+                expires_at_ms,
+                ..Default::default()
+            })
+        }
+        AccessChange::RevokeKey(name) => {
+            Change::RevokeApiKey(v1::RevokeApiKeyRequest { name: name.to_string(), ..Default::default() })
+        }
+        AccessChange::Grant(grant) => {
+            let v1::RoleGrant { principal, role, scope } = encode_assignment(grant);
+            Change::GrantRole(v1::GrantRoleRequest { principal, role, scope, ..Default::default() })
+        }
+        AccessChange::Revoke(grant) => {
+            let v1::RoleGrant { principal, role, scope } = encode_assignment(grant);
+            Change::RevokeRole(v1::RevokeRoleRequest { principal, role, scope, ..Default::default() })
+        }
+        AccessChange::PutRole(name, permissions) => {
+            let permissions = permissions.names().map(str::to_owned).collect();
+            Change::PutRole(v1::PutRoleRequest { name: name.to_string(), permissions, ..Default::default() })
+        }
+        AccessChange::DeleteRole(name) => {
+            Change::DeleteRole(v1::DeleteRoleRequest { name: name.to_string(), ..Default::default() })
+        }
+    }
+}
+
+pub(super) fn into_command(change: Change) -> Message {
+    match change {
+        Change::InitAuth(request) => Message::InitAuth(request),
+        Change::CreateApiKey(request) => Message::CreateApiKey(request),
+        Change::RotateApiKey(request) => Message::RotateApiKey(request),
+        Change::RevokeApiKey(request) => Message::RevokeApiKey(request),
+        Change::GrantRole(request) => Message::GrantRole(request),
+        Change::RevokeRole(request) => Message::RevokeRole(request),
+        Change::PutRole(request) => Message::PutRole(request),
+        Change::DeleteRole(request) => Message::DeleteRole(request),
+    }
+}
+
+pub(super) fn encode_row(principal: &Principal) -> storage::PrincipalRow {
+    let key = principal.key.as_ref().map(|key| storage::ApiKeyRow {
+        token_hash: key.hash.to_vec(),
+        scope_id: key.home.map(|id| id.0),
+        created_at_ms: key.created_at,
+        expires_at_ms: key.expires_at.unwrap_or(0),
+    });
+    let grants = principal.grants.iter();
+    let grants = grants
+        .map(|(scope, role)| storage::GrantRow { scope_id: scope.map(|id| id.0), role: role.to_string() });
+    storage::PrincipalRow {
+        principal_id: principal.id,
+        name: principal.name.to_string(),
+        key,
+        grants: grants.collect(),
+    }
+}
+
+pub(super) fn decode_row(row: storage::PrincipalRow) -> Result<Principal, Corrupt> {
+    let malformed = Corrupt::from_malformed(WHAT);
+    let key = |key: storage::ApiKeyRow| {
+        Ok::<_, Corrupt>(ApiKey {
+            hash: array(&key.token_hash, WHAT, "token_hash")?,
+            home: key.scope_id.map(ScopeId),
+            created_at: key.created_at_ms,
+            expires_at: Some(key.expires_at_ms).filter(|ms| *ms > 0),
+        })
+    };
+    let grant = |grant: &storage::GrantRow| Ok((grant.scope_id.map(ScopeId), name("role", &grant.role)?));
+    let principal = Principal {
+        id: row.principal_id,
+        name: PrincipalName::parse("name", &row.name).map_err(&malformed)?,
+        key: row.key.map(key).transpose()?,
+        grants: row.grants.iter().map(grant).collect::<Result<_, _>>().map_err(&malformed)?,
+    };
+    if principal.name.is_key() != principal.key.is_some() {
+        return Err(Corrupt::new(WHAT, "an API key has a token, and only an API key"));
+    }
+    Ok(principal)
+}

@@ -1,0 +1,219 @@
+//! The sections `[tls]`, `[auth]` and `[oidc]`.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+type Problems = Vec<(String, String)>;
+
+/// Asymmetric ones only: a provider's public key must never serve as a shared secret.
+const ALGORITHMS: [&str; 9] =
+    ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA"];
+
+/// Whether a port speaks TLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TlsMode {
+    /// Plaintext only.
+    Off,
+    /// Both, while a cluster or its clients move to TLS.
+    Optional,
+    /// TLS only.
+    #[default]
+    Required,
+}
+
+/// Certificates, as PEM files that are read again when they change.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct TlsSettings {
+    /// Of this node, with its chain.
+    pub certificate: PathBuf,
+    /// Its private key.
+    pub key: PathBuf,
+    /// The authorities of the other nodes.
+    pub ca: Option<PathBuf>,
+    /// Between nodes.
+    #[serde(default)]
+    pub peers: TlsMode,
+    /// On the gRPC and the HTTP port.
+    #[serde(default)]
+    pub clients: TlsMode,
+    /// What clients are shown instead of `certificate`.
+    pub public_certificate: Option<PathBuf>,
+    /// Its private key.
+    pub public_key: Option<PathBuf>,
+    /// The authorities of client certificates; without it none is asked for.
+    pub client_ca: Option<PathBuf>,
+    /// Whether a client without a certificate is refused.
+    #[serde(default)]
+    pub require_client_certificate: bool,
+}
+
+/// What this node allows of principals.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct AuthSettings {
+    /// The SHA-256 of a token, in hex. Until its ledger has authentication, the node takes that token alone; forming
+    /// the cluster makes it the first administrator's.
+    pub first_token_hash: Option<String>,
+    /// Of one principal.
+    pub max_watches: usize,
+    /// Of one principal; 0 for any number.
+    pub max_calls_per_second: u32,
+}
+
+impl Default for AuthSettings {
+    fn default() -> Self {
+        Self { first_token_hash: None, max_watches: 256, max_calls_per_second: 0 }
+    }
+}
+
+/// An OpenID Connect provider.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct OidcSettings {
+    /// Its URL, exactly as tokens have it.
+    pub issuer: String,
+    /// What a token must be made out to.
+    pub audience: String,
+    /// What a token may be signed with.
+    pub algorithms: Vec<String>,
+    /// Names the principal.
+    pub subject_claim: String,
+    /// Lists its groups.
+    pub groups_claim: String,
+    /// Of the dashboard, whose ID tokens are then accepted too.
+    pub client_id: Option<String>,
+    /// Has its secret, if it is a confidential client.
+    pub client_secret_file: Option<PathBuf>,
+    /// The OAuth scopes that the dashboard asks for.
+    pub scope: String,
+    /// Authorities of the provider's certificate, besides those of the system.
+    pub ca: Option<PathBuf>,
+}
+
+impl Default for OidcSettings {
+    fn default() -> Self {
+        Self {
+            issuer: String::new(),
+            audience: String::new(),
+            algorithms: vec!["RS256".to_owned(), "ES256".to_owned()],
+            subject_claim: "sub".to_owned(),
+            groups_claim: "groups".to_owned(),
+            client_id: None,
+            client_secret_file: None,
+            scope: "openid profile".to_owned(),
+            ca: None,
+        }
+    }
+}
+
+/// All three sections.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Security {
+    /// `None` is plaintext.
+    pub tls: Option<TlsSettings>,
+    /// Limits, and the first token.
+    pub auth: AuthSettings,
+    /// `None` without a provider.
+    pub oidc: Option<OidcSettings>,
+}
+
+/// Whether a `host:port` can be reached from this machine only.
+pub(crate) fn is_loopback(address: &str) -> bool {
+    let host =
+        address.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(address, |(host, _)| host);
+    let host = host.trim_matches(['[', ']']);
+    host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// Whether nobody can change what comes from a URL on its way.
+pub(crate) fn is_secure_url(url: &str) -> bool {
+    let is_local = |rest: &str| {
+        rest.split(['/', '?', '#']).next().is_some_and(|host| !host.contains('@') && is_loopback(host))
+    };
+    url.strip_prefix("https://").is_some_and(|rest| !rest.is_empty())
+        || url.strip_prefix("http://").is_some_and(is_local)
+}
+
+impl Security {
+    /// Makes its paths count from the directory of the configuration, so that the two can be copied together.
+    pub(super) fn resolve(&mut self, directory: &Path) {
+        let mut paths: Vec<&mut PathBuf> = Vec::new();
+        if let Some(TlsSettings { certificate, key, ca, public_certificate, public_key, client_ca, .. }) =
+            &mut self.tls
+        {
+            paths.extend([certificate, key]);
+            paths.extend([ca, public_certificate, public_key, client_ca].into_iter().flatten());
+        }
+        if let Some(OidcSettings { ca, client_secret_file, .. }) = &mut self.oidc {
+            paths.extend([ca, client_secret_file].into_iter().flatten());
+        }
+        paths.into_iter().for_each(|path| *path = directory.join(&*path));
+    }
+
+    /// Keys with what is wrong about them.
+    pub(super) fn problems(&self) -> Problems {
+        let mut problems = Problems::new();
+        let mut check = |is_wrong: bool, key: &str, problem: &str| {
+            problems.extend(is_wrong.then(|| (key.to_owned(), problem.to_owned())));
+        };
+        if let Some(tls) = &self.tls {
+            check(
+                tls.peers != TlsMode::Off && tls.ca.is_none(),
+                "tls.ca",
+                "is missing; nodes verify each other by it",
+            );
+            check(
+                tls.public_certificate.is_some() != tls.public_key.is_some(),
+                "tls.public_certificate",
+                "and tls.public_key go together; give both, or neither",
+            );
+            check(
+                tls.require_client_certificate
+                    && (tls.client_ca.is_none() || tls.clients != TlsMode::Required),
+                "tls.require_client_certificate",
+                "needs tls.client_ca, and tls.clients = \"required\"",
+            );
+        }
+        let is_hash = |text: &String| text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        check(
+            !self.auth.first_token_hash.iter().all(is_hash),
+            "auth.first_token_hash",
+            "is not a SHA-256; give 64 hexadecimal digits, and not the token itself",
+        );
+        check(self.auth.max_watches == 0, "auth.max_watches", "is 0; allow at least one");
+        if let Some(oidc) = &self.oidc {
+            check(
+                !is_secure_url(&oidc.issuer),
+                "oidc.issuer",
+                "must be an https:// URL; http:// is for loopback only",
+            );
+            check(
+                oidc.audience.is_empty(),
+                "oidc.audience",
+                "is missing; without it tokens for any service would do",
+            );
+            check(
+                oidc.algorithms.is_empty()
+                    || oidc.algorithms.iter().any(|name| !ALGORITHMS.contains(&name.as_str())),
+                "oidc.algorithms",
+                &format!("must be some of {}", ALGORITHMS.join(", ")),
+            );
+            check(oidc.subject_claim.is_empty(), "oidc.subject_claim", "is empty");
+            check(
+                oidc.client_secret_file.is_some() && oidc.client_id.is_none(),
+                "oidc.client_secret_file",
+                "needs oidc.client_id",
+            );
+        }
+        problems
+    }
+}

@@ -1,0 +1,432 @@
+//! Changing API keys, grants and roles. The event of such a command is the command itself.
+
+use std::collections::BTreeSet;
+
+use super::ADMIN;
+use super::ANONYMOUS;
+use super::API_KEY_EXISTS;
+use super::Allowed;
+use super::ApiKey;
+use super::Permission;
+use super::Permissions;
+use super::Permit;
+use super::Principal;
+use super::PrincipalName;
+use super::TokenHash;
+use super::UNKNOWN_API_KEY;
+use super::UNKNOWN_ROLE;
+use super::permission::shipped;
+use super::permission_denied;
+use super::refusal;
+use super::rights::lacks;
+use crate::ledger::Body;
+use crate::ledger::Command;
+use crate::ledger::LogTime;
+use crate::ledger::Malformed;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+use crate::ledger::command::MAX_BATCH;
+use crate::ledger::decide;
+use crate::ledger::decide::Context;
+use crate::ledger::decide::Decided;
+use crate::ledger::decide::Decision;
+use crate::ledger::rows::RowKey;
+use crate::planted::Bug;
+use crate::planted::planted;
+
+/// Each is looked at for every line of a command.
+const MAX_GRANTS: usize = 1_024;
+
+const MAX_ROLES: usize = 256;
+
+/// A token for an API key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewKey {
+    /// Of the key.
+    pub name: PrincipalName,
+    /// Of the token.
+    pub hash: TokenHash,
+    /// When absent: never, or for a rotation as before.
+    pub expires_at: Option<LogTime>,
+}
+
+/// A role for a principal on a subtree.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Assignment {
+    /// Who.
+    pub principal: PrincipalName,
+    /// What.
+    pub role: Name,
+    /// Where; `None` is the top.
+    pub scope: Option<Path>,
+}
+
+/// A change of who may do what.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AccessChange {
+    /// Turns authentication on, with the key of an administrator.
+    Init {
+        /// That key.
+        key: NewKey,
+        /// Whether "anonymous" becomes an administrator too.
+        keep_open: bool,
+    },
+    /// Makes an API key with its first role; `None` is the top.
+    CreateKey(NewKey, Name, Option<Path>),
+    /// Replaces the token of a key.
+    RotateKey(NewKey),
+    /// Removes a key with its grants.
+    RevokeKey(PrincipalName),
+    /// Adds a grant.
+    Grant(Assignment),
+    /// Removes a grant.
+    Revoke(Assignment),
+    /// Makes or replaces a custom role.
+    PutRole(Name, Permissions),
+    /// Removes a custom role.
+    DeleteRole(Name),
+}
+
+impl AccessChange {
+    /// Its name, as in the protocol.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Init { .. } => "InitAuth",
+            Self::CreateKey(..) => "CreateApiKey",
+            Self::RotateKey(_) => "RotateApiKey",
+            Self::RevokeKey(_) => "RevokeApiKey",
+            Self::Grant(_) => "GrantRole",
+            Self::Revoke(_) => "RevokeRole",
+            Self::PutRole(..) => "PutRole",
+            Self::DeleteRole(_) => "DeleteRole",
+        }
+    }
+}
+
+/// A plan, and after it some grants: all of it or nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlanWithGrants {
+    pub(in crate::ledger) plan: Command,
+    pub(in crate::ledger) grants: Vec<Assignment>,
+}
+
+impl PlanWithGrants {
+    /// `plan` is an `ApplyPlan` or an `ApplyAndPrune`, which stays as it is without grants.
+    pub fn command(plan: Command, grants: Vec<Assignment>) -> Result<Command, Malformed> {
+        match grants.len() {
+            _ if !matches!(plan, Command::ApplyPlan(_) | Command::ApplyAndPrune(_)) => {
+                Err(Malformed::new("plan", "is missing"))
+            }
+            0 => Ok(plan),
+            1..=MAX_BATCH => Ok(Command::ApplyWithGrants(Box::new(Self { plan, grants }))),
+            many => {
+                Err(Malformed::new("plan.grants", format!("has {many}; at most {MAX_BATCH} are allowed")))
+            }
+        }
+    }
+
+    /// The plan.
+    pub fn plan(&self) -> &Command {
+        &self.plan
+    }
+
+    /// The grants.
+    pub fn grants(&self) -> &[Assignment] {
+        &self.grants
+    }
+}
+
+fn unknown_key(name: &PrincipalName) -> Rejection {
+    refusal(UNKNOWN_API_KEY, format!("there is no API key {name}"))
+}
+
+impl Permit<'_> {
+    pub(in crate::ledger) fn access(self, change: &AccessChange) -> Allowed {
+        match change {
+            AccessChange::Init { .. } | AccessChange::DeleteRole(_) => self.top(Permission::Grants),
+            AccessChange::PutRole(name, permissions) => {
+                self.pass_on(permissions.with(self.state.role(name).unwrap_or_default()), None)
+            }
+            AccessChange::CreateKey(key, role, scope) => {
+                self.pass_on(self.state.role(role).unwrap_or_default(), scope.as_ref())?;
+                self.name_key(&key.name)
+            }
+            AccessChange::RotateKey(key) => self.take_over(&key.name),
+            AccessChange::RevokeKey(name) => self.take_over(name),
+            AccessChange::Grant(grant) => self.assign(grant),
+            AccessChange::Revoke(grant) => self.administer(grant),
+        }
+    }
+
+    pub(in crate::ledger) fn assign(self, grant: &Assignment) -> Allowed {
+        self.administer(grant)?;
+        // Other tenants' grants to the same principal neither count nor show.
+        let all = self
+            .state
+            .principal(grant.principal.as_str())
+            .into_iter()
+            .flat_map(|found| self.state.grants_of(found));
+        let others = all.filter(|other| *other != (grant.scope.as_ref(), &grant.role));
+        let own = others
+            .filter(|(scope, _)| self.rights.at(scope.map_or("", Path::as_str)).has(Permission::Grants));
+        if grant.scope.is_some() && own.count() >= MAX_GRANTS {
+            return Err(refusal(
+                "TOO_MANY_GRANTS",
+                format!("{} has {MAX_GRANTS} grants, which is the most", grant.principal),
+            ));
+        }
+        Ok(())
+    }
+
+    fn administer(self, Assignment { principal, role, scope }: &Assignment) -> Allowed {
+        self.pass_on(self.state.role(role).unwrap_or_default(), scope.as_ref())?;
+        match principal.as_str() {
+            ANONYMOUS => self.top(Permission::Grants),
+            _ if principal.is_key() => self.administered(principal).map(drop),
+            _ => Ok(()),
+        }
+    }
+
+    /// Nobody grants more than they have.
+    fn pass_on(self, permissions: Permissions, scope: Option<&Path>) -> Allowed {
+        self.rights.require(Permission::Grants, scope)?;
+        permissions.iter().try_for_each(|permission| self.rights.require(permission, scope))
+    }
+
+    /// Tenants cannot take or probe each other's names.
+    fn name_key(self, name: &PrincipalName) -> Allowed {
+        let home = name.as_str().split_once('@').map_or("", |(_, scope)| scope);
+        if self.rights.at(home).has(Permission::Grants) {
+            return Ok(());
+        }
+        Err(permission_denied(
+            "the name of this key must be NAME@SCOPE, with a scope that the caller administers",
+        ))
+    }
+
+    /// `None` if there is no such key, and the caller may know that from the decision.
+    fn administered(&self, name: &PrincipalName) -> Result<Option<&Principal>, Rejection> {
+        let found = self.state.principal(name.as_str());
+        let home = found.and_then(|principal| self.state.home_of(principal));
+        if self.rights.at(home.map_or("", Path::as_str)).has(Permission::Grants) {
+            Ok(found)
+        } else if self.rights.anywhere().has(Permission::Grants) {
+            Err(unknown_key(name))
+        } else {
+            Err(lacks(Permission::Grants, None))
+        }
+    }
+
+    /// Whoever replaces a token gets all that the key has.
+    fn take_over(self, name: &PrincipalName) -> Allowed {
+        let mut grants =
+            self.administered(name)?.into_iter().flat_map(|principal| self.state.grants_of(principal));
+        match grants
+            .all(|(scope, role)| self.pass_on(self.state.role(role).unwrap_or_default(), scope).is_ok())
+        {
+            true => Ok(()),
+            false => {
+                Err(permission_denied(format!("the key {name} has grants that the caller could not give")))
+            }
+        }
+    }
+}
+
+pub(in crate::ledger) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
+    let state = cx.state;
+    match (change, state.has_auth()) {
+        (AccessChange::Init { .. }, true) => {
+            return Err(refusal(
+                "AUTH_IS_ON",
+                "authentication is on already; for a lost key: quorate auth recover",
+            ));
+        }
+        (AccessChange::Init { .. }, false) | (_, true) => {}
+        (_, false) => {
+            return Err(refusal("AUTH_IS_OFF", "authentication is off; first run: quorate auth init"));
+        }
+    }
+    let changes = match change {
+        AccessChange::Init { key, .. } => check_token(cx, key).map(|()| true)?,
+        AccessChange::CreateKey(key, role, scope) => {
+            grant_of(state, role, scope.as_ref())?;
+            if state.principal(key.name.as_str()).is_some() {
+                return Err(refusal(API_KEY_EXISTS, format!("the API key {} is there already", key.name)));
+            }
+            check_token(cx, key).map(|()| true)?
+        }
+        AccessChange::RotateKey(key) => {
+            state.principal(key.name.as_str()).ok_or_else(|| unknown_key(&key.name))?;
+            check_token(cx, key).map(|()| true)?
+        }
+        AccessChange::RevokeKey(name) => {
+            state.principal(name.as_str()).ok_or_else(|| unknown_key(name))?;
+            keep_an_administrator(cx, name).map(|()| true)?
+        }
+        AccessChange::Grant(grant) => !has_grant(state, grant)?,
+        AccessChange::Revoke(grant) => {
+            if !has_grant(state, grant)? {
+                // A mistyped revocation must not pass for a done one.
+                let place = grant.scope.as_ref().map_or("/", Path::as_str);
+                let violation = format!("{} has no grant of {} at {place}", grant.principal, grant.role);
+                return Err(refusal(super::UNKNOWN_GRANT, violation));
+            }
+            if grant.scope.is_none() && grant.role.as_str() == ADMIN {
+                keep_an_administrator(cx, &grant.principal)?;
+            }
+            true
+        }
+        AccessChange::PutRole(name, permissions) => {
+            check_custom(name)?;
+            if state.role(name).is_none() && state.custom_roles().count() >= MAX_ROLES {
+                return Err(refusal(
+                    "TOO_MANY_ROLES",
+                    format!("there are {MAX_ROLES} custom roles, which is the most"),
+                ));
+            }
+            state.role(name) != Some(*permissions)
+        }
+        AccessChange::DeleteRole(name) => {
+            check_custom(name)?;
+            grant_of(state, name, None)?;
+            let has_it = |principal: &&Principal| state.grants_of(principal).any(|(_, role)| role == name);
+            if let Some(principal) = state.directory.iter().find(has_it) {
+                return Err(refusal("ROLE_IN_USE", format!("{} still has the role {name}", principal.name)));
+            }
+            true
+        }
+    };
+    if !changes {
+        return Ok(decide::unchanged(change.name(), 0));
+    }
+    Ok(Decision { body: Body::AccessChanged(Box::new(change.clone())), touched: Vec::new() })
+}
+
+fn check_token(cx: Context<'_>, key: &NewKey) -> Allowed {
+    if cx.state.principal_with_token(&key.hash).is_some() {
+        return Err(refusal(API_KEY_EXISTS, "an API key has this token already"));
+    }
+    match key.expires_at.filter(|end| *end <= cx.now) {
+        Some(_) => Err(Rejection::Malformed(Malformed::new("expires_at_ms", "is in the past"))),
+        None => Ok(()),
+    }
+}
+
+fn check_custom(name: &Name) -> Allowed {
+    match shipped(name) {
+        Some(_) => {
+            Err(refusal("ROLE_IS_SHIPPED", format!("the role {name} is shipped, and cannot be changed")))
+        }
+        None => Ok(()),
+    }
+}
+
+/// A grant as it is stored.
+fn grant_of(state: &State, role: &Name, scope: Option<&Path>) -> Result<(Option<ScopeId>, Name), Rejection> {
+    let find = |path: &Path| state.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]));
+    let scope = scope.map(find).transpose()?.map(|scope| scope.id);
+    let unknown = || refusal(UNKNOWN_ROLE, format!("there is no role {role}; see: quorate auth role list"));
+    state.role(role).map(|_| (scope, role.clone())).ok_or_else(unknown)
+}
+
+fn has_grant(state: &State, Assignment { principal, role, scope }: &Assignment) -> Result<bool, Rejection> {
+    let grant = grant_of(state, role, scope.as_ref())?;
+    match state.principal(principal.as_str()) {
+        None if principal.is_key() => Err(unknown_key(principal)),
+        found => Ok(found.is_some_and(|found| found.grants.contains(&grant))),
+    }
+}
+
+fn keep_an_administrator(cx: Context<'_>, leaving: &PrincipalName) -> Allowed {
+    let is_administrator = |principal: &&Principal| {
+        principal.grants.iter().any(|(scope, role)| scope.is_none() && role.as_str() == ADMIN)
+            && principal.key.as_ref().and_then(|key| key.expires_at).is_none_or(|end| cx.now < end)
+    };
+    let mut administrators = cx.state.directory.iter().filter(is_administrator);
+    if administrators.next().is_some_and(|first| first.name == *leaving) && administrators.next().is_none() {
+        let violation = format!("{leaving} is the last administrator at the top; make another first");
+        return Err(refusal("LAST_ADMINISTRATOR", violation));
+    }
+    Ok(())
+}
+
+impl State {
+    pub(in crate::ledger) fn fold_access(&mut self, change: &AccessChange) {
+        let now = self.time;
+        let stored = |state: &Self, role: &Name, scope: &Option<Path>| {
+            grant_of(state, role, scope.as_ref()).expect("it was decided")
+        };
+        let api_key =
+            |key: &NewKey, home| ApiKey { hash: key.hash, home, created_at: now, expires_at: key.expires_at };
+        match change {
+            AccessChange::Init { key, keep_open } => {
+                self.change_roles(|_| {});
+                let admin = Name::parse(ADMIN).expect("it is a name");
+                self.fold_access(&AccessChange::CreateKey(key.clone(), admin.clone(), None));
+                if *keep_open {
+                    let principal = PrincipalName::parse("", ANONYMOUS).expect("it is a principal");
+                    self.fold_access(&AccessChange::Grant(Assignment {
+                        principal,
+                        role: admin,
+                        scope: None,
+                    }));
+                }
+            }
+            AccessChange::CreateKey(key, role, scope) => {
+                let grant = stored(self, role, scope);
+                self.change_principal(&key.name, |principal| {
+                    principal.key = Some(api_key(key, grant.0));
+                    principal.grants.insert(grant);
+                });
+            }
+            AccessChange::RotateKey(key) => self.change_principal(&key.name, |principal| {
+                let old = principal.key.as_mut().expect("what is rotated is a key");
+                *old = ApiKey { expires_at: key.expires_at.or(old.expires_at), ..api_key(key, old.home) };
+            }),
+            AccessChange::RevokeKey(name) => {
+                self.change_principal(name, |principal| {
+                    (principal.key, principal.grants) = (None, BTreeSet::new());
+                });
+            }
+            AccessChange::Grant(Assignment { principal, role, scope }) => {
+                let grant = stored(self, role, scope);
+                self.change_principal(principal, |principal| principal.grants.extend([grant]));
+            }
+            AccessChange::Revoke(_) if planted(Bug::RevokedGrantStays) => {}
+            AccessChange::Revoke(Assignment { principal, role, scope }) => {
+                let grant = stored(self, role, scope);
+                self.change_principal(principal, |principal| {
+                    principal.grants.retain(|other| *other != grant);
+                });
+            }
+            AccessChange::PutRole(name, permissions) => {
+                self.change_roles(|roles| roles.extend([(name.clone(), *permissions)]));
+            }
+            AccessChange::DeleteRole(name) => {
+                self.change_roles(|roles| roles.retain(|other, _| other != name));
+            }
+        }
+    }
+
+    fn change_roles(&mut self, change: impl FnOnce(&mut std::collections::BTreeMap<Name, Permissions>)) {
+        self.mark(RowKey::Globals);
+        change(self.globals.roles.get_or_insert_default());
+        self.directory.invalidate();
+    }
+
+    /// One without a key or a grant has no row.
+    fn change_principal(&mut self, name: &PrincipalName, change: impl FnOnce(&mut Principal)) {
+        let id = if name.as_str() == ANONYMOUS { 0 } else { self.revision };
+        let new = || Principal { id, name: name.clone(), key: None, grants: BTreeSet::new() };
+        let mut principal = self.principal(name.as_str()).cloned().unwrap_or_else(new);
+        change(&mut principal);
+        principal.grants.retain(|(scope, _)| scope.is_none_or(|id| self.path_of(id).is_some()));
+        self.mark(RowKey::Principal(principal.id));
+        let is_empty = principal.key.is_none() && principal.grants.is_empty();
+        self.directory.set(principal.id, Some(principal).filter(|_| !is_empty));
+    }
+}

@@ -1,0 +1,132 @@
+//! The principals that have an API key or a grant.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use super::Asker;
+use super::PrincipalName;
+use crate::ledger::LogTime;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+
+/// The SHA-256 of a token.
+pub type TokenHash = [u8; 32];
+
+/// The revision that first named it; 0 for "anonymous".
+pub type PrincipalId = u64;
+
+/// Somebody who has a key or a grant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Principal {
+    /// Of its row.
+    pub id: PrincipalId,
+    /// Its name.
+    pub name: PrincipalName,
+    /// If it is an API key.
+    pub key: Option<ApiKey>,
+    /// Each role with its subtree; `None` is the top. A grant follows its scope, and ends with it.
+    pub grants: BTreeSet<(Option<ScopeId>, Name)>,
+}
+
+/// What is known of an API key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ApiKey {
+    /// Of its token.
+    pub hash: TokenHash,
+    /// Whoever administers grants here administers the key; `None` is the top.
+    pub home: Option<ScopeId>,
+    /// When its token was made.
+    pub created_at: LogTime,
+    /// From when on it is refused.
+    pub expires_at: Option<LogTime>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::ledger) struct Directory {
+    principals: BTreeMap<PrincipalId, Principal>,
+    by_name: BTreeMap<PrincipalName, PrincipalId>,
+    by_hash: BTreeMap<TokenHash, PrincipalId>,
+    /// Changes whenever somebody's rights may. It has no row, and serves caches only.
+    pub(super) generation: u64,
+    /// Of the last request, at a generation and a time.
+    pub(super) last: Option<(u64, LogTime, Arc<Asker>)>,
+}
+
+impl Directory {
+    pub(in crate::ledger) fn get(&self, id: PrincipalId) -> Option<&Principal> {
+        self.principals.get(&id)
+    }
+
+    pub(in crate::ledger) fn iter(&self) -> impl Iterator<Item = &Principal> {
+        self.principals.values()
+    }
+
+    pub(in crate::ledger) fn set(&mut self, id: PrincipalId, principal: Option<Principal>) {
+        self.invalidate();
+        if let Some(before) = self.principals.remove(&id) {
+            self.by_name.remove(&before.name);
+            if let Some(key) = before.key {
+                self.by_hash.remove(&key.hash);
+            }
+        }
+        if let Some(principal) = principal {
+            self.by_name.insert(principal.name.clone(), id);
+            self.by_hash.extend(principal.key.as_ref().map(|key| (key.hash, id)));
+            self.principals.insert(id, principal);
+        }
+    }
+
+    pub(in crate::ledger) fn invalidate(&mut self) {
+        self.generation += 1;
+    }
+}
+
+impl State {
+    /// A principal by its name.
+    pub fn principal(&self, name: &str) -> Option<&Principal> {
+        self.directory.get(*self.directory.by_name.get(name)?)
+    }
+
+    /// The API key whose token has this hash.
+    pub fn principal_with_token(&self, hash: &TokenHash) -> Option<&Principal> {
+        self.directory.get(*self.directory.by_hash.get(hash)?)
+    }
+
+    /// The principals after a name, ascending.
+    pub fn principals_after<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Principal> + use<'a> {
+        let names = self.directory.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        names.map(|(_, id)| &self.directory.principals[id])
+    }
+
+    /// The grants of a principal whose scopes are still there; `None` is the top.
+    pub fn grants_of<'a>(
+        &'a self,
+        principal: &'a Principal,
+    ) -> impl Iterator<Item = (Option<&'a Path>, &'a Name)> {
+        principal.grants.iter().filter_map(|(scope, role)| match scope {
+            Some(id) => Some((Some(self.path_of(*id)?), role)),
+            None => Some((None, role)),
+        })
+    }
+
+    /// Where a key is administered; `None` is the top. Once its scope is gone, its first grant takes that place.
+    pub fn home_of<'a>(&'a self, principal: &'a Principal) -> Option<&'a Path> {
+        self.path_of(principal.key.as_ref()?.home?).or_else(|| self.grants_of(principal).next()?.0)
+    }
+
+    /// `None` when the scope is gone.
+    pub(super) fn path_of(&self, id: ScopeId) -> Option<&Path> {
+        Some(&self.scopes.get(id.0 as usize)?.as_deref()?.path)
+    }
+
+    /// Differs from before whenever somebody's rights may have changed; 0 on an open cluster.
+    pub(crate) fn access_generation(&self) -> u64 {
+        if self.has_auth() { 1 + self.directory.generation } else { 0 }
+    }
+}

@@ -1,0 +1,222 @@
+//! The principal of a request.
+//!
+//! [`Request::actor`] carries it: a *signed* actor is the actor, the principal, its credential and its groups, divided
+//! by a control character that no caller can send. So it passes unchanged through every path that an actor takes, and
+//! an open cluster pays nothing for it. Events have the parts as fields of their own.
+
+use std::borrow::Borrow;
+use std::fmt;
+use std::sync::Arc;
+
+use sha2::Digest;
+use sha2::Sha256;
+
+use super::TokenHash;
+use crate::ledger::Command;
+use crate::ledger::Malformed;
+use crate::ledger::Request;
+use crate::ledger::RequestId;
+use crate::ledger::text::check_length;
+use crate::ledger::text::check_printable;
+use crate::ledger::text::is_space;
+
+const SEPARATOR: char = '\u{1f}';
+
+/// Whoever comes without credentials.
+pub const ANONYMOUS: &str = "anonymous";
+
+/// The leader, for the commands that it sends by itself.
+pub const SYSTEM: &str = "system:leader";
+
+/// The kinds of principals that a node vouches for, and that can have grants.
+const EXTERNAL: [&str; 3] = ["oidc", "group", "cert"];
+
+/// A principal that can have grants.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PrincipalName(Arc<str>);
+
+impl PrincipalName {
+    /// Checks the text; `field` names it in the error.
+    pub fn parse(field: &str, text: &str) -> Result<Self, Malformed> {
+        let check = || {
+            check_length(text)?;
+            check_printable(text)?;
+            match text.split_once(':').filter(|(kind, _)| !kind.contains('@')) {
+                _ if text.is_empty() => Err("is missing".to_owned()),
+                _ if text.starts_with(is_space) || text.ends_with(is_space) => {
+                    Err("has white space at an end".to_owned())
+                }
+                Some((kind, name)) if name.is_empty() || !EXTERNAL.contains(&kind) => Err(
+                    "is no principal: write the name of an API key, oidc:SUBJECT, group:NAME or cert:COMMON-NAME"
+                        .to_owned(),
+                ),
+                _ => Ok(()),
+            }
+        };
+        check().map(|()| Self(text.into())).map_err(|problem| Malformed::new(field, problem))
+    }
+
+    /// As [`PrincipalName::parse`], for an API key.
+    pub fn of_key(field: &str, text: &str) -> Result<Self, Malformed> {
+        let name = Self::parse(field, text)?;
+        match name.is_key() {
+            true => Ok(name),
+            false => Err(Malformed::new(field, format!("cannot be {ANONYMOUS}, or have a ':'"))),
+        }
+    }
+
+    /// Whether it is that of an API key.
+    pub fn is_key(&self) -> bool {
+        is_key(&self.0)
+    }
+
+    /// As text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// The scope in NAME@SCOPE may have a colon.
+fn is_key(principal: &str) -> bool {
+    principal != ANONYMOUS && principal.split_once(':').is_none_or(|(kind, _)| kind.contains('@'))
+}
+
+impl Borrow<str> for PrincipalName {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for PrincipalName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// Names one token of a key, so that a rotation ends the old one in log order.
+pub fn credential_of(hash: &TokenHash) -> String {
+    format!("{:016x}", u64::from_be_bytes(*hash.first_chunk().expect("a hash is longer")))
+}
+
+/// Who asks.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Identity<'a> {
+    /// Empty for nobody.
+    pub principal: &'a str,
+    /// Of an API key: see [`credential_of`].
+    pub credential: &'a str,
+    /// Without "group:".
+    pub groups: Vec<&'a str>,
+}
+
+impl<'a> Identity<'a> {
+    /// A principal without a credential or groups.
+    pub fn named(principal: &'a str) -> Self {
+        Self { principal, ..Self::default() }
+    }
+
+    /// The plain actor, and the identity that it is signed with.
+    #[inline]
+    pub fn of(signed: &'a str) -> (&'a str, Self) {
+        let mut parts = signed.split(SEPARATOR);
+        let mut next = || parts.next().unwrap_or_default();
+        let (actor, principal, credential) = (next(), next(), next());
+        (actor, Self { principal, credential, groups: parts.collect() })
+    }
+
+    /// The actor of a request of this identity. All parts are printable.
+    pub fn sign(&self, actor: &str) -> Arc<str> {
+        if self.principal.is_empty() {
+            return actor.into();
+        }
+        let mut signed = actor.to_owned();
+        for part in [self.principal, self.credential].iter().chain(&self.groups) {
+            signed.push(SEPARATOR);
+            signed.push_str(part);
+        }
+        signed.into()
+    }
+
+    pub(super) fn is_key(&self) -> bool {
+        is_key(self.principal)
+    }
+
+    /// The node itself, or somebody who has shown access to its disk.
+    pub(super) fn is_trusted(&self) -> bool {
+        self.principal == SYSTEM || self.principal.starts_with("recovery:")
+    }
+}
+
+/// As [`Identity::of`], for bytes: the actor, the principal, the credential, and each group.
+#[inline]
+pub(crate) fn split_signed(signed: &[u8]) -> impl Iterator<Item = &[u8]> {
+    signed.split(|byte| *byte == SEPARATOR as u8)
+}
+
+#[inline]
+pub(super) fn is_signed(actor: &str) -> bool {
+    actor.bytes().any(|byte| byte == SEPARATOR as u8)
+}
+
+#[inline]
+fn principal_of(signed: &str) -> Option<&str> {
+    is_signed(signed).then(|| signed.split(SEPARATOR).nth(1))?
+}
+
+/// Hashes something together with whose it is.
+pub(in crate::ledger) fn owned(principal: &str, bytes: &[u8; 16]) -> [u8; 16] {
+    let hash = Sha256::new().chain_update(bytes).chain_update(principal).finalize();
+    *hash.first_chunk().expect("SHA-256 is longer")
+}
+
+/// The last bits of a request id stay, so that the numbered ids of a batch stay neighbours.
+const NUMBERED: u128 = (1 << 13) - 1;
+
+/// Finds the id under which the request of a principal is remembered: no other principal can make it.
+#[derive(Default)]
+pub(in crate::ledger) struct IdSpaces {
+    /// The actor and the id of the last request without its last bits, and what became of them.
+    last: Option<(Arc<str>, u128, u128)>,
+}
+
+impl IdSpaces {
+    #[inline]
+    pub(in crate::ledger) fn own(&mut self, id: RequestId, signed: &Arc<str>) -> RequestId {
+        let number = u128::from_be_bytes(id.to_bytes());
+        let base = number & !NUMBERED;
+        let hashed = match &self.last {
+            Some((actor, known, hashed)) if *known == base && actor == signed => *hashed,
+            _ => {
+                let Some(principal) = principal_of(signed) else { return id };
+                let hashed = u128::from_be_bytes(owned(principal, &base.to_be_bytes())) & !NUMBERED;
+                self.last = Some((Arc::clone(signed), base, hashed));
+                hashed
+            }
+        };
+        RequestId::made_at(id.time_ms(), hashed | number & NUMBERED)
+    }
+}
+
+impl Request {
+    /// Whose turn it is in a fair queue: the principal, or on an open cluster the actor.
+    pub(crate) fn queue_name(&self) -> Arc<str> {
+        principal_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), Arc::from)
+    }
+
+    /// The id under which it is remembered.
+    pub(crate) fn own_id(&self) -> RequestId {
+        IdSpaces::default().own(self.id, &self.actor)
+    }
+
+    /// The same with the idempotency keys of its principal; `None` if that changes nothing.
+    #[inline]
+    pub(crate) fn with_own_keys(&self) -> Option<Self> {
+        if !matches!(self.command, Command::Keyed(_) | Command::ByHoldKey(_) | Command::Batch(_)) {
+            return None;
+        }
+        let principal = principal_of(&self.actor)?;
+        let mut request = self.clone();
+        request.command.own_keys(principal);
+        Some(request)
+    }
+}

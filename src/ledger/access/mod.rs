@@ -1,0 +1,77 @@
+//! Who may do what. A node authenticates its caller and signs the request with the principal; whether the command is
+//! allowed is decided here, in log order.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `permission` | permissions, and the roles that are made of them |
+//! | `identity` | the principal of a request; its own request ids and idempotency keys |
+//! | `directory` | the principals, with their API keys and grants |
+//! | `rights` | what a principal may do where |
+//! | `permit` | what each command needs |
+//! | `change` | the commands that change keys, grants and roles |
+
+mod change;
+mod directory;
+mod identity;
+mod permission;
+mod permit;
+mod rights;
+
+pub use self::change::AccessChange;
+pub use self::change::Assignment;
+pub use self::change::NewKey;
+pub use self::change::PlanWithGrants;
+pub(super) use self::change::decide;
+pub use self::directory::ApiKey;
+pub(super) use self::directory::Directory;
+pub use self::directory::Principal;
+pub use self::directory::PrincipalId;
+pub use self::directory::TokenHash;
+pub use self::identity::ANONYMOUS;
+pub(super) use self::identity::IdSpaces;
+pub use self::identity::Identity;
+pub use self::identity::PrincipalName;
+pub use self::identity::SYSTEM;
+pub use self::identity::credential_of;
+pub(super) use self::identity::owned;
+pub(crate) use self::identity::split_signed;
+pub use self::permission::ADMIN;
+pub use self::permission::Permission;
+pub use self::permission::Permissions;
+pub use self::permission::SHIPPED_ROLES;
+pub(super) use self::permit::Allowed;
+pub(super) use self::permit::Permit;
+pub(super) use self::rights::Asker;
+pub use self::rights::Rights;
+use super::rejection::Rejection;
+
+/// The reason of a rejection: there is no valid identity.
+pub const UNAUTHENTICATED: &str = "UNAUTHENTICATED";
+
+/// The reason of a rejection: the principal lacks a permission.
+pub const PERMISSION_DENIED: &str = "PERMISSION_DENIED";
+
+/// The reason of a rejection: there is no such API key, or it is not the caller's to administer.
+pub const UNKNOWN_API_KEY: &str = "UNKNOWN_API_KEY";
+
+/// The reason of a rejection: there is no such role.
+pub const UNKNOWN_ROLE: &str = "UNKNOWN_ROLE";
+
+/// The reason of a rejection: the principal has no such grant.
+pub const UNKNOWN_GRANT: &str = "UNKNOWN_GRANT";
+/// The reason of a rejection: the name or the token of an API key is taken.
+pub const API_KEY_EXISTS: &str = "API_KEY_EXISTS";
+
+fn refusal(reason: &str, violation: impl Into<String>) -> Rejection {
+    Rejection::PreconditionFailed { reason: reason.into(), violations: vec![violation.into()] }
+}
+
+/// The rejection of a call without a valid identity.
+pub fn unauthenticated(problem: impl Into<String>) -> Rejection {
+    refusal(UNAUTHENTICATED, problem)
+}
+
+/// The rejection of a call that its principal may not make.
+pub fn permission_denied(problem: impl Into<String>) -> Rejection {
+    refusal(PERMISSION_DENIED, problem)
+}

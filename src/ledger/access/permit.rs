@@ -1,0 +1,320 @@
+//! What commands need. Each names one of these checks in its declaration.
+//!
+//! A refusal records nothing, so that it cannot differ between what is another's and what does not exist.
+
+use std::collections::BTreeMap;
+
+use super::Permission;
+use super::Permissions;
+use super::PlanWithGrants;
+use super::Rights;
+use super::permission_denied;
+use super::rights::lacks;
+use crate::ledger::Body;
+use crate::ledger::Command;
+use crate::ledger::HoldId;
+use crate::ledger::LogTime;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::State;
+use crate::ledger::booking;
+use crate::ledger::booking::BookingId;
+use crate::ledger::command::ByHoldKey;
+use crate::ledger::command::Consume;
+use crate::ledger::command::HoldAmount;
+use crate::ledger::command::Mode;
+use crate::ledger::command::MoveScope;
+use crate::ledger::command::Plan;
+use crate::ledger::command::Reserve;
+use crate::ledger::command::Subject;
+use crate::ledger::event::OverrunReason;
+use crate::ledger::settings::Setting;
+use crate::planted::Bug;
+use crate::planted::planted;
+
+pub(in crate::ledger) type Allowed = Result<(), Rejection>;
+
+/// The rights of one principal, applied to commands.
+#[derive(Clone, Copy)]
+pub(in crate::ledger) struct Permit<'a> {
+    pub(super) state: &'a State,
+    pub(super) rights: &'a Rights,
+    now: LogTime,
+}
+
+impl<'a> Permit<'a> {
+    pub(in crate::ledger) fn new(state: &'a State, rights: &'a Rights, now: LogTime) -> Self {
+        Self { state, rights, now }
+    }
+
+    /// Gives the closure of a declaration its type.
+    #[inline]
+    pub(in crate::ledger) fn by(self, check: impl FnOnce(Self) -> Allowed) -> Allowed {
+        check(self)
+    }
+
+    /// Before a request is decided.
+    #[inline]
+    pub(in crate::ledger) fn request(self, command: &Command) -> Allowed {
+        command.permit(self)?;
+        if matches!(command, Command::Reserve(_)) { Ok(()) } else { self.check_scope_limit(command) }
+    }
+
+    /// After a command is decided: force ends where the grant does.
+    #[inline]
+    pub(in crate::ledger) fn decision(self, body: &Body) -> Allowed {
+        let overruns = match body.plain() {
+            Body::Reserved(reserved) => &reserved.overruns,
+            Body::Consumed(spend) => &spend.overruns,
+            Body::Committed { overruns, .. }
+            | Body::Resized { overruns, .. }
+            | Body::ScopeMoved { overruns, .. } => overruns,
+            _ => return Ok(()),
+        };
+        let forced = overruns.iter().filter(|overrun| overrun.reason == OverrunReason::Forced);
+        let mut scopes = forced.map(|overrun| &overrun.blocking.quota.scope);
+        let beyond = scopes.find(|path| !self.rights.at(path.as_str()).has(Permission::Force));
+        beyond.map_or(Ok(()), |path| Err(lacks(Permission::Force, Some(path))))
+    }
+
+    pub(in crate::ledger) fn top(self, permission: Permission) -> Allowed {
+        self.rights.require(permission, None)
+    }
+
+    pub(in crate::ledger) fn any_grant(self) -> Allowed {
+        match self.rights.anywhere().is_empty() {
+            true => Err(permission_denied("this principal has no grant")),
+            false => Ok(()),
+        }
+    }
+
+    /// Scopes that it does not see come first, as those that do not exist would.
+    #[inline]
+    pub(in crate::ledger) fn at<'p>(
+        self,
+        permission: Permission,
+        paths: impl Iterator<Item = &'p Path> + Clone,
+    ) -> Allowed {
+        let Some(lacking) = paths.clone().find(|path| !self.rights.at(path.as_str()).has(permission)) else {
+            return Ok(());
+        };
+        self.sees(paths)?;
+        Err(lacks(permission, Some(lacking)))
+    }
+
+    fn sees<'p>(self, paths: impl Iterator<Item = &'p Path>) -> Allowed {
+        let mut unseen: Vec<Path> = paths.filter(|path| !self.rights.sees(path.as_str())).cloned().collect();
+        unseen.dedup();
+        if unseen.is_empty() { Ok(()) } else { Err(Rejection::UnknownScopes(unseen)) }
+    }
+
+    pub(in crate::ledger) fn amounts(self, permission: Permission, lines: &[HoldAmount]) -> Allowed {
+        self.at(permission, lines.iter().map(|line| &line.scope))
+    }
+
+    #[inline]
+    pub(in crate::ledger) fn reserve(self, command: &Reserve) -> Allowed {
+        let scopes = || command.lines().iter().map(|line| &line.scope);
+        self.at(
+            Permission::Reserve,
+            scopes().take(if planted(Bug::OnlyFirstLinePermitted) { 1 } else { usize::MAX }),
+        )?;
+        if command.mode == Mode::Force { self.at(Permission::Force, scopes()) } else { Ok(()) }
+    }
+
+    pub(in crate::ledger) fn consume(self, command: &Consume) -> Allowed {
+        self.amounts(Permission::Reserve, &command.lines)?;
+        if command.force { self.amounts(Permission::Force, &command.lines) } else { Ok(()) }
+    }
+
+    /// At all lines of the hold; `named` are those in the command.
+    pub(in crate::ledger) fn hold(self, permission: Permission, id: HoldId, named: &[HoldAmount]) -> Allowed {
+        if self.rights.top().has(permission) {
+            return Ok(());
+        }
+        if !self.rights.sees_hold(self.state, id) {
+            return Err(Rejection::UnknownHold(id));
+        }
+        let scopes = self.state.hold(id).into_iter().flat_map(|hold| &hold.lines).map(|line| line.scope);
+        self.whole(permission, "hold", scopes.map(|scope| &self.state.scope(scope).path))?;
+        self.sees(named.iter().map(|line| &line.scope))
+    }
+
+    /// The error names none of the scopes, which may be another's.
+    fn whole<'p>(
+        self,
+        permission: Permission,
+        what: &str,
+        mut paths: impl Iterator<Item = &'p Path>,
+    ) -> Allowed {
+        let has = |path: &Path| self.rights.at(path.as_str()).has(permission);
+        if self.rights.anywhere().has(permission) && paths.all(has) {
+            return Ok(());
+        }
+        Err(permission_denied(format!(
+            "this needs the permission {} at each scope of the {what}",
+            permission.name()
+        )))
+    }
+
+    /// A key that names no hold is the principal's own to be told of.
+    pub(in crate::ledger) fn by_hold_key(self, by_key: &ByHoldKey) -> Allowed {
+        match self.state.hold_with_key(by_key.key(), self.now) {
+            Ok(hold) => by_key.on(hold).permit(self),
+            Err(_) => {
+                self.whole(Permission::Settle, "hold", std::iter::empty())?;
+                // The rejection is recorded, and would stand among the events of the scopes that it names.
+                self.sees(hold_lines(by_key.command()).iter().map(|line| &line.scope))
+            }
+        }
+    }
+
+    fn booked(self, id: BookingId) -> impl Iterator<Item = &'a Path> {
+        let lines = self.state.booking(id).into_iter().flat_map(|booking| &booking.lines);
+        lines.map(move |line| &self.state.scope(line.scope).path)
+    }
+
+    /// A hold draws on a booking at or above its scope.
+    pub(in crate::ledger) fn draws_on(self, id: BookingId) -> Allowed {
+        if self.booked(id).any(|path| self.rights.is_below(path.as_str())) {
+            Ok(())
+        } else {
+            self.sees_booking(id)
+        }
+    }
+
+    fn sees_booking(self, id: BookingId) -> Allowed {
+        let sees = !self.rights.is_confined() || self.booked(id).any(|path| self.rights.sees(path.as_str()));
+        if sees { Ok(()) } else { Err(booking::unknown(id)) }
+    }
+
+    pub(in crate::ledger) fn booking(self, permission: Permission, id: BookingId) -> Allowed {
+        self.sees_booking(id)?;
+        self.whole(permission, "booking", self.booked(id))
+    }
+
+    /// Making, moving or deleting a scope changes the one above.
+    pub(in crate::ledger) fn place(self, path: &Path) -> Allowed {
+        match path.parent() {
+            Some(parent) if !self.rights.sees(path.as_str()) || self.rights.sees(parent.as_str()) => {
+                self.rights.require(Permission::Scopes, Some(&parent))
+            }
+            None if self.rights.top().has(Permission::Scopes) => Ok(()),
+            parent => Err(lacks(Permission::Scopes, parent.as_ref())),
+        }
+    }
+
+    /// Of a scope that is there.
+    pub(in crate::ledger) fn remove(self, path: &Path) -> Allowed {
+        self.sees(std::iter::once(path))?;
+        self.place(path)
+    }
+
+    pub(in crate::ledger) fn relocate(self, command: &MoveScope) -> Allowed {
+        self.remove(&command.from)?;
+        self.place(&command.to)?;
+        if command.force { self.rights.require(Permission::Force, Some(&command.to)) } else { Ok(()) }
+    }
+
+    /// The labels or the quotas of a scope.
+    pub(in crate::ledger) fn change(self, permission: Permission, path: &Path) -> Allowed {
+        if self.rights.may_change(permission, path.as_str()) {
+            return Ok(());
+        }
+        self.rights.require(permission, Some(path))?;
+        Err(lacks(Permission::OwnLimit, Some(path)))
+    }
+
+    pub(in crate::ledger) fn quota(self, path: &Path) -> Allowed {
+        self.change(Permission::Quotas, path)
+    }
+
+    pub(in crate::ledger) fn forced(self, command: &Command) -> Allowed {
+        command.permit(self)?;
+        match command.subject() {
+            Subject::Hold(id) => self.hold(Permission::Force, id, &[]),
+            Subject::Quota(path, _) => self.rights.require(Permission::Force, Some(path)),
+            _ => self.top(Permission::Force),
+        }
+    }
+
+    /// Each change of a plan is checked when it is made: what is so already needs no permission.
+    pub(in crate::ledger) fn plan(self, plan: &Plan) -> Allowed {
+        use Permission::*;
+        let changing = Permissions::of(&[Scopes, Quotas, Grants, Resources]);
+        self.sees(plan.scopes.iter().map(|scope| &scope.path))?;
+        match plan.scopes.iter().find(|scope| !self.rights.at(scope.path.as_str()).has_any(changing)) {
+            Some(scope) => Err(lacks(Quotas, Some(&scope.path))),
+            None if !self.rights.anywhere().has_any(changing) => Err(lacks(Resources, None)),
+            None => Ok(()),
+        }
+    }
+
+    /// The rest is checked when each grant is made: its scope may be one of the plan's.
+    pub(in crate::ledger) fn plan_with_grants(self, command: &PlanWithGrants) -> Allowed {
+        command.plan().permit(self)?;
+        self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
+    }
+
+    pub(in crate::ledger) fn batch(self, commands: &[Command]) -> Allowed {
+        (0..).zip(commands).try_for_each(|(index, command)| {
+            command.permit(self).map_err(|rejection| Rejection::PartFailed {
+                index,
+                command: command.verb().into(),
+                rejection: Box::new(rejection),
+            })
+        })
+    }
+
+    /// A tenant's subtree is bounded, so that it cannot take the memory of all.
+    fn check_scope_limit(self, command: &Command) -> Allowed {
+        let mut new = Vec::new();
+        if !self.rights.top().has(Permission::Scopes) {
+            new_scopes(self.state, command, &mut new);
+        }
+        let limit = usize::try_from(self.state.settings().get(Setting::ScopeLimit)).unwrap_or(usize::MAX);
+        if new.is_empty() || self.state.scope_count() + new.len() <= limit {
+            return Ok(());
+        }
+        let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
+        let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
+        for root in new.iter().filter_map(|path| rights.roots().find(|root| path.is_within(root))) {
+            *counts.entry(root).or_default() += 1;
+        }
+        for (root, more) in counts {
+            let id = self.state.scope_at(root).expect("a grant ends with its scope").id;
+            if self.state.subtree(id).take(limit).count() + more > limit {
+                let violation = format!(
+                    "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
+                );
+                return Err(super::refusal("TOO_MANY_SCOPES", violation));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn hold_lines(command: &Command) -> &[HoldAmount] {
+    match command {
+        Command::Commit(commit) => &commit.lines,
+        Command::CommitAndClose(commit) => &commit.lines,
+        Command::Release(release) => &release.lines,
+        Command::Resize(resize) => &resize.lines,
+        Command::Forced(forced) => hold_lines(forced.command()),
+        _ => &[],
+    }
+}
+
+fn new_scopes<'a>(state: &State, command: &'a Command, new: &mut Vec<&'a Path>) {
+    let missing = |plan: &'a Plan| {
+        plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none())
+    };
+    match command.unkeyed() {
+        Command::CreateScope(command) => new.push(&command.path),
+        Command::ApplyPlan(plan) => new.extend(missing(plan)),
+        Command::ApplyAndPrune(command) => new.extend(missing(&command.plan)),
+        Command::ApplyWithGrants(command) => new_scopes(state, command.plan(), new),
+        Command::Batch(batch) => batch.commands().iter().for_each(|command| new_scopes(state, command, new)),
+        _ => {}
+    }
+}

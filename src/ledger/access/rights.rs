@@ -1,0 +1,244 @@
+//! What a principal may do where.
+
+use std::sync::Arc;
+
+use super::ANONYMOUS;
+use super::Identity;
+use super::Permission;
+use super::Permissions;
+use super::Permit;
+use super::Principal;
+use super::credential_of;
+use super::identity::is_signed;
+use super::permission_denied;
+use super::unauthenticated;
+use crate::ledger::HoldId;
+use crate::ledger::LogTime;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::State;
+
+/// The sum of a principal's grants, at one revision.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Rights {
+    top: Permissions,
+    /// Ascending, each path once.
+    subtrees: Vec<(Path, Permissions)>,
+}
+
+fn is_within(path: &str, top: &Path) -> bool {
+    path.strip_prefix(top.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+impl Rights {
+    /// Everything, everywhere.
+    pub const ALL: Self = Self { top: Permissions::ALL, subtrees: Vec::new() };
+
+    fn add(&mut self, scope: Option<&Path>, permissions: Permissions) {
+        let Some(scope) = scope else { return self.top = self.top.with(permissions) };
+        match self.subtrees.binary_search_by(|(path, _)| path.cmp(scope)) {
+            Ok(at) => self.subtrees[at].1 = self.subtrees[at].1.with(permissions),
+            Err(at) => self.subtrees.insert(at, (scope.clone(), permissions)),
+        }
+    }
+
+    /// The permissions everywhere.
+    #[inline]
+    pub fn top(&self) -> Permissions {
+        self.top
+    }
+
+    /// Each subtree with a grant, and what is granted there.
+    pub fn subtrees(&self) -> &[(Path, Permissions)] {
+        &self.subtrees
+    }
+
+    /// The permissions at a path, whether there is such a scope or not; "" is the top.
+    #[inline]
+    pub fn at(&self, path: &str) -> Permissions {
+        let covering = self.subtrees.iter().filter(|(top, _)| is_within(path, top));
+        covering.fold(self.top, |sum, (_, permissions)| sum.with(*permissions))
+    }
+
+    /// The permissions that it has somewhere.
+    pub fn anywhere(&self) -> Permissions {
+        self.subtrees.iter().fold(self.top, |sum, (_, permissions)| sum.with(*permissions))
+    }
+
+    /// Whether it sees less than everything.
+    #[inline]
+    pub fn is_confined(&self) -> bool {
+        self.top.is_empty()
+    }
+
+    /// Whether a scope exists for it.
+    #[inline]
+    pub fn sees(&self, path: &str) -> bool {
+        !self.at(path).is_empty()
+    }
+
+    /// Whether a scope lies above one that it sees, so that it knows the name.
+    pub fn is_below(&self, path: &str) -> bool {
+        let rest =
+            |(top, _): &'_ (Path, _)| top.as_str().strip_prefix(path).map(|rest| rest.starts_with('/'));
+        self.subtrees.iter().any(|subtree| rest(subtree) == Some(true))
+    }
+
+    /// Only the grants that have one of these permissions.
+    #[must_use]
+    pub fn narrowed(&self, wanted: Permissions) -> Self {
+        let mut subtrees = self.subtrees.clone();
+        subtrees.retain(|(_, permissions)| permissions.has_any(wanted));
+        Self { top: if self.top.has_any(wanted) { self.top } else { Permissions::default() }, subtrees }
+    }
+
+    /// The topmost subtrees.
+    pub fn roots(&self) -> impl Iterator<Item = &Path> {
+        let paths = || self.subtrees.iter().map(|(path, _)| path);
+        paths().filter(move |path| !paths().any(|above| above != *path && path.is_within(above)))
+    }
+
+    /// Refuses unless it has a permission at a scope, or at the top. What it does not see is not there for it.
+    #[inline]
+    pub fn require(&self, permission: Permission, scope: Option<&Path>) -> Result<(), Rejection> {
+        let permissions = scope.map_or(self.top, |path| self.at(path.as_str()));
+        match scope {
+            _ if permissions.has(permission) => Ok(()),
+            Some(path) if permissions.is_empty() => Err(Rejection::UnknownScopes(vec![path.clone()])),
+            _ => Err(lacks(permission, scope)),
+        }
+    }
+
+    /// Whether it may change the labels or the quotas of a scope: from above, or as its own limit.
+    pub fn may_change(&self, permission: Permission, path: &str) -> bool {
+        let above = self.at(path.rsplit_once('/').map_or("", |(parent, _)| parent));
+        above.has(permission) || [permission, Permission::OwnLimit].iter().all(|it| self.at(path).has(*it))
+    }
+
+    /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
+    pub fn sees_hold(&self, state: &State, id: HoldId) -> bool {
+        let sees = |scope| state.path_of(scope).is_some_and(|path| self.sees(path.as_str()));
+        match state.hold(id) {
+            _ if !self.is_confined() => true,
+            Some(hold) => hold.lines.iter().any(|line| sees(line.scope)),
+            None => state.closed.scope_of(id).is_some_and(sees),
+        }
+    }
+}
+
+#[cold]
+pub(super) fn lacks(permission: Permission, scope: Option<&Path>) -> Rejection {
+    let place = scope.map_or("the top (/)", Path::as_str);
+    permission_denied(format!(
+        "this needs the permission {} at {place}; see: quorate auth whoami",
+        permission.name()
+    ))
+}
+
+/// The signed actor of a request, taken apart.
+#[derive(Debug)]
+pub(in crate::ledger) struct Asker {
+    signed: Arc<str>,
+    /// What holds, locks and bookings record.
+    pub(in crate::ledger) actor: Arc<str>,
+    rights: Result<Rights, Rejection>,
+}
+
+impl Asker {
+    #[inline]
+    pub(in crate::ledger) fn permit<'a>(
+        &'a self,
+        state: &'a State,
+        now: LogTime,
+    ) -> Result<Permit<'a>, Rejection> {
+        Ok(Permit::new(state, self.rights.as_ref().map_err(Rejection::clone)?, now))
+    }
+
+    #[inline]
+    pub(in crate::ledger) fn is_confined(&self) -> bool {
+        self.rights.as_ref().is_ok_and(Rights::is_confined)
+    }
+
+    /// Whoever may check a reservation may make its dry run.
+    pub(in crate::ledger) fn for_dry_run(&self) -> Self {
+        let rights = self.rights.clone().map(|mut rights| {
+            let all = rights.subtrees.iter_mut().map(|(_, permissions)| permissions).chain([&mut rights.top]);
+            for permissions in all.filter(|permissions| permissions.has(Permission::Check)) {
+                *permissions = permissions.with(Permissions::of(&[Permission::Reserve]));
+            }
+            rights
+        });
+        Self { signed: Arc::clone(&self.signed), actor: Arc::clone(&self.actor), rights }
+    }
+}
+
+impl State {
+    /// The principals whose grants count for an identity.
+    pub fn principals_of<'a>(&'a self, identity: &'a Identity<'_>) -> impl Iterator<Item = &'a Principal> {
+        let own = self.principal(if identity.principal.is_empty() { ANONYMOUS } else { identity.principal });
+        let groups = identity.groups.iter().filter_map(|group| self.principal(&format!("group:{group}")));
+        own.into_iter().chain(groups)
+    }
+
+    /// What an identity may do at a time, or why it is not accepted.
+    pub fn rights_of(&self, identity: &Identity<'_>, now: LogTime) -> Result<Rights, Rejection> {
+        let is_anonymous = identity.principal.is_empty();
+        if !self.has_auth() && !is_anonymous {
+            return Err(unauthenticated("authentication is off, so there are no principals"));
+        }
+        if !self.has_auth() || identity.is_trusted() {
+            return Ok(Rights::ALL);
+        }
+        if !is_anonymous && identity.is_key() {
+            let key = self.principal(identity.principal).and_then(|principal| principal.key.as_ref());
+            match key.filter(|key| credential_of(&key.hash) == identity.credential) {
+                None => return Err(unauthenticated("the token is unknown, or was revoked or rotated")),
+                Some(key) if key.expires_at.is_some_and(|end| now >= end) => {
+                    return Err(unauthenticated("the token has expired"));
+                }
+                Some(_) => {}
+            }
+        }
+        let mut rights = Rights::default();
+        for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
+            rights.add(scope, self.role(role).unwrap_or_default());
+        }
+        if is_anonymous && rights.anywhere().is_empty() {
+            return Err(unauthenticated("this cluster needs a token or a client certificate"));
+        }
+        Ok(rights)
+    }
+
+    /// `None` for an unsigned request to an open cluster, which may do everything.
+    #[inline]
+    pub(in crate::ledger) fn asker(&mut self, signed: &Arc<str>, now: LogTime) -> Option<Arc<Asker>> {
+        (self.has_auth() || is_signed(signed)).then(|| self.find_asker(signed, now))
+    }
+
+    /// Requests in a row mostly come from one caller, so the last answer is kept.
+    fn find_asker(&mut self, signed: &Arc<str>, now: LogTime) -> Arc<Asker> {
+        let generation = self.directory.generation;
+        if let Some((then, time, asker)) = &self.directory.last
+            && (*then, *time) == (generation, now)
+            && asker.signed == *signed
+        {
+            return Arc::clone(asker);
+        }
+        let (actor, identity) = Identity::of(signed);
+        let actor = if actor.len() == signed.len() { Arc::clone(signed) } else { actor.into() };
+        let asker =
+            Arc::new(Asker { signed: Arc::clone(signed), actor, rights: self.rights_of(&identity, now) });
+        self.directory.last = Some((generation, now, Arc::clone(&asker)));
+        asker
+    }
+
+    /// An actor without its signature.
+    #[inline]
+    pub(in crate::ledger) fn plain_actor(&mut self, signed: &Arc<str>) -> Arc<str> {
+        if self.has_auth() {
+            Arc::clone(&self.find_asker(signed, self.time).actor)
+        } else {
+            Arc::clone(signed)
+        }
+    }
+}

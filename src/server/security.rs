@@ -1,0 +1,98 @@
+//! What protects the ports of a node, and what it says when they are not protected.
+
+use std::sync::Arc;
+
+use tokio::task::JoinSet;
+
+use crate::auth::oidc::Provider;
+use crate::config::Config;
+use crate::config::HttpSettings;
+use crate::config::Security;
+use crate::config::TlsMode;
+use crate::config::is_loopback;
+use crate::net::Net;
+use crate::node::Node;
+use crate::proto::v1;
+use crate::service::Gate;
+use crate::tls::PeerNet;
+use crate::tls::Port;
+use crate::tls::Tls;
+
+pub(super) struct Protection {
+    pub(super) tls: Option<Arc<Tls>>,
+    pub(super) gate: Arc<Gate>,
+    /// The keys of the addresses beyond loopback.
+    exposed: Vec<(&'static str, Port)>,
+}
+
+impl Protection {
+    pub(super) fn load(
+        security: Security,
+        config: &Config,
+        http: Option<&HttpSettings>,
+    ) -> Result<Arc<Self>, String> {
+        let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
+        let oidc = security.oidc.map(Provider::new).transpose()?;
+        let ports = [
+            ("client.listen", Port::Grpc, &config.client.listen),
+            ("peer.listen", Port::Peer, &config.peer.listen),
+        ];
+        let ports = ports.into_iter().chain(http.map(|http| ("http.listen", Port::Http, &http.listen)));
+        let exposed =
+            ports.filter(|(.., address)| !is_loopback(address)).map(|(key, port, _)| (key, port)).collect();
+        Ok(Arc::new(Self {
+            tls,
+            gate: Arc::new(Gate::new(security.auth, oidc, Some(config.data_dir.clone()))),
+            exposed,
+        }))
+    }
+
+    pub(super) fn port(&self, port: Port) -> Option<(Arc<Tls>, Port)> {
+        self.tls.clone().zip(Some(port))
+    }
+
+    pub(super) fn peer_net(&self, net: Arc<dyn Net>) -> Arc<dyn Net> {
+        match self.tls.clone() {
+            Some(tls) => Arc::new(PeerNet { net, tls }),
+            None => net,
+        }
+    }
+
+    /// Keeps certificates and signing keys current, and has the node report on them.
+    pub(super) fn start(self: &Arc<Self>, node: &Arc<Node>, tasks: &mut JoinSet<()>) {
+        if let Some(tls) = &self.tls {
+            tasks.spawn(Arc::clone(tls).keep_current());
+        }
+        if let Some(oidc) = &self.gate.oidc {
+            tasks.spawn(Arc::clone(oidc).keep_current());
+        }
+        self.warnings(node).iter().for_each(|warning| tracing::warn!("{warning}"));
+        let (protection, weak) = (Arc::clone(self), Arc::downgrade(node));
+        node.report_security(Box::new(move |status: &mut v1::NodeStatus| {
+            status.security_warnings =
+                weak.upgrade().map(|node| protection.warnings(&node)).unwrap_or_default();
+            status.security_warnings.extend(protection.gate.oidc.as_ref().and_then(|oidc| oidc.problem()));
+            protection.tls.iter().for_each(|tls| tls.report(status));
+        }));
+    }
+
+    fn warnings(&self, node: &Node) -> Vec<String> {
+        let keys = |is_wanted: &dyn Fn(Port) -> bool| {
+            let keys: Vec<_> =
+                self.exposed.iter().filter(|(_, port)| is_wanted(*port)).map(|(key, _)| *key).collect();
+            Some(keys.join(", ")).filter(|keys| !keys.is_empty())
+        };
+        let is_plain = |port| self.tls.as_ref().is_none_or(|tls| tls.mode(port) != TlsMode::Required);
+        let is_open = self.gate.is_open(node);
+        let warnings = [
+            keys(&|port| is_open && port != Port::Peer)
+                .map(|keys| format!("open beyond loopback ({keys}): whoever reaches it needs no token")),
+            keys(&|port| port != Port::Peer && is_plain(port))
+                .map(|keys| format!("plaintext beyond loopback ({keys})")),
+            keys(&|port| port == Port::Peer && is_plain(port)).map(|keys| {
+                format!("no mutual TLS beyond loopback ({keys}): whoever reaches it can act as a node")
+            }),
+        ];
+        warnings.into_iter().flatten().map(|warning| warning + "; see docs/security.md").collect()
+    }
+}

@@ -1,0 +1,138 @@
+//! What one principal may take of a node, and the backoff for failed sign-ins.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::Mutex;
+use std::sync::MutexGuard;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::config::AuthSettings;
+use crate::node::Error;
+use crate::node::ErrorKind;
+
+/// The token bucket of calls holds what it refills in this time.
+const BURST: Duration = Duration::from_secs(1);
+const FIRST_DELAY: Duration = Duration::from_millis(20);
+const LONGEST_DELAY: Duration = Duration::from_secs(1);
+/// An address that has not failed for so long begins anew.
+const FORGIVEN_AFTER: Duration = Duration::from_secs(60);
+/// Of principals, and of addresses.
+const MAX_TRACKED: usize = 65_536;
+
+pub(super) struct Limits {
+    settings: AuthSettings,
+    /// When the bucket of each principal is full again.
+    full_at: Mutex<BTreeMap<String, Instant>>,
+    watches: Arc<Mutex<BTreeMap<String, usize>>>,
+    /// The last delay of each address, and when it was given.
+    failures: Mutex<BTreeMap<Option<IpAddr>, (Duration, Instant)>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("nothing panics while it counts")
+}
+
+impl Limits {
+    pub(super) fn new(settings: AuthSettings) -> Self {
+        Self { settings, full_at: Mutex::default(), watches: Arc::default(), failures: Mutex::default() }
+    }
+
+    pub(super) fn count_call(&self, principal: &str) -> Result<(), Error> {
+        let rate = self.settings.max_calls_per_second;
+        let Some(cost) = BURST.checked_div(rate) else { return Ok(()) };
+        let (now, mut buckets) = (Instant::now(), lock(&self.full_at));
+        if buckets.len() >= MAX_TRACKED {
+            buckets.retain(|_, full_at| *full_at > now);
+        }
+        let full_at = buckets.entry(principal.to_owned()).or_insert(now);
+        let after = now.max(*full_at) + cost;
+        if after > now + BURST {
+            let problem =
+                format!("{principal} makes more than {rate} calls a second (auth.max_calls_per_second)");
+            return Err(Error { pause: after - (now + BURST), ..Error::new(ErrorKind::Overloaded, problem) });
+        }
+        *full_at = after;
+        Ok(())
+    }
+
+    pub(super) fn open_watch(&self, principal: &str) -> Result<OpenWatch, Error> {
+        let (most, mut watches) = (self.settings.max_watches, lock(&self.watches));
+        let open = watches.entry(principal.to_owned()).or_default();
+        if *open >= most {
+            let problem = format!("{principal} has {most} watches on this node (auth.max_watches); end some");
+            return Err(Error::new(ErrorKind::Overloaded, problem));
+        }
+        *open += 1;
+        Ok(OpenWatch { principal: principal.to_owned(), watches: Arc::clone(&self.watches) })
+    }
+
+    /// How long the answer to a failed sign-in waits.
+    pub(super) fn note_failure(&self, address: Option<IpAddr>) -> Duration {
+        let mut failures = lock(&self.failures);
+        if failures.len() >= MAX_TRACKED {
+            failures.clear();
+        }
+        let last = failures.get(&address).filter(|(_, at)| at.elapsed() < FORGIVEN_AFTER);
+        let delay = last.map_or(FIRST_DELAY, |(delay, _)| LONGEST_DELAY.min(*delay * 2));
+        failures.insert(address, (delay, Instant::now()));
+        delay
+    }
+}
+
+/// Counts against its principal until it is dropped.
+pub(super) struct OpenWatch {
+    principal: String,
+    watches: Arc<Mutex<BTreeMap<String, usize>>>,
+}
+
+impl Drop for OpenWatch {
+    fn drop(&mut self) {
+        let mut watches = lock(&self.watches);
+        match watches.get_mut(&self.principal) {
+            Some(open @ 2..) => *open -= 1,
+            _ => drop(watches.remove(&self.principal)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn limits() -> Limits {
+        Limits::new(AuthSettings { max_watches: 2, max_calls_per_second: 10, ..AuthSettings::default() })
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_principal_has_its_own_bucket_of_calls() {
+        let limits = limits();
+        assert_eq!((0..20).filter(|_| limits.count_call("one").is_ok()).count(), 10);
+        assert_eq!(limits.count_call("one").unwrap_err().pause, Duration::from_millis(100));
+        limits.count_call("other").unwrap();
+        tokio::time::advance(Duration::from_millis(300)).await;
+        assert_eq!((0..20).filter(|_| limits.count_call("one").is_ok()).count(), 3);
+    }
+
+    #[test]
+    fn a_watch_that_ends_gives_its_place_back() {
+        let limits = limits();
+        let [first, _second] = [(); 2].map(|()| limits.open_watch("one").unwrap());
+        assert!(limits.open_watch("one").is_err());
+        assert!(limits.open_watch("other").is_ok());
+        drop(first);
+        assert!(limits.open_watch("one").is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_sign_ins_back_off_by_address() {
+        let (limits, one) = (limits(), Some(IpAddr::from([127, 0, 0, 1])));
+        let delays = [(); 8].map(|()| limits.note_failure(one).as_millis());
+        assert_eq!(delays, [20, 40, 80, 160, 320, 640, 1_000, 1_000]);
+        assert_eq!(limits.note_failure(Some([127, 0, 0, 2].into())), FIRST_DELAY);
+        tokio::time::advance(FORGIVEN_AFTER).await;
+        assert_eq!(limits.note_failure(one), FIRST_DELAY);
+    }
+}

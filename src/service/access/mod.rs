@@ -1,0 +1,86 @@
+//! Authentication, and the authorization of what the ledger does not decide: reads, watches and the cluster.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `session` | from a token or a certificate to a principal with its rights |
+//! | `limits` | calls and watches per principal; slowing failed sign-ins |
+//! | `need` | the permission of each operation |
+//! | `sight`, `redact` | what a tenant is told of outcomes; of events, holds, quotas and bookings |
+//! | `watch` | ending a watch with its permission |
+//! | `keys` | tokens and names for new API keys |
+//! | `reads` | lists of keys, grants and roles; who the caller is |
+
+mod keys;
+mod limits;
+mod need;
+mod reads;
+mod redact;
+mod session;
+mod sight;
+mod watch;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+pub(super) use self::keys::IssuedKey;
+use self::limits::Limits;
+pub(super) use self::need::Need;
+pub(crate) use self::session::Presented;
+pub(crate) use self::session::Session;
+use self::session::Sessions;
+pub(super) use self::sight::Sight;
+use super::Failure;
+use super::Service;
+use crate::auth::oidc::Provider;
+use crate::codec::access;
+use crate::config::AuthSettings;
+use crate::ledger::Rejection;
+use crate::ledger::access::ANONYMOUS;
+use crate::ledger::access::TokenHash;
+use crate::node::Node;
+
+/// What one node knows of its callers besides the ledger.
+pub(crate) struct Gate {
+    pub(crate) oidc: Option<Arc<Provider>>,
+    /// The only token until the ledger has authentication.
+    pub(super) first_token: Option<TokenHash>,
+    /// Where a recovery token may lie.
+    data_dir: Option<PathBuf>,
+    sessions: Sessions,
+    limits: Limits,
+}
+
+impl Gate {
+    pub(crate) fn new(
+        settings: AuthSettings,
+        oidc: Option<Arc<Provider>>,
+        data_dir: Option<PathBuf>,
+    ) -> Self {
+        // One that nobody has keeps the node closed.
+        let first_token =
+            settings.first_token_hash.as_ref().map(|text| access::hash("", text).unwrap_or_default());
+        Self { oidc, first_token, data_dir, sessions: Sessions::default(), limits: Limits::new(settings) }
+    }
+
+    /// Whether a caller without credentials may do anything.
+    pub(crate) fn is_open(&self, node: &Node) -> bool {
+        let state = node.state();
+        if state.has_auth() { state.principal(ANONYMOUS).is_some() } else { self.first_token.is_none() }
+    }
+}
+
+impl Service {
+    pub(crate) fn oidc(&self) -> Option<&Provider> {
+        self.gate.oidc.as_deref()
+    }
+
+    /// Whether callers are asked who they are.
+    pub(crate) fn has_auth(&self) -> bool {
+        self.node.access_generation() > 0 || self.gate.first_token.is_some()
+    }
+
+    /// A refusal at the edge; nothing is recorded.
+    fn refused(&self, rejection: Rejection) -> Failure {
+        Failure::not_found(rejection, self.node.state().revision())
+    }
+}

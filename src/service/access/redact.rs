@@ -1,0 +1,163 @@
+//! Takes out of events, holds, quotas and bookings what lies outside a tenant's subtrees.
+
+use super::Sight;
+use crate::codec::event::names_scope;
+use crate::codec::rejection;
+use crate::proto::v1;
+use crate::proto::v1::event::Body;
+
+impl Sight {
+    pub(in crate::service) fn hold(&self, mut hold: v1::Hold) -> v1::Hold {
+        hold.lines.retain(|line| self.sees(&line.scope));
+        hold
+    }
+
+    pub(in crate::service) fn booking(&self, mut booking: v1::Booking) -> v1::Booking {
+        booking.lines.retain(|line| self.sees(&line.scope));
+        booking
+    }
+
+    pub(in crate::service) fn quota(&self, mut quota: v1::Quota) -> v1::Quota {
+        quota
+            .loans
+            .iter_mut()
+            .flat_map(|loan| [&mut loan.from, &mut loan.to])
+            .for_each(|path| self.path(path));
+        quota
+    }
+
+    pub(super) fn snapshot(&self, part: v1::Snapshot) -> v1::Snapshot {
+        let v1::Snapshot { resources, mut scopes, quotas, holds } = part;
+        scopes.retain(|scope| self.sees(&scope.path));
+        let quotas =
+            quotas.into_iter().filter(|quota| self.sees(&quota.scope)).map(|quota| self.quota(quota));
+        let holds = holds.into_iter().map(|hold| self.hold(hold)).filter(|hold| !hold.lines.is_empty());
+        v1::Snapshot { resources, scopes, quotas: quotas.collect(), holds: holds.collect() }
+    }
+
+    fn path(&self, path: &mut String) {
+        if !self.knows(path) {
+            path.clear();
+        }
+    }
+
+    pub(in crate::service) fn events(&self, events: &mut Vec<v1::Event>) {
+        events.retain_mut(|event| self.event(event));
+    }
+
+    /// Returns whether the event is shown at all. It must still have its command.
+    pub(in crate::service) fn event(&self, event: &mut v1::Event) -> bool {
+        if self.confined().is_none() {
+            return true;
+        }
+        let asked =
+            v1::Event { command: event.command.take(), batch: event.batch.take(), ..Default::default() };
+        let sees_any = |event: &v1::Event| names_scope(event, |path| self.sees(path));
+        // The first event of a plan has all of it, so a command that names other scopes too makes no event a tenant's.
+        let is_own_command = !names_scope(&asked, |path| !path.is_empty() && !self.sees(path));
+        if !(sees_any(event) || is_own_command && sees_any(&asked)) {
+            return false;
+        }
+        if is_own_command {
+            (event.command, event.batch) = (asked.command, asked.batch);
+        }
+        event.touched.retain(|touched| self.sees(&touched.scope));
+        let seen: Vec<u32> = event.touched.iter().map(|touched| touched.scope_id).collect();
+        if let Some(cost) = &mut event.cost {
+            cost.charges.retain(|charge| seen.contains(&charge.scope_id));
+            cost.billing
+                .iter_mut()
+                .for_each(|billing| billing.lines.retain(|line| seen.contains(&line.scope_id)));
+        }
+        // What still names another's scope is left out whole.
+        event.body.as_mut().is_none_or(|body| self.body(body, &seen))
+            && !names_scope(event, |path| !self.knows(path))
+    }
+
+    /// The match has no wildcard, so a new kind of event does not build until it is named here.
+    fn body(&self, body: &mut Body, seen: &[u32]) -> bool {
+        match body {
+            Body::Reserved(v1::Reserved { lines, overruns, granted, .. }) => {
+                if !lines.iter().all(|line| self.sees(&line.scope)) {
+                    granted.clear();
+                }
+                self.lines(lines);
+                self.overruns(overruns);
+            }
+            Body::Consumed(v1::Consumed { lines, overruns, .. }) => {
+                self.lines(lines);
+                self.overruns(overruns);
+            }
+            Body::Committed(v1::Committed { after, overruns, .. })
+            | Body::Resized(v1::Resized { after, overruns, .. }) => {
+                after.iter_mut().for_each(|after| self.lines(&mut after.lines));
+                self.overruns(overruns);
+            }
+            Body::Released(v1::Released { after, .. }) | Body::Expired(v1::Expired { after, .. }) => {
+                after.iter_mut().for_each(|after| self.lines(&mut after.lines));
+            }
+            Body::Refunded(v1::Refunded { lines, .. })
+            | Body::BookingCreated(v1::BookingCreated { lines, .. })
+            | Body::BookingEnded(v1::BookingEnded { lines, .. }) => self.lines(lines),
+            Body::ScopeMoved(moved) => {
+                [&mut moved.from, &mut moved.to].into_iter().for_each(|path| self.path(path));
+                self.overruns(&mut moved.overruns);
+            }
+            Body::QuotaTransferred(v1::QuotaTransferred { from, to, .. })
+            | Body::TransferReturned(v1::TransferReturned { from, to, .. }) => {
+                for side in [from, to] {
+                    side.take_if(|side| !seen.contains(&side.scope_id));
+                }
+            }
+            Body::Rejected(v1::Rejected { rejection, .. })
+            | Body::ScheduleFailed(v1::ScheduleFailed { rejection, .. }) => {
+                *rejection = rejection.take().and_then(|message| rejection::decode(message).ok()).map(
+                    |mut decoded| {
+                        self.rejection(&mut decoded);
+                        rejection::encode(&decoded)
+                    },
+                );
+            }
+            Body::DenialsCounted(counted) => counted.counts.retain(|count| self.sees(&count.scope)),
+            Body::PriceSet(set) => set.zero_limits.retain(|quota| self.sees(&quota.scope)),
+            Body::BudgetExhausted(v1::BudgetExhausted { scope_id, .. })
+            | Body::QuotaSet(v1::QuotaSet { scope_id, .. })
+            | Body::QuotaDeleted(v1::QuotaDeleted { scope_id, .. })
+            | Body::QuotaLocked(v1::QuotaLocked { scope_id, .. })
+            | Body::QuotaUnlocked(v1::QuotaUnlocked { scope_id, .. })
+            | Body::QuotaScheduled(v1::QuotaScheduled { scope_id, .. })
+            | Body::QuotaReset(v1::QuotaReset { scope_id, .. })
+            | Body::ScheduleCancelled(v1::ScheduleCancelled { scope_id, .. })
+            | Body::OverrideSwitched(v1::OverrideSwitched { scope_id, .. })
+            | Body::ClockEnded(v1::ClockEnded { scope_id, .. }) => return seen.contains(scope_id),
+            // These are about the one scope that was found to be seen, or about none.
+            Body::ScopeCreated(_)
+            | Body::ScopeUpdated(_)
+            | Body::ScopeDeleted(_)
+            | Body::ResourceRegistered(_)
+            | Body::ResourceUpdated(_)
+            | Body::ResourceDeleted(_)
+            | Body::TemplatePut(_)
+            | Body::TemplateApplied(_)
+            | Body::Renewed(_)
+            | Body::Accrued(_)
+            | Body::Unchanged(_)
+            | Body::AccessChanged(_)
+            | Body::TimeRefused(_)
+            | Body::EventsCompacted(_)
+            | Body::ClusterUpgraded(_)
+            | Body::ClusterSettingsUpdated(_)
+            | Body::EpochStarted(_) => {}
+        }
+        true
+    }
+
+    fn lines(&self, lines: &mut Vec<v1::EventLine>) {
+        lines.retain(|line| self.sees(&line.scope));
+    }
+
+    fn overruns(&self, overruns: &mut Vec<v1::Overrun>) {
+        overruns
+            .retain(|overrun| overrun.blocking.as_ref().is_some_and(|blocking| self.sees(&blocking.scope)));
+    }
+}

@@ -1,0 +1,325 @@
+//! Authentication: from what a call presents to a principal with its rights.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::Mutex;
+use std::sync::MutexGuard;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Sight;
+use crate::auth::oidc::Refusal;
+use crate::auth::recovery;
+use crate::auth::token;
+use crate::ledger::LogTime;
+use crate::ledger::State;
+use crate::ledger::access;
+use crate::ledger::access::ANONYMOUS;
+use crate::ledger::access::Identity;
+use crate::ledger::access::PrincipalName;
+use crate::ledger::access::Rights;
+use crate::ledger::access::TokenHash;
+use crate::net::Origin;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::service::Failure;
+use crate::service::Service;
+
+/// For so long a signature or a recovery file is not looked at again.
+const CACHED_FOR: Duration = Duration::from_secs(1);
+const MAX_CACHED: usize = 16_384;
+/// How long a refusal waits to learn whether this node only lags.
+const CATCH_UP: Duration = Duration::from_secs(1);
+
+/// What came with a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Presented<'a> {
+    /// "" is a malformed one.
+    pub token: Option<&'a str>,
+    pub origin: Option<&'a Origin>,
+}
+
+impl Presented<'_> {
+    fn subject(&self) -> Option<&str> {
+        self.origin?.subject.as_deref()
+    }
+
+    /// A token goes before a certificate, which may be that of a proxy.
+    fn cache_key(&self) -> (bool, TokenHash) {
+        (self.token.is_some(), self.token.or(self.subject()).map(token::hash).unwrap_or_default())
+    }
+}
+
+/// What a node has verified by itself, whatever the ledger says.
+#[derive(Debug, Clone)]
+enum Proof {
+    Nothing,
+    Token(TokenHash),
+    Vouched { principal: String, groups: Vec<String>, expires_ms: Option<LogTime> },
+}
+
+/// A caller as of one generation of keys and grants.
+#[derive(Debug)]
+pub(crate) struct Session {
+    proof: Proof,
+    /// 0 while the ledger has no authentication.
+    pub(super) generation: u64,
+    /// Empty for nobody.
+    pub(in crate::service) principal: String,
+    credential: String,
+    /// Only those that have grants.
+    groups: Vec<String>,
+    pub(super) expires_ms: Option<LogTime>,
+    pub(in crate::service) rights: Arc<Rights>,
+    pub(in crate::service) sight: Sight,
+    /// It has credentials, and this replica may only lag behind the start of authentication.
+    pub(super) is_in_doubt: bool,
+}
+
+impl Session {
+    fn nobody(proof: Proof, generation: u64, rights: Rights) -> Self {
+        let rights = Arc::new(rights);
+        let (principal, credential, groups) = Default::default();
+        let sight = Sight::of(Arc::clone(&rights));
+        Self {
+            proof,
+            generation,
+            principal,
+            credential,
+            groups,
+            expires_ms: None,
+            rights,
+            sight,
+            is_in_doubt: false,
+        }
+    }
+
+    /// For the routes that need no token: it may do nothing.
+    pub(crate) fn public() -> Arc<Self> {
+        Arc::new(Self::nobody(Proof::Nothing, 0, Rights::default()))
+    }
+
+    pub(in crate::service) fn identity(&self) -> Identity<'_> {
+        let groups = self.groups.iter().map(String::as_str).collect();
+        Identity { principal: &self.principal, credential: &self.credential, groups }
+    }
+
+    /// Whose limits its calls count against; `None` on an open cluster.
+    pub(super) fn account(&self) -> Option<&str> {
+        (self.generation > 0).then_some(if self.principal.is_empty() { ANONYMOUS } else { &self.principal })
+    }
+
+    /// Whose turn it is in a fair queue.
+    pub(crate) fn queue_name<'a>(&'a self, actor: &'a str) -> &'a str {
+        if self.principal.is_empty() { actor } else { &self.principal }
+    }
+}
+
+type Cache = BTreeMap<(bool, TokenHash), (Arc<Session>, Instant)>;
+
+pub(super) struct Sessions {
+    /// Of everybody on an open cluster.
+    open: Arc<Session>,
+    cache: Mutex<Cache>,
+}
+
+impl Default for Sessions {
+    fn default() -> Self {
+        Self { open: Arc::new(Session::nobody(Proof::Nothing, 0, Rights::ALL)), cache: Mutex::default() }
+    }
+}
+
+impl Sessions {
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().expect("nothing panics while it holds the sessions")
+    }
+}
+
+fn unauthenticated(problem: impl Into<String>) -> Failure {
+    Failure::not_found(access::unauthenticated(problem), 0)
+}
+
+pub(super) fn untried(problem: impl std::fmt::Display) -> Failure {
+    Error::new(
+        ErrorKind::Untried,
+        format!("it was not tried: this node cannot tell who the caller is: {problem}"),
+    )
+    .into()
+}
+
+impl Service {
+    /// The session of a call, if nothing has to be verified or waited for; otherwise see [`Service::authenticate`].
+    pub(crate) fn known_session(&self, presented: Presented<'_>) -> Option<Result<Arc<Session>, Failure>> {
+        if presented.origin.is_some_and(|origin| origin.lacks_tls) {
+            return Some(Err(unauthenticated(
+                "this port requires TLS: connect with https://, or give --ca-cert",
+            )));
+        }
+        let sessions = &self.gate.sessions;
+        if presented.token.is_none() && presented.subject().is_none() && !self.has_auth() {
+            return Some(Ok(Arc::clone(&sessions.open)));
+        }
+        let key = presented.cache_key();
+        let (session, made) = sessions.cache().get(&key).cloned()?;
+        (made.elapsed() < CACHED_FOR && self.is_current(&session)).then(|| self.count_call(session))
+    }
+
+    /// Finds out who calls. A failure is slowed and counted, and nothing of it reaches the log.
+    pub(crate) async fn authenticate(&self, presented: Presented<'_>) -> Result<Arc<Session>, Failure> {
+        if let Some(known) = self.known_session(presented) {
+            return known;
+        }
+        match self.verify(presented).await {
+            Ok(session) => {
+                // A node that only lags takes its ledger for an open one.
+                if session.generation > 0 {
+                    let mut cache = self.gate.sessions.cache();
+                    if cache.len() >= MAX_CACHED {
+                        cache.clear();
+                    }
+                    cache.insert(presented.cache_key(), (Arc::clone(&session), Instant::now()));
+                }
+                self.count_call(session)
+            }
+            Err(failure @ Failure::Rejected { .. }) => {
+                self.metrics.note_failed_sign_in(presented.token.is_some());
+                if presented.token.is_some() {
+                    self.slow_down(presented.origin.and_then(|origin| origin.address)).await;
+                }
+                Err(failure)
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// After a failed sign-in.
+    pub(crate) async fn slow_down(&self, address: Option<IpAddr>) {
+        tokio::time::sleep(self.gate.limits.note_failure(address)).await;
+    }
+
+    fn count_call(&self, session: Arc<Session>) -> Result<Arc<Session>, Failure> {
+        session.account().map_or(Ok(()), |principal| self.gate.limits.count_call(principal))?;
+        Ok(session)
+    }
+
+    async fn verify(&self, presented: Presented<'_>) -> Result<Arc<Session>, Failure> {
+        let proof = match self.proof_of(presented).await {
+            // On an open cluster the header may be meant for a proxy.
+            Err(_) if !self.has_auth() => Proof::Nothing,
+            proof => proof?,
+        };
+        let first = self.session_of(proof.clone());
+        let is_settled =
+            |session: &Arc<Session>| session.generation > 0 && !session.rights.anywhere().is_empty();
+        if matches!(proof, Proof::Nothing) || first.as_ref().is_ok_and(is_settled) {
+            return first;
+        }
+        // The key or the grant may be newer than this replica.
+        let caught_up = self.catch_up().await;
+        match (self.session_of(proof), caught_up) {
+            (Err(_), Err(error)) if self.node.access_generation() > 0 || self.node.knows_leader() => {
+                Err(untried(error))
+            }
+            (Ok(session), Err(_)) if session.generation == 0 => Ok(Arc::new(Session {
+                is_in_doubt: true,
+                ..Session::nobody(session.proof.clone(), 0, Rights::ALL)
+            })),
+            (session, _) => session,
+        }
+    }
+
+    pub(super) async fn catch_up(&self) -> Result<(), Error> {
+        if self.node.access_generation() == 0 && !self.node.knows_leader() {
+            return Err(Error::new(ErrorKind::Untried, "it knows no leader"));
+        }
+        self.node.linearize(Instant::now() + CATCH_UP).await.map(drop)
+    }
+
+    async fn proof_of(&self, presented: Presented<'_>) -> Result<Proof, Failure> {
+        let (principal, groups, expires_ms) = match (presented.token, presented.subject(), self.oidc()) {
+            (None, None, _) => return Ok(Proof::Nothing),
+            (None, Some(subject), _) => (format!("cert:{subject}"), Vec::new(), None),
+            (Some(token), ..) if token::is_ours(token) => return Ok(Proof::Token(token::hash(token))),
+            (Some(_), _, None) => {
+                return Err(unauthenticated("the token is malformed: one is qrt_ and 64 hexadecimal digits"));
+            }
+            (Some(token), _, Some(provider)) => match provider.verify(token).await {
+                Ok(claims) => (format!("oidc:{}", claims.subject), claims.groups, Some(claims.expires_ms)),
+                Err(Refusal::Invalid(problem)) => {
+                    return Err(unauthenticated(format!("the token {problem}")));
+                }
+                Err(Refusal::Unavailable(problem)) => return Err(untried(problem)),
+            },
+        };
+        PrincipalName::parse("the subject", &principal)
+            .map_err(|error| unauthenticated(error.to_string()))?;
+        Ok(Proof::Vouched { principal, groups, expires_ms })
+    }
+
+    /// By this replica as it is.
+    fn session_of(&self, proof: Proof) -> Result<Arc<Session>, Failure> {
+        // Before the state: a session may be newer than its generation, and never older.
+        let (generation, now) = (self.node.access_generation(), self.now_ms());
+        let state = self.node.state();
+        if !state.has_auth() {
+            let is_first = |first| matches!(proof, Proof::Token(hash) if hash == first);
+            return match self.gate.first_token.is_none_or(is_first) {
+                true => Ok(Arc::new(Session::nobody(proof, generation, Rights::ALL))),
+                false => Err(unauthenticated(
+                    "until the cluster is formed this node takes only the first administrator's token",
+                )),
+            };
+        }
+        let mut session = self.identified(&state, proof, generation)?;
+        if session.expires_ms.is_some_and(|end| now >= end) {
+            return Err(unauthenticated("the token has expired"));
+        }
+        let rights =
+            state.rights_of(&session.identity(), now).map_err(|refusal| Failure::not_found(refusal, 0))?;
+        session.rights = Arc::new(rights);
+        session.sight = Sight::of(Arc::clone(&session.rights));
+        Ok(Arc::new(session))
+    }
+
+    /// Still without rights.
+    fn identified(&self, state: &State, proof: Proof, generation: u64) -> Result<Session, Failure> {
+        let mut session = Session::nobody(proof, generation, Rights::default());
+        match &session.proof {
+            Proof::Nothing => {}
+            Proof::Vouched { principal, groups, expires_ms } => {
+                let granted =
+                    groups.iter().filter(|group| state.principal(&format!("group:{group}")).is_some());
+                (session.principal, session.groups) = (principal.clone(), granted.cloned().collect());
+                session.expires_ms = *expires_ms;
+            }
+            Proof::Token(hash) => {
+                if let Some(principal) = state.principal_with_token(hash) {
+                    (session.principal, session.credential) =
+                        (principal.name.to_string(), access::credential_of(hash));
+                    session.expires_ms = principal.key.as_ref().and_then(|key| key.expires_at);
+                } else {
+                    let until =
+                        self.gate.data_dir.as_ref().and_then(|directory| recovery::expiry(directory, hash));
+                    let unknown = || unauthenticated("the token is unknown, or was revoked or rotated");
+                    session.expires_ms = Some(until.ok_or_else(unknown)?);
+                    session.principal = format!("recovery:node-{}", self.node.id());
+                }
+            }
+        }
+        Ok(session)
+    }
+
+    #[inline]
+    fn is_current(&self, session: &Session) -> bool {
+        session.generation == self.node.access_generation()
+            && session.expires_ms.is_none_or(|end| self.now_ms() < end)
+    }
+
+    /// The same caller as of now; `None` if nothing has changed.
+    #[inline]
+    pub(in crate::service) fn renewed(&self, session: &Session) -> Result<Option<Arc<Session>>, Failure> {
+        if self.is_current(session) { Ok(None) } else { self.session_of(session.proof.clone()).map(Some) }
+    }
+}

@@ -1,0 +1,118 @@
+//! What a tenant is told of an outcome: a limit above its subtree blocks without its figures.
+
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use crate::ledger::Grant;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::access::Rights;
+use crate::ledger::outcome::Details;
+use crate::ledger::outcome::Verdict;
+use crate::ledger::rejection::Blocking;
+use crate::ledger::rejection::BookingConflict;
+use crate::ledger::rejection::QuotaName;
+use crate::ledger::rejection::Rule;
+
+/// The subtrees that exist for a caller.
+#[derive(Debug, Clone)]
+pub(in crate::service) struct Sight(Option<Arc<Rights>>);
+
+impl Sight {
+    pub(super) fn of(rights: Arc<Rights>) -> Self {
+        Self(rights.is_confined().then_some(rights))
+    }
+
+    /// `None` if it sees everything.
+    #[inline]
+    pub(in crate::service) fn confined(&self) -> Option<&Rights> {
+        self.0.as_deref()
+    }
+
+    pub(in crate::service) fn sees(&self, path: &str) -> bool {
+        self.confined().is_none_or(|rights| rights.sees(path))
+    }
+
+    /// Whether it may learn the name: it sees the scope, or one below.
+    pub(super) fn knows(&self, path: &str) -> bool {
+        path.is_empty() || self.confined().is_none_or(|rights| rights.sees(path) || rights.is_below(path))
+    }
+
+    fn sees_quota(&self, quota: &QuotaName) -> bool {
+        self.sees(Path::as_str(&quota.scope))
+    }
+
+    #[inline]
+    pub(in crate::service) fn verdict(&self, verdict: &mut Verdict) {
+        match verdict {
+            _ if self.0.is_none() => {}
+            Ok(grant) => self.grant(grant),
+            Err(rejection) => self.rejection(rejection),
+        }
+    }
+
+    fn grant(&self, grant: &mut Grant) {
+        if !grant.is_plain() {
+            let mut details: Details = grant.details().clone();
+            details.warnings.iter_mut().for_each(|warning| self.blocking(warning));
+            details.parts.iter_mut().for_each(|part| self.grant(part));
+            *grant = Grant::new(grant.what, details);
+        }
+    }
+
+    fn blocking(&self, blocking: &mut Blocking) {
+        if !self.sees_quota(&blocking.quota) {
+            // Otherwise it is when somebody else's hold expires.
+            let fits_at =
+                blocking.fits_at.filter(|_| matches!(blocking.rule, Rule::Rate | Rule::PeriodLimit));
+            let waiting_can_help = blocking.waiting_can_help;
+            *blocking =
+                Blocking { fits_at, waiting_can_help, ..hidden(blocking.quota.clone(), blocking.requested) };
+        }
+    }
+
+    pub(in crate::service) fn rejection(&self, rejection: &mut Rejection) {
+        match rejection {
+            Rejection::PartFailed { rejection, .. } => self.rejection(rejection),
+            Rejection::Denied(all) => all.iter_mut().for_each(|blocking| self.blocking(blocking)),
+            Rejection::Locked(locks) => {
+                let above = locks.iter_mut().filter(|(quota, _)| !self.sees_quota(quota));
+                above.for_each(|(_, lock)| lock.actor = Default::default());
+            }
+            Rejection::LimitConflict { quota, other, problem }
+                if !(self.sees_quota(quota) && self.sees_quota(other)) =>
+            {
+                "it does not fit a limit above the caller's subtree".clone_into(problem);
+                if !self.knows(other.scope.as_str()) {
+                    *other = quota.clone();
+                }
+            }
+            Rejection::Unbookable { conflicts, earliest } => {
+                let is_above = |conflict: &mut BookingConflict| !self.sees_quota(&conflict.quota);
+                let above: Vec<_> =
+                    conflicts.extract_if(.., is_above).map(|it| hidden(it.quota, it.requested)).collect();
+                earliest.take_if(|_| !above.is_empty());
+                if conflicts.is_empty() {
+                    *rejection = Rejection::Denied(above);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn hidden(quota: QuotaName, requested: Decimal) -> Blocking {
+    let [limit, used, held, shortfall] = [Decimal::ZERO; 4];
+    Blocking {
+        quota,
+        rule: Rule::Hidden,
+        limit,
+        used,
+        held,
+        requested,
+        shortfall,
+        waiting_can_help: true,
+        fits_at: None,
+    }
+}

@@ -1,0 +1,118 @@
+//! A watch shows what its caller sees now, and ends with its permission.
+
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream;
+use tokio::time::Instant;
+use tokio::time::timeout;
+
+use super::Need;
+use super::Sight;
+use super::limits::OpenWatch;
+use crate::ledger::access::Permission;
+use crate::ledger::access::Permissions;
+use crate::node::Read;
+use crate::proto::v1;
+use crate::proto::v1::watch_response::Item;
+use crate::service::Caller;
+use crate::service::DEFAULT_TIMEOUT;
+use crate::service::Failure;
+use crate::service::Service;
+use crate::service::Watched;
+
+/// How often a silent watch looks at its permission.
+const POLL: Duration = Duration::from_millis(200);
+/// A replica that cannot confirm to be this current says nothing more: it may have missed a revocation.
+const MAX_LAG_MS: u64 = 750;
+
+/// A watch that was authorized.
+pub(in crate::service) struct Guard {
+    service: Service,
+    caller: Caller,
+    need: Need,
+    scope: String,
+    omit_commands: bool,
+    _place: Option<OpenWatch>,
+}
+
+impl Service {
+    /// Makes the request ask for the commands of events, which tell whose an event is, if the guard needs them.
+    pub(in crate::service) async fn guard_watch(
+        &self,
+        caller: &Caller,
+        need: Need,
+        request: &mut v1::WatchRequest,
+    ) -> Result<Guard, Failure> {
+        let mut scope = request.filter.as_ref().map(|filter| filter.scope.clone()).unwrap_or_default();
+        let caller = self.authorize(caller, need, Some(&mut scope)).await?.unwrap_or_else(|| caller.clone());
+        let place =
+            caller.session.account().map(|principal| self.gate.limits.open_watch(principal)).transpose()?;
+        let omit_commands = caller.sight.confined().is_some() && std::mem::take(&mut request.omit_commands);
+        Ok(Guard { service: self.clone(), caller, need, scope, omit_commands, _place: place })
+    }
+}
+
+impl Guard {
+    pub(in crate::service) fn over(self, messages: Watched) -> Watched {
+        Box::pin(stream::try_unfold((self, messages), async |(mut guard, mut messages)| {
+            Ok(guard.next(&mut messages).await?.map(|message| (message, (guard, messages))))
+        }))
+    }
+
+    async fn next(&mut self, messages: &mut Watched) -> Result<Option<v1::WatchResponse>, Failure> {
+        loop {
+            let next = match self.caller.session.account() {
+                Some(_) => timeout(POLL, messages.next()).await.ok(),
+                None => Some(messages.next().await),
+            };
+            let message = match next {
+                Some(Some(message)) => Some(message?),
+                Some(None) => return Ok(None),
+                None => None,
+            };
+            self.check(message.is_some()).await?;
+            if let Some(message) = message {
+                return Ok(Some(self.shown(message)));
+            }
+        }
+    }
+
+    async fn check(&mut self, has_message: bool) -> Result<(), Failure> {
+        let service = &self.service;
+        if has_message && self.caller.session.account().is_some() {
+            service.refresh.note(MAX_LAG_MS);
+            let read = Read::Stale(Duration::from_millis(MAX_LAG_MS));
+            service.node.reach(read, Instant::now() + DEFAULT_TIMEOUT).await?;
+        }
+        if let Some(session) = service.renewed(&self.caller.session)? {
+            let renewed = self.caller.renewed(session);
+            self.caller =
+                service.authorize_locally(&renewed, self.need, Some(&mut self.scope))?.unwrap_or(renewed);
+        }
+        Ok(())
+    }
+
+    fn shown(&self, mut message: v1::WatchResponse) -> v1::WatchResponse {
+        let (sight, rights) = (&self.caller.sight, &self.caller.session.rights);
+        message.confined = sight.confined().is_some();
+        match &mut message.item {
+            Some(Item::Events(v1::WatchedEvents { events })) => {
+                let log_time_ms = events.last().map_or(0, |event| event.log_time_ms);
+                sight.events(events);
+                if self.omit_commands {
+                    events.iter_mut().for_each(|event| (event.command, event.batch) = (None, None));
+                }
+                if events.is_empty() {
+                    message.item = Some(Item::Bookmark(v1::Bookmark { log_time_ms }));
+                }
+            }
+            Some(Item::Snapshot(part)) if !rights.top().has(Permission::View) => {
+                let viewed = Sight::of(rights.narrowed(Permissions::of(&[Permission::View])).into());
+                *part = viewed.snapshot(std::mem::take(part));
+            }
+            _ => {}
+        }
+        message
+    }
+}
