@@ -29,6 +29,7 @@ use super::drive::corpus;
 use super::drive::folder;
 use super::drive::is_new;
 use super::harness::seen;
+use super::harness::sequence::SIGNED;
 use super::harness::sequence::Sequence;
 use super::harness::sequence::TIMED;
 use super::harness::state::Records;
@@ -62,6 +63,7 @@ fn the_kept_inputs_are_made_anew() {
             "relay" => relayed(&sequences),
             "command" => commands(&sequences),
             "text" => texts(),
+            "identity" => identities(),
             "document" => documents(),
             name => panic!("nothing is made for {name}"),
         };
@@ -69,7 +71,7 @@ fn the_kept_inputs_are_made_anew() {
         // What is kept under another name, because it once failed, stays.
         fs::create_dir_all(&folder).expect("make a folder");
         let mut seen = BTreeSet::new();
-        let by_hand = ["record", "raft", "text", "document"].contains(&target.name);
+        let by_hand = ["record", "raft", "text", "identity", "document"].contains(&target.name);
         let chosen = candidates.into_iter().filter(|input| {
             (target.harness)(input);
             is_new(&mut seen) || by_hand
@@ -108,11 +110,37 @@ fn the_kept_sequences_reach_spends_periods_rates_prices_and_bookings() {
     assert!(missing.is_empty(), "no kept sequence leads to {missing:?}");
 }
 
+#[test]
+fn the_kept_sequences_and_commands_reach_keys_grants_and_roles() {
+    let changes = [
+        "InitAuth",
+        "CreateApiKey",
+        "RotateApiKey",
+        "RevokeApiKey",
+        "GrantRole",
+        "RevokeRole",
+        "PutRole",
+        "DeleteRole",
+    ];
+    corpus("sequence").iter().for_each(|input| drop(Sequence::of(input)));
+    let seen = seen::take();
+    let decode = |input: &Vec<u8>| {
+        let message = v1::BatchCommand::decode(input.strip_prefix(&[0])?).ok()?;
+        command::decode(message.command?).ok()
+    };
+    let commands: Vec<Command> = corpus("command").iter().filter_map(decode).collect();
+    for name in changes {
+        assert!(seen.contains(&format!("AccessChanged {name}")), "no kept sequence leads to {name}");
+        let is_it = |command: &Command| matches!(command, Command::Access(change) if change.name() == name);
+        assert!(commands.iter().any(is_it), "no kept command is {name}");
+    }
+}
+
 /// Sequences of which each leads to something that those before did not lead to.
 fn sequences() -> Vec<Vec<u8>> {
     let mut mutator = Mutator::new(1);
-    let mut known: Vec<Vec<u8>> =
-        vec![(0..=255).collect(), [TIMED.start + 1, 0xFF].into_iter().chain(0..=255).collect()];
+    let after = |first: u8| [first, 0xFF].into_iter().chain(0..=255).collect();
+    let mut known: Vec<Vec<u8>> = vec![(0..=255).collect(), after(TIMED.start + 1), after(SIGNED.start + 1)];
     let mut seen = BTreeSet::new();
     for _ in 0..TRIED {
         let (one, other) = (mutator.below(known.len()), mutator.below(known.len()));
@@ -361,7 +389,8 @@ fn commands(sequences: &[Vec<u8>]) -> Vec<Vec<u8>> {
     for bytes in each(sequences, |sequence| sequence.batches.clone()) {
         let requests = batch::decode(&bytes).expect("a batch").requests;
         for command in requests.into_iter().map(|request| request.command) {
-            if !seen.insert((command.name(), format!("{command:?}").len() / 20)) {
+            let name = if let Command::Access(change) = &command { change.name() } else { command.name() };
+            if !seen.insert((name, format!("{command:?}").len() / 20)) {
                 continue;
             }
             inputs.push(match &command {
@@ -419,6 +448,32 @@ fn texts() -> Vec<Vec<u8>> {
         .into_iter()
         .flat_map(|(kind, texts)| texts.iter().map(move |text| of_kind(kind, text.as_bytes().to_vec())));
     inputs.collect()
+}
+
+fn identities() -> Vec<Vec<u8>> {
+    let texts: [&[&str]; 3] = [
+        &[
+            "Bearer qrt_0123456789abcdef",
+            "bearer  eyJh.e30.c2ln-_~+/= ",
+            "Bearer",
+            "Bearer a b",
+            "Basic YTpi",
+        ],
+        &[
+            "ci",
+            "ci@acme/a:b",
+            "oidc:ann@example.com",
+            "group:ml",
+            "anonymous",
+            "system:leader",
+            "recovery:1",
+        ],
+        &["ann", "ann\u{1f}ci\u{1f}0123456789abcdef", "\u{1f}oidc:ann\u{1f}\u{1f}ml\u{1f}ops"],
+    ];
+    let kinds = (0..).zip(texts);
+    kinds
+        .flat_map(|(kind, texts)| texts.iter().map(move |text| of_kind(kind, text.as_bytes().to_vec())))
+        .collect()
 }
 
 fn documents() -> Vec<Vec<u8>> {

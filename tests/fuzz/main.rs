@@ -47,6 +47,7 @@ targets! {
     relay: Form::Message(1), up to 2000;
     command: Form::Message(1), up to 2000;
     text: Form::Text, up to 200;
+    identity: Form::Text, up to 300;
     document: Form::Text, up to 1500;
     sequence: Form::Bytes, up to 600;
 }

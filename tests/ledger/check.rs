@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
+use quorate::ledger::access::Identity;
+use quorate::ledger::access::SYSTEM;
 use quorate::ledger::export::export;
 use quorate::ledger::quota::Clock;
 use quorate::ledger::quota::ClockKind;
@@ -176,7 +178,8 @@ pub fn check_export(state: &mut State, time: LogTime, request: impl Fn(Command) 
         return Ok(());
     };
     let request = request(Command::ApplyPlan(plan));
-    let itself = preview(state, time, &request);
+    let actor = Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("");
+    let itself = preview(state, time, &Request { actor, ..request.clone() });
     match itself.events.as_slice() {
         [Event { body: Body::Unchanged { .. }, .. }] => {}
         events => return Err(format!("its own export changes it: {events:?}").into()),

@@ -60,7 +60,8 @@ kinds! {
         ApplyAndPrune
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings ClaimKey ByHoldKey Keyed
-        Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced;
+        Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
+        Access ApplyWithGrants;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -72,18 +73,30 @@ kinds! {
         VersionMismatch TemplateVersionMismatch SequenceMismatch SchemaConflict ScheduleConflict
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
         RequestIdExpired PreconditionFailed Unbookable PartFailed;
-    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked;
+    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden;
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
-        BookingCreated BookingEnded Annotated;
+        BookingCreated BookingEnded AccessChanged Annotated;
     BookingEnd: Elapsed Lapsed Cancelled;
     ClockKind: Grace Burst;
     Planned: Change Override;
     OverrunReason: Warn Shadow Forced Soft;
 }
+
+/// `AccessChange` is not exhaustive, so the compiler cannot check these.
+const ACCESS_CHANGES: [&str; 8] = [
+    "InitAuth",
+    "CreateApiKey",
+    "RotateApiKey",
+    "RevokeApiKey",
+    "GrantRole",
+    "RevokeRole",
+    "PutRole",
+    "DeleteRole",
+];
 
 /// Which kinds occurred.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -141,6 +154,7 @@ impl Seen {
             }
             Body::QuotaScheduled { item, .. } => self.note(&item.plan),
             Body::Annotated(annotated) => self.event(&annotated.body),
+            Body::AccessChanged(change) => self.0.extend([("AccessChange", change.name())]),
             Body::BookingEnded { cause, .. } => self.note(cause),
             Body::ClockEnded { clock, .. } => self.note(clock),
             Body::Reserved(Reserved { overruns, .. })
@@ -174,7 +188,11 @@ fn everything_there_is_occurs_in_a_script() {
             std::fs::read_to_string(format!("tests/ledger/{name}.golden")).expect("the script is there");
         seen.0.extend(seen_in(&text).0);
     }
-    let missing = seen.lacks(&everything());
+    let mut expected = everything();
+    expected.0.extend(ACCESS_CHANGES.map(|name| ("AccessChange", name)));
+    // The service says this in the place of another rule.
+    expected.0.remove(&("Rule", "Hidden"));
+    let missing = seen.lacks(&expected);
     assert!(missing.is_empty(), "no script shows {}", missing.join(", "));
 }
 

@@ -24,7 +24,7 @@
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
-//! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N]
+//! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -50,8 +50,14 @@
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
 //!   [repeat=daily|weekly count=N [tz=ZONE]]
 //! cancel_booking BOOKING
+//! init_auth NAME [keep_open]
+//! api_key NAME ROLE SCOPE [token=TEXT] [expires_in=DURATION]   the token is NAME unless given; "/" is the top
+//! rotate_key NAME token=TEXT [expires_in=DURATION]
+//! revoke_key NAME
+//! grant PRINCIPAL ROLE SCOPE; revoke PRINCIPAL ROLE SCOPE
+//! role NAME PERMISSION …; delete_role NAME
 //! batch, commands, end                                    all or nothing
-//! plan, commands (resource, template, scope, quota, apply_template), end
+//! plan, commands (resource, template, scope, quota, apply_template, grant), end
 //! ```
 //!
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
@@ -77,10 +83,12 @@
 //! tick                              a log entry without a command
 //! many N COMMAND                    N requests in one log entry; _N in it is the number of each
 //! refused DURATION_ago|_ahead node=N   the same, and a clock that far off was not believed
+//! sign_in PRINCIPAL [token=TEXT] [groups=NAME/NAME…]   signs the requests that follow, as a node does
+//! sign_out
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks and schedule
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
-//! show bookings
+//! show bookings; show principals
 //! show drift PATH                   where quotas are not what the template of the scope says
 //! show holders PATH RESOURCE N      the holds that take most
 //! ```
@@ -95,6 +103,7 @@ mod check;
 mod coverage;
 mod much;
 mod parse;
+mod parse_access;
 mod parse_time;
 mod precedence;
 mod print;
@@ -217,6 +226,19 @@ scripts! {
     a_correction_frees_only_the_period_of_its_hold: "period_corrections",
     a_bucket_in_debt_is_short_by_its_debt_too: "rate_debt",
     spends_periods_rates_prices_and_bookings_need_version_13: "time_needs_13",
+    authentication_is_turned_on_once: "auth_init",
+    a_token_ends_by_rotation_revocation_or_expiry_in_log_order: "auth_keys",
+    a_grant_follows_its_scope_until_it_is_revoked: "auth_grants",
+    each_shipped_role_works_inside_its_subtree_only: "auth_shipped_roles",
+    a_custom_role_is_a_set_of_permissions: "auth_custom_roles",
+    a_manager_never_changes_its_own_limit: "auth_manager",
+    force_is_a_permission_that_ends_with_its_grant: "auth_force",
+    nobody_grants_more_than_they_have: "auth_delegation",
+    what_is_another_tenants_answers_as_what_does_not_exist: "auth_tenants",
+    request_ids_and_keys_are_the_principals_own: "auth_own_ids",
+    plans_and_batches_need_the_permission_of_each_part: "auth_plans",
+    a_tenant_has_a_limit_on_scopes: "auth_scope_limit",
+    the_last_administrator_stays: "auth_last_admin",
 }
 
 #[test]

@@ -22,6 +22,7 @@ use super::arguments::Arguments;
 use super::arguments::decimal;
 use super::arguments::duration;
 use super::arguments::name_of;
+use super::parse_access;
 use super::parse_time;
 
 /// An inner error is what a command refuses when it is made; an outer one, of [`Result`], is a
@@ -64,15 +65,18 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             }))
         }
         "consume" | "refund" => parse_time::spend(name, arguments, now),
+        "init_auth" | "api_key" | "rotate_key" | "revoke_key" | "grant" | "revoke" | "role"
+        | "delete_role" => Ok(Ok(Command::Access(Box::new(parse_access::change(name, arguments, now)?)))),
         "price" => parse_time::price(arguments, now),
         "book" => parse_time::booking(arguments, now),
         "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
-            arguments.check_keys(&["request_capacity", "key_window", "key_capacity"])?;
+            arguments.check_keys(&["request_capacity", "key_window", "key_capacity", "scope_limit"])?;
             let values = [
                 (Setting::RequestCapacity, arguments.number("request_capacity")?),
                 (Setting::KeyWindow, arguments.key("key_window").map(duration).transpose()?),
                 (Setting::KeyCapacity, arguments.number("key_capacity")?),
+                (Setting::ScopeLimit, arguments.number("scope_limit")?),
             ];
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))

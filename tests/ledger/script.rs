@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::sync::Arc;
 
+use quorate::ledger::access::Assignment;
+use quorate::ledger::access::Identity;
+use quorate::ledger::access::PlanWithGrants;
 use quorate::ledger::apply::RefusedClock;
 use quorate::ledger::epoch::EpochCause;
 use quorate::ledger::*;
@@ -16,6 +20,7 @@ use super::check::Replica;
 use super::check::check_export;
 use super::coverage::Seen;
 use super::parse;
+use super::parse_access;
 use super::print;
 use super::print::time;
 use super::requests::request;
@@ -32,6 +37,10 @@ pub struct Script {
     /// Revisions that scripts gave a name.
     named: BTreeMap<String, Revision>,
     block: Option<Block>,
+    /// Those of the plan that is gathered.
+    grants: Vec<Assignment>,
+    /// An empty actor, signed by who is signed in.
+    signature: Arc<str>,
     /// What the last command was answered.
     pub last: Option<Outcome>,
     /// What has occurred so far.
@@ -59,6 +68,8 @@ impl Default for Script {
             named_ids: BTreeMap::new(),
             named: BTreeMap::new(),
             block: None,
+            grants: Vec::new(),
+            signature: "".into(),
             last: None,
             seen: Seen::default(),
         }
@@ -99,6 +110,14 @@ impl goldenscript::Runner for Script {
                 Some(counts) => self.propose(Command::CountDenials(counts), &arguments),
                 None => Ok("no denial is unrecorded\n".into()),
             },
+            "sign_in" => {
+                self.signature = parse_access::signature(&arguments)?;
+                Ok(format!("as {}:\n", arguments.word(0)?))
+            }
+            "sign_out" => {
+                self.signature = "".into();
+                Ok("without credentials:\n".into())
+            }
             "tick" => self.enter(self.time.into(), &[]),
             "refused" => {
                 let clock = off(arguments.word(0)?, self.time)?;
@@ -149,7 +168,8 @@ impl Script {
     fn request(&mut self, command: Command, arguments: &Arguments) -> Result<Request> {
         let id = self.id(arguments)?;
         let command = quorate::codec::idempotency::keyed(arguments.key("key").unwrap_or(""), command)?;
-        Ok(request(id, arguments.key("as").unwrap_or(""), command))
+        let actor = Identity::of(&self.signature).1.sign(arguments.key("as").unwrap_or(""));
+        Ok(request(id, &actor, command))
     }
 
     fn propose(&mut self, command: Command, arguments: &Arguments) -> Result<String> {
@@ -232,9 +252,12 @@ impl Script {
     }
 
     fn end(&mut self) -> Result<std::result::Result<Command, Malformed>> {
+        let grants = std::mem::take(&mut self.grants);
         Ok(match self.block.take().ok_or("nothing was begun")? {
             Block::Batch(commands) => command::Batch::new(commands).map(Command::Batch),
-            Block::Plan(plan) => plan.checked().map(Command::ApplyPlan),
+            Block::Plan(plan) => {
+                plan.checked().and_then(|plan| PlanWithGrants::command(Command::ApplyPlan(plan), grants))
+            }
             Block::Prune(command::ApplyAndPrune { plan, keep_unnamed }) => plan
                 .checked()
                 .map(|plan| Command::ApplyAndPrune(Box::new(command::ApplyAndPrune { plan, keep_unnamed }))),
@@ -247,6 +270,10 @@ impl Script {
         let refused = match self.block.as_mut().ok_or("nothing was begun")? {
             Block::Batch(commands) => {
                 parse::command(name, arguments, self.time)?.map(|command| commands.push(command)).err()
+            }
+            Block::Plan(_) if name == "grant" => {
+                self.grants.push(parse_access::assignment(arguments)?);
+                None
             }
             Block::Plan(plan) => plan_line(plan, name, arguments)?.err(),
             Block::Prune(command) if name == "keep_unnamed" => {

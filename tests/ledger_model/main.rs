@@ -18,8 +18,11 @@
 //! | `pair` | the two side by side |
 //! | `rules` | what holds of the ledger alone |
 //! | `encoding` | what is written reads back |
+//! | `tally` | what random commands have reached |
+//! | `access/` | permissions, which have an oracle of their own |
 //! | `over_time/` | periods, rates, prices and bookings, which have oracles of their own |
 
+mod access;
 mod command;
 mod encoding;
 mod find;
@@ -31,6 +34,7 @@ mod random;
 #[path = "../requests/mod.rs"]
 mod requests;
 mod rules;
+mod tally;
 mod wish;
 
 use std::cell::RefCell;

@@ -236,6 +236,8 @@ impl World {
             | Command::CreateBooking(_)
             | Command::CancelBooking(_)
             | Command::ReserveBooked(_)
+            | Command::Access(_)
+            | Command::ApplyWithGrants(_)
             | Command::Forced(_) => unreachable!("the model has no rule for {}", command.name()),
             Command::UpdateClusterSettings(settings) => {
                 Ok(self.set_key_window(settings.get(Setting::KeyWindow)))

@@ -92,6 +92,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             Row::Price(..) | Row::Billing(..) | Row::Booking(_) => {
                 panic!("nothing was priced or booked: {row:?}")
             }
+            Row::Principal(_) | Row::ClosedWithin(..) => panic!("authentication is off: {row:?}"),
         }
     }
     world.templates.sort_by(|a, b| a.name.cmp(&b.name));

@@ -14,6 +14,7 @@
 //! | `archive` | who keeps all events, and lets the cluster let go of old ones |
 //! | `small` | small histories of one quota |
 //! | `zoo`, `fair` | every other command; those about spending, periods, rates, prices and bookings |
+//! | `tenants` | who works with API keys, while grants and tokens come and go |
 //! | `flood` | denials that are counted exactly |
 //! | `check/` | what must hold of what was decided |
 //! | `deadlines/` | what must hold of time |
@@ -47,6 +48,7 @@ mod scenarios;
 mod shape;
 mod small;
 mod sweep;
+mod tenants;
 mod trace;
 mod usage;
 mod views;

@@ -23,6 +23,7 @@ use crate::check::check_history;
 use crate::check::forward::Forward;
 use crate::check::heals;
 use crate::check::linear;
+use crate::check::permission;
 use crate::check::progress;
 use crate::check::proofs::check_proofs;
 use crate::cluster::Cluster;
@@ -48,6 +49,7 @@ use crate::repeats::Repeater;
 use crate::shape::Shape;
 use crate::small;
 use crate::small::Histories;
+use crate::tenants::Tenants;
 use crate::trace;
 use crate::usage::check_usage;
 use crate::views::check_views;
@@ -98,6 +100,7 @@ struct Shared {
     faults_over: Rc<Cell<bool>>,
     working: Rc<Cell<usize>>,
     histories: Histories,
+    tenants: Tenants,
     archive: Archive,
     members: Members,
     /// How many there are in the end.
@@ -176,6 +179,10 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
     clients.push(Box::pin(shared.archive.clone().keep(first.clone(), move || done.get())));
     clients.push(Box::pin(let_go(seed * 100 + 80, shape.clone(), shared.clone())));
     clients.push(Box::pin(shared.watchers.clone().run(seed * 100 + 50, first)));
+    if shape.has_tenants {
+        shared.working.set(shared.working.get() + 1);
+        clients.push(Box::pin(rent(seed * 100 + 40, shared.clone())));
+    }
     let operator = Operator::new(members, shared.archive.clone());
     let over = Rc::clone(&shared.faults_over);
     let repeater = Repeater::new(seed, cluster.disks());
@@ -266,6 +273,16 @@ async fn ask_little(seed: u64, nodes: Vec<usize>, shared: Shared) -> turmoil::Re
     Ok(())
 }
 
+/// Turns authentication on, and has tenants work.
+async fn rent(seed: u64, shared: Shared) -> turmoil::Result {
+    while !shared.ready.get() {
+        sleep(Duration::from_millis(10)).await;
+    }
+    shared.tenants.run(seed, &shared.members, || shared.faults_over.get()).await?;
+    shared.working.set(shared.working.get() - 1);
+    Ok(())
+}
+
 /// Lets go of old events, if that is the shape of the run.
 async fn let_go(seed: u64, shape: Shape, shared: Shared) -> turmoil::Result {
     while !shared.ready.get() {
@@ -344,6 +361,9 @@ async fn audit(seed: u64, version: Version, shape: Shape, shared: Shared) -> tur
     let mut checkpoints = Vec::new();
     for node in nodes.present() {
         checkpoints.push(node.checkpoint().await?);
+    }
+    if shape.has_tenants {
+        permission::check(&streams[0], &shared.tenants.acknowledged())?;
     }
     check_proofs(&streams[0], &checkpoints)?;
     check_history(&streams[0], &shared.history.borrow())?;

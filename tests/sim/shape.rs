@@ -39,6 +39,8 @@ pub struct Shape {
     pub watchers: usize,
     /// Whether old events are let go of.
     pub lets_go: bool,
+    /// Whether authentication is turned on. That needs a cluster at the newest version: an even seed.
+    pub has_tenants: bool,
 }
 
 impl Shape {
@@ -76,6 +78,7 @@ impl Shape {
             clients: random.random_range(2..=5),
             watchers: random.random_range(8..=50),
             lets_go: random.random_ratio(3, 4),
+            has_tenants: seed % 4 == 2,
         }
     }
 }

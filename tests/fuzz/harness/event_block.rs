@@ -88,6 +88,7 @@ pub fn note(event: &Event) {
         seen::note(format!("{body} annotated {} {}", annotated.cost.is_some(), annotated.booking.is_some()));
     }
     seen::note(match event.body.plain() {
+        Body::AccessChanged(change) => format!("{body} {}", change.name()),
         Body::BookingEnded { cause, .. } => format!("{body} {cause:?}"),
         Body::Rejected { command, rejection } => {
             format!("{body} {command} {}", reason(rejection))

@@ -18,6 +18,7 @@
 //! | `relay` | what nodes send each other on behalf of clients; the first byte says what |
 //! | `command` | a message of a client; the first byte says which |
 //! | `text` | numbers, names, paths, labels; the first byte says which |
+//! | `identity` | an `Authorization` header, a principal, or a signed actor; the first byte says which |
 //! | `document` | a document of the command line; the first byte says which |
 //! | `sequence` | commands, and time that passes |
 
@@ -25,6 +26,7 @@ pub mod command;
 pub mod document;
 pub mod event_block;
 pub mod export;
+pub mod identity;
 pub mod log_batch;
 pub mod raft;
 pub mod record;

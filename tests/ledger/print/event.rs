@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use quorate::ledger::access::Identity;
 use quorate::ledger::event::EventLine;
 use quorate::ledger::event::HoldAfter;
 use quorate::ledger::event::Overrun;
@@ -13,6 +14,7 @@ use quorate::ledger::scope::Account;
 use quorate::ledger::*;
 
 use super::super::Result;
+use super::access;
 use super::counters;
 use super::joined;
 use super::labelled;
@@ -29,8 +31,12 @@ use super::time;
 
 pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
     let part = event.part.map_or(String::new(), |part| format!(", part {} of {}", part.index + 1, part.of));
-    let time = if event.cause == Cause::Time { " by time" } else { "" };
-    writeln!(output, "event {}{time}{part}: {}", event.revision, body(state, event))?;
+    let by = match event.cause.request().map(|(.., actor)| Identity::of(actor).1.principal) {
+        None => " by time".into(),
+        Some("") => String::new(),
+        Some(principal) => format!(" by {principal}"),
+    };
+    writeln!(output, "event {}{by}{part}: {}", event.revision, body(state, event))?;
     if let Body::QuotaTransferred { from, to, resource, .. } = event.body.plain() {
         writeln!(output, "    {}", side(state, from, *resource))?;
         writeln!(output, "    {}", side(state, to, *resource))?;
@@ -140,6 +146,7 @@ fn body(state: &State, event: &Event) -> String {
             format!("cluster version {previous} → {version}{raised}{tiers}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
+        Body::AccessChanged(change) => access::change(change),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
         Body::Reserved(_)

@@ -5,10 +5,12 @@
 //! | `outcome` | what a client is told |
 //! | `event` | what happened |
 //! | `over_time` | periods, rates, cost and bookings |
+//! | `access` | API keys, grants and roles |
 //! | `show` | what can be looked up |
 //!
 //! What more than one of them speaks of stands here.
 
+mod access;
 mod event;
 mod outcome;
 mod over_time;

@@ -178,6 +178,7 @@ pub fn blocked(line: &Blocking) -> String {
         Rule::Rate => format!("rate with a burst of {}", line.limit),
         Rule::Booked => format!("limit {} beside bookings", line.limit),
         Rule::SoftLimit => format!("soft limit {}", line.limit),
+        Rule::Hidden => unreachable!("the ledger hides no figures"),
     };
     let waiting = match (line.fits_at, line.waiting_can_help) {
         (Some(at), true) => format!("fits at {}", time(at)),

@@ -13,6 +13,7 @@ use quorate::ledger::*;
 
 use super::super::Result;
 use super::super::arguments::Arguments;
+use super::access;
 use super::counters;
 use super::deadline;
 use super::labelled;
@@ -30,6 +31,7 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
     match arguments.word(0)? {
         "deadline" => writeln!(output, "{}", deadline(state, now))?,
         "bookings" => output = over_time::bookings(state),
+        "principals" => output = access::principals(state),
         "transfers" => {
             for row in state.rows() {
                 if let Row::Transfer(transfer) = row {

@@ -4,7 +4,6 @@
 //! | file | subject |
 //! |---|---|
 //! | `run` | the ledger under test |
-//! | `tally` | what the random commands have reached |
 //! | `periods` | periods and rates |
 //! | `prices/` | prices, accrual, refunds, and commits that close or force |
 //! | `bookings/` | bookings beside holds and changing limits |
@@ -15,4 +14,3 @@ mod invariants;
 mod periods;
 mod prices;
 mod run;
-mod tally;

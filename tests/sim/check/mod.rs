@@ -13,6 +13,7 @@
 //! | `raft`, `forward` | S6 what Raft promises, of the logs on the disks, and of what nodes say of themselves |
 //! | `stream`, `proofs` | S7 the stream of events has no gap, its decisions follow, its tree is what nodes sign; of watchers in `../watchers` |
 //! | `stops` | S8 who meets a failed or damaged disk stops, and nobody else does |
+//! | `permission` | S9 no effect without permission |
 //! | `heals` | L1 everything heals, for which `../run` waits |
 //! | `progress` | L2 a majority goes on while a fault lasts |
 //!
@@ -28,6 +29,7 @@ pub mod forward;
 pub mod heals;
 pub mod linear;
 mod once;
+pub mod permission;
 pub mod progress;
 pub mod proofs;
 pub mod raft;
@@ -47,6 +49,7 @@ use quorate::ledger::ResourceId;
 use quorate::ledger::State;
 
 use crate::fair::FAIR;
+use crate::tenants::is_by_tenant;
 use crate::workload::Asked;
 use crate::workload::Operation;
 use counters::Ledger;
@@ -88,9 +91,11 @@ fn is_by_time(event: &Event) -> bool {
     event.request_id.is_empty()
 }
 
-/// Whether a node made its request id, so that no client has it in its history.
-fn is_by_node(event: &Event) -> bool {
-    matches!(command(event), Some(Command::UpgradeCluster(_) | Command::CountDenials(_)))
+/// Whether no client has it in its history: a node made its request id, or a tenant, whose token may end before it
+/// learns the outcome.
+fn is_outside_history(event: &Event) -> bool {
+    is_by_tenant(event)
+        || matches!(command(event), Some(Command::UpgradeCluster(_) | Command::CountDenials(_)))
 }
 
 /// What was asked for.
@@ -131,7 +136,11 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             _ => None,
         };
         let is_dry = matches!(&event.body, Some(Body::BudgetExhausted(dry)) if Some(dry.scope_id) == fair);
-        if is_asked || is_dry || is_by_node(event) || made.is_some_and(|made| elsewhere.contains(&made)) {
+        if is_asked
+            || is_dry
+            || is_outside_history(event)
+            || made.is_some_and(|made| elsewhere.contains(&made))
+        {
             elsewhere.insert(event.revision);
         }
     }

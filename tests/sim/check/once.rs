@@ -5,8 +5,8 @@ use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 
 use super::Verdict;
-use super::is_by_node;
 use super::is_by_time;
+use super::is_outside_history;
 use super::operations;
 use crate::workload::Asked;
 use crate::workload::Operation;
@@ -15,7 +15,8 @@ use crate::workload::Told;
 /// Every answered command has taken effect once, and its event says what its client was told.
 pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
     let mut left = operations(history);
-    let asked: Vec<&Event> = events.iter().filter(|event| !is_by_time(event) && !is_by_node(event)).collect();
+    let asked: Vec<&Event> =
+        events.iter().filter(|event| !is_by_time(event) && !is_outside_history(event)).collect();
     // Some commands lead to several events; they are told of the last.
     for events in asked.chunk_by(|one, next| one.request_id == next.request_id) {
         let event = events[events.len() - 1];

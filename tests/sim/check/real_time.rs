@@ -6,8 +6,8 @@ use quorate::client::v1::Event;
 use uuid::Uuid;
 
 use super::Verdict;
-use super::is_by_node;
 use super::is_by_time;
+use super::is_outside_history;
 use super::operations;
 use crate::workload::Operation;
 
@@ -15,7 +15,7 @@ use crate::workload::Operation;
 pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
     let by_id = operations(history);
     let mut latest: Option<(Duration, Uuid)> = None;
-    for event in events.iter().filter(|event| !is_by_time(event) && !is_by_node(event)) {
+    for event in events.iter().filter(|event| !is_by_time(event) && !is_outside_history(event)) {
         let operation = by_id[event.request_id.as_str()];
         if let Some((invoked, other)) = latest
             && operation.is_final()

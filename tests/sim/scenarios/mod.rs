@@ -24,7 +24,8 @@ impl Scenario {
     /// Its seed, or another, and its shape.
     pub fn shape(&self, seed: Option<u64>) -> (u64, Shape) {
         let seed = seed.unwrap_or(self.seed);
-        let mut shape = Shape { nodes: self.nodes, faults: self.faults.to_vec(), ..Shape::of(seed) };
+        let faults = self.faults.to_vec();
+        let mut shape = Shape { nodes: self.nodes, faults, has_tenants: false, ..Shape::of(seed) };
         (self.change)(&mut shape);
         (seed, shape)
     }

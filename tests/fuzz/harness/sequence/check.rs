@@ -34,6 +34,7 @@ use quorate::ledger::Scope;
 use quorate::ledger::ScopeId;
 use quorate::ledger::Stamp;
 use quorate::ledger::State;
+use quorate::ledger::access::Identity;
 use quorate::ledger::command::Mode;
 use quorate::ledger::drift::drift;
 use quorate::ledger::event::Overrun;
@@ -265,11 +266,17 @@ fn check_outcomes(state: &State, before: u64, requests: &[Request], applied: &Ap
         let of_request =
             |event: &&Event| matches!(&event.cause, Cause::Request { id, .. } if *id == request.id);
         let last = applied.events.iter().rfind(of_request);
-        let Some(decided) = state.decided(request.id) else {
-            assert!(last.is_none() && outcome.verdict.is_err(), "a decided request is remembered");
-            continue;
-        };
-        if decided.fingerprint == request.fingerprint {
+        let decided = state.decided(request.id);
+        if Identity::of(&request.actor).1.principal.is_empty() {
+            let is_refused = last.is_none() && outcome.verdict.is_err();
+            assert!(decided.is_some() || is_refused, "a decided request is remembered");
+        } else {
+            assert!(
+                decided.is_none(),
+                "the request of a principal is remembered under an id that others have"
+            );
+        }
+        if let Some(decided) = decided.filter(|decided| decided.fingerprint == request.fingerprint) {
             let is_forced =
                 |event: &Event| event.touched.iter().any(|touched| forced_over(event, touched).count() > 0);
             let forces = applied.events.iter().filter(of_request).any(is_forced);

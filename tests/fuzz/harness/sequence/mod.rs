@@ -3,8 +3,9 @@
 //!
 //! Every entry goes through its encoding, every event is folded from its encoding, and at times the
 //! ledger is loaded anew from its rows. The first byte says whether it stays at the oldest cluster
-//! version, or has periods, rates, prices and bookings.
+//! version, or has periods, rates, prices and bookings, or authentication too.
 
+mod access;
 mod booked;
 mod check;
 mod over_time;
@@ -41,6 +42,9 @@ const MOST_EVENTS: u64 = 1000;
 /// The first bytes of sequences that raise the cluster version.
 pub const TIMED: Range<u8> = 144..224;
 
+/// Those of them that also turn authentication on.
+pub const SIGNED: Range<u8> = 210..TIMED.end;
+
 /// When sequences begin.
 const BEGIN_MS: u64 = 1_767_225_600_000;
 
@@ -76,6 +80,9 @@ impl Sequence {
         if bytes.first().is_some_and(|first| TIMED.contains(first)) {
             sequence.ask(over_time::furniture(&mut source, BEGIN_MS));
         }
+        if bytes.first().is_some_and(|first| SIGNED.contains(first)) {
+            sequence.ask(access::furniture());
+        }
         for _ in 0..MOST_STEPS {
             if source.is_empty() || sequence.state.revision() > MOST_EVENTS {
                 break;
@@ -110,6 +117,7 @@ impl Sequence {
 
     fn step(&mut self, source: &mut Source<'_>) {
         match source.byte() {
+            32..=159 if self.state.has_auth() => self.ask_signed(source),
             0..=159 => self.ask_one(source),
             160..=199 => {
                 // Time goes on and nothing happens, until the next entry.
@@ -141,6 +149,17 @@ impl Sequence {
     fn ask_one(&mut self, source: &mut Source<'_>) {
         if let Some(command) = self.command(source) {
             self.ask(vec![command]);
+        }
+    }
+
+    /// Any command, by a principal who may have no right to it.
+    fn ask_signed(&mut self, source: &mut Source<'_>) {
+        let actor = access::signed_actor(source, &self.state);
+        let command = if source.one_in(3) { access::command(source, self.now) } else { self.command(source) };
+        if let Some(command) = command {
+            let request = Request { actor, ..self.request(0, command) };
+            self.asked.push(request.clone());
+            self.entry(Stamp::from(self.now), vec![request]);
         }
     }
 

@@ -50,7 +50,7 @@ use rust_decimal::Decimal;
 
 use super::source::Source;
 
-const PATHS: [&str; 10] = ["a", "a/x", "a/y", "a/x/p", "a/x/q", "a/y/p", "a/y/q", "a/x/p/s", "b", "a/p"];
+pub const PATHS: [&str; 10] = ["a", "a/x", "a/y", "a/x/p", "a/x/q", "a/y/p", "a/y/q", "a/x/p/s", "b", "a/p"];
 
 /// Some have a short list of their own, so that most commands are about few of them.
 const RESOURCES: [&str; 8] =

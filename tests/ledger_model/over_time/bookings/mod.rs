@@ -28,7 +28,7 @@ use super::run::Run;
 use super::run::START;
 use super::run::place_of;
 use super::run::set;
-use super::tally::Tally;
+use crate::tally::Tally;
 
 const RESOURCES: [&str; 2] = [GPUS, "instances"];
 /// With their first limits.

@@ -32,7 +32,7 @@ use super::run::SCOPES;
 use super::run::START;
 use super::run::place_of;
 use super::run::set;
-use super::tally::Tally;
+use crate::tally::Tally;
 
 const TICK: u64 = HOUR / TICKS_AN_HOUR;
 const BUDGETS: [&str; 2] = [GPU_HOURS, COST];

@@ -1,0 +1,81 @@
+//! Principals, and the commands on their keys, grants and roles. Unsigned requests stay those of an administrator.
+
+use std::sync::Arc;
+
+use quorate::ledger::Command;
+use quorate::ledger::LogTime;
+use quorate::ledger::State;
+use quorate::ledger::access::AccessChange;
+use quorate::ledger::access::Assignment;
+use quorate::ledger::access::Identity;
+use quorate::ledger::access::NewKey;
+use quorate::ledger::access::Permissions;
+use quorate::ledger::access::PlanWithGrants;
+use quorate::ledger::access::PrincipalName;
+use quorate::ledger::access::credential_of;
+use quorate::ledger::command::Plan;
+
+use super::source::Source;
+use super::steps::PATHS;
+use super::steps::name;
+use super::steps::path;
+use super::steps::span;
+
+const KEYS: [&str; 4] = ["root", "boss@a", "ci@a/x", "new@a"];
+
+const PRINCIPALS: [&str; 7] = ["root", "root", "boss@a", "ci@a/x", "new@a", "oidc:ann", "group:ml"];
+
+const ROLES: [&str; 6] = ["consumer", "viewer", "manager", "admin", "custom", "spare"];
+
+/// Turns authentication on, and makes the keys of a tenant.
+pub fn furniture() -> Vec<Command> {
+    let key = |at: u8| NewKey { name: principal(KEYS[usize::from(at)]), hash: [at; 32], expires_at: None };
+    let changes = [
+        AccessChange::Init { key: key(0), keep_open: true },
+        AccessChange::CreateKey(key(1), name("admin"), Some(path("a"))),
+        AccessChange::CreateKey(key(2), name("consumer"), Some(path("a/x"))),
+    ];
+    changes.map(|change| Command::Access(Box::new(change))).into()
+}
+
+/// Of somebody whose token is current, if it has one.
+pub fn signed_actor(source: &mut Source<'_>, state: &State) -> Arc<str> {
+    let principal = source.pick(&PRINCIPALS[..PRINCIPALS.len() - 1]);
+    let key = state.principal(principal).and_then(|found| found.key.as_ref());
+    let credential = key.map(|key| credential_of(&key.hash)).unwrap_or_default();
+    let groups = Vec::from_iter(principal.starts_with("oidc:").then_some("ml"));
+    Identity { principal, credential: &credential, groups }.sign("alice")
+}
+
+/// `None` for one that cannot be made.
+pub fn command(source: &mut Source<'_>, now: LogTime) -> Option<Command> {
+    let grant = Assignment {
+        principal: principal(source.pick(&PRINCIPALS)),
+        role: name(source.pick(&ROLES)),
+        scope: (!source.one_in(4)).then(|| path(source.pick(&PATHS))),
+    };
+    let mut key = || NewKey {
+        name: principal(source.pick(&KEYS)),
+        hash: [source.byte(); 32],
+        expires_at: source.one_in(3).then(|| now + span(source)),
+    };
+    let (key, choice) = (key(), source.byte());
+    let change = match choice % 10 {
+        0 => AccessChange::CreateKey(key, grant.role, grant.scope),
+        1 => AccessChange::RotateKey(key),
+        2 => AccessChange::RevokeKey(key.name),
+        3 | 4 => AccessChange::Grant(grant),
+        5 | 6 => AccessChange::Revoke(grant),
+        7 => {
+            let bits = u16::from_le_bytes([source.byte(), source.byte()]).max(1);
+            AccessChange::PutRole(grant.role, Permissions::from_bits(bits.into())?)
+        }
+        8 => AccessChange::DeleteRole(grant.role),
+        _ => return PlanWithGrants::command(Command::ApplyPlan(Plan::default()), vec![grant]).ok(),
+    };
+    Some(Command::Access(Box::new(change)))
+}
+
+fn principal(text: &str) -> PrincipalName {
+    PrincipalName::parse("principal", text).expect("a principal")
+}
