@@ -5,6 +5,7 @@
 #   grpcurl, weed          from conda-forge, with micromamba; without it, those on the PATH
 #   prometheus, promtool   those on the PATH; without them, from Debian's package
 #
+# With --deny it installs cargo-deny instead, as it does grpcurl.
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
@@ -14,20 +15,24 @@ readonly PREFIX=${QUORATE_TOOLS%/bin}
 readonly REQUIREMENTS=$QUORATE_ROOT/scripts/tools-requirements.txt
 
 install_python() {
-    local venv=$PREFIX/venv
+    local venv python
+    # Another checkout may be running tests with other requirements.
+    venv=$PREFIX/venv-$(sha256sum <"$REQUIREMENTS" | cut -c 1-16)
     if ! cmp -s "$REQUIREMENTS" "$venv/installed" || [[ ! -x $venv/bin/python ]]; then
-        echo "Installing for the tests: grpcio, PyYAML, schemathesis and ruff"
+        echo "Installing for the tests: grpcio, PyYAML, schemathesis, oidc-provider-mock and ruff"
         python3 -m venv --clear "$venv" || die "the tests need Python 3 with venv (Debian: python3-venv)"
         "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: \
             --requirement "$REQUIREMENTS" || die "pip could not install $REQUIREMENTS"
         cp "$REQUIREMENTS" "$venv/installed"
     fi
-    if [[ ! -x $QUORATE_TOOLS/python ]]; then
-        # Through a link, Python would not find its virtual environment.
-        printf '#!/usr/bin/env bash\nexec %q "$@"\n' "$venv/bin/python" >"$QUORATE_TOOLS/python"
-        chmod +x "$QUORATE_TOOLS/python"
+    # Through a link, Python would not find its virtual environment.
+    printf -v python '#!/usr/bin/env bash\nexec %q "$@"' "$venv/bin/python"
+    if [[ ! -x $QUORATE_TOOLS/python || $(<"$QUORATE_TOOLS/python") != "$python" ]]; then
+        echo "$python" >"$QUORATE_TOOLS/python.new"
+        chmod +x "$QUORATE_TOOLS/python.new"
+        mv "$QUORATE_TOOLS/python.new" "$QUORATE_TOOLS/python"
     fi
-    [[ -x $QUORATE_TOOLS/ruff ]] || ln -sf "$venv/bin/ruff" "$QUORATE_TOOLS/ruff"
+    [[ $QUORATE_TOOLS/ruff -ef $venv/bin/ruff ]] || ln -sf "$venv/bin/ruff" "$QUORATE_TOOLS/ruff"
 }
 
 install_program() { # PROGRAM PACKAGE VERSION
@@ -69,6 +74,10 @@ mkdir -p "$QUORATE_TOOLS"
 if command -v flock >/dev/null; then
     exec 9>"$PREFIX/lock"
     flock 9
+fi
+if [[ ${1:-} == --deny ]]; then
+    install_program cargo-deny cargo-deny 0.19.0
+    exit
 fi
 install_python
 install_program grpcurl grpcurl 1.9.3

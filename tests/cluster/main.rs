@@ -53,6 +53,7 @@ mod proofs;
 mod race;
 mod reads;
 mod rules;
+mod security;
 mod snapshots;
 mod standard_clients;
 mod upgrade;

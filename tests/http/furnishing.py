@@ -86,12 +86,22 @@ def valid_request(url, tenant, operation):
         "UpdateResource": {"resource": root},
         "DeleteResource": {"resource": root},
         "ResetQuota": {"resource": "api_calls"},
+        "RotateApiKey": {"name": f"{root}-rotated"},
+        "RevokeApiKey": {"name": f"{root}-revoked"},
+        "DeleteRole": {"name": root},
         # Its own, so that a price in every tree charges no other tenant.
         "SetPrice": {"resource": f"{root}-seats"},
     }.get(name, {})
     if variables["resource"].startswith(root):
         resource = {"name": variables["resource"], "unit": "seat", "kind": "capacity"}
         call("POST", f"{url}/api/v1/resources", {"resource": resource})
+    grant = {"role": "viewer", "scope": f"{root}/ml"}
+    if name in ("RotateApiKey", "RevokeApiKey"):
+        call("POST", f"{url}/api/v1/auth/keys", grant | {"name": variables["name"]})
+    elif name == "RevokeRole":
+        call("POST", f"{url}/api/v1/auth/grants", grant | {"principal": f"group:{root}"})
+    elif name == "DeleteRole":
+        call("PUT", f"{url}/api/v1/auth/roles/{root}", {"permissions": ["view"]})
 
     example = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("example", {})
     quota = {"scope": root, "resource": "memory_gb"}
@@ -113,6 +123,10 @@ def valid_request(url, tenant, operation):
         "GetDrift": {"scope": root},
         "ExportPlan": {"scope": root},
         "SetPrice": {"scope": root},
+        "CreateApiKey": {"name": root},
+        "GrantRole": {"principal": f"group:{root}"},
+        "RevokeRole": {"principal": f"group:{root}"},
+        "CheckPermission": {"permission": "reserve"},
     }.get(name, {})
     return variables, fields
 

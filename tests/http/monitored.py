@@ -23,6 +23,12 @@ log.format = "json"
 backup = {{ destination = "{folder}/backups", interval_ms = 2000, keep = 2 }}
 # A busy machine must not cause elections.
 raft = {{ heartbeat_ms = 500, election_timeout_min_ms = 1500, election_timeout_max_ms = 2000 }}
+# For the metric of its expiry.
+[tls]
+certificate = "pki/node{id}/node.pem"
+key = "pki/node{id}/node.key"
+ca = "pki/ca.pem"
+clients = "optional"
 """
 
 MEMBER = """
@@ -50,6 +56,9 @@ def cluster(folder):
     members = [
         {"id": n, "client": next(addresses), "peer": next(addresses), "http": next(addresses)} for n in (1, 2, 3)
     ]
+    hosts = ",".join(member["client"].split(":")[0] for member in members)
+    new = [PROGRAM, "cluster", "new", "--name", "monitored", "--nodes", hosts, "-o", folder / "pki"]
+    subprocess.run(new, check=True, timeout=PATIENCE)
     with contextlib.ExitStack() as stack:
         nodes = []
         for member in members:

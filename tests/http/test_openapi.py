@@ -29,8 +29,8 @@ EXCLUDED = {
     "MoveNode",
 }
 
-# These are tested, but cannot succeed on a formed cluster of one node.
-NEVER_SUCCEED = {"Initialize", "RemoveNode"}
+# These are tested, but cannot succeed on a formed cluster of one node, with authentication and without a provider.
+NEVER_SUCCEED = {"Initialize", "RemoveNode", "InitAuth", "ExchangeCode"}
 
 if os.environ.get("QUORATE_HTTP_FULL"):
     EFFORT = ["--phases=coverage,fuzzing", "--max-examples=15"]
@@ -56,6 +56,8 @@ def url(tmp_path):
 
 
 def test_answers_conform_to_the_document(url, tmp_path, capsys):
+    # So that the routes of keys and grants succeed, and no generated request closes the node.
+    call("POST", f"{url}/api/v1/auth/init", {"keep_open": True})
     furnish(url, "acme")
     paths = call("GET", f"{url}/openapi.json").json()["paths"]
     operations = {operation["operationId"] for path in paths.values() for operation in path.values()}

@@ -1,0 +1,64 @@
+//! What one principal may take of a node, and what a stranger leaves behind.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watches_and_scopes_are_limited_for_each_principal() {
+    let (_cluster, admin) = closed("[http]\nlisten = \"127.0.0.1:0\"\n[auth]\nmax_watches = 2\n").await;
+    admin.batch(json!([{"create_scope": {"path": "one"}}, {"create_scope": {"path": "two"}}])).await;
+    let (one, two) = (admin.key("one", "manager", "one").await, admin.key("two", "manager", "two").await);
+
+    let now = || json!({"now": true});
+    let watch = one.stream("Watch", now()).await.unwrap();
+    let live = one.open("get", "/api/v1/quotas/live", json!({})).await;
+    assert_eq!(live.status(), 200);
+    let refused = one.call("Watch", now()).await;
+    assert!(refused.body.to_string().contains("auth.max_watches"), "{refused:?}");
+    two.ok("Watch", now()).await;
+    drop(watch);
+    eventually("a watch gives its place back", async || one.stream("Watch", now()).await.ok()).await;
+
+    admin.ok("UpdateClusterSettings", json!({"settings": {"scope_limit": 3}})).await;
+    for path in ["one/a", "one/b"] {
+        one.ok("CreateScope", json!({"path": path})).await;
+    }
+    let refused = one.call("CreateScope", json!({"path": "one/c"})).await;
+    assert!(refused.body.to_string().contains("TOO_MANY_SCOPES"), "{refused:?}");
+    two.ok("CreateScope", json!({"path": "two/a"})).await;
+    admin.ok("CreateScope", json!({"path": "one/c"})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_principal_that_calls_too_often_slows_only_itself() {
+    let (_cluster, admin) =
+        closed("[http]\nlisten = \"127.0.0.1:0\"\n[auth]\nmax_calls_per_second = 5\n").await;
+    let (one, two) = (admin.key("one", "viewer", "/").await, admin.key("two", "viewer", "/").await);
+    let refused = eventually("a call is refused", async || {
+        let calls = [(); 20].map(|()| one.call("GetTime", json!({})));
+        futures_util::future::join_all(calls).await.into_iter().find(|answer| answer.code != Code::Ok)
+    })
+    .await;
+    assert!(refused.body.to_string().contains("auth.max_calls_per_second"), "{refused:?}");
+    two.ok("GetTime", json!({})).await;
+    eventually("its bucket fills again", async || {
+        (one.call("GetTime", json!({})).await.code == Code::Ok).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_sign_ins_are_counted_and_their_tokens_are_repeated_nowhere() {
+    let (cluster, admin) = closed(HTTP).await;
+    let token = format!("qrt_{}", "5ec2e7".repeat(11).split_at(64).0);
+    let (nobody, stranger) = (Api::of(&cluster.nodes[0]), admin.with(&token));
+    let mut said = String::new();
+    for caller in [&nobody, &stranger, &stranger, &admin.with(&token[..30])] {
+        said += &caller.call("CreateScope", json!({"path": "acme"})).await.body.to_string();
+        said += &caller.open("get", "/api/v1/scopes", json!({})).await.text().await.unwrap();
+    }
+    let scrape = admin.scrape().await;
+    let failures = |kind| sample(&scrape, &format!("quorate_auth_failures_total{{token=\"{kind}\"}}"));
+    assert_eq!((failures("missing"), failures("invalid")), (2, 6));
+    let everything = said + &scrape + &cluster.nodes[0].log();
+    assert!(!everything.contains("5ec2e7"), "{everything}");
+}

@@ -1,0 +1,65 @@
+//! Who may do what. `tests/http/test_oidc.py` has the tests against an OIDC provider.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `api` | any RPC and any route by its descriptor, in JSON |
+//! | `matrix`, `matrix.txt` | every operation, by every kind of caller |
+//! | `tenants` | a tenant's answers do not depend on its neighbour |
+//! | `limits` | limits per principal; failed sign-ins |
+//! | `provisioned` | a cluster made by `cluster new` |
+//! | `keys` | the life of a token on such a cluster; contexts |
+//! | `tls` | certificates of nodes and of clients |
+//! | `migration` | the steps of docs/security.md from an open cluster to a closed one |
+
+mod api;
+mod keys;
+mod limits;
+mod matrix;
+mod migration;
+mod provisioned;
+mod tenants;
+mod tls;
+
+use serde_json::Value;
+use serde_json::json;
+use tonic::Code;
+
+use self::api::Api;
+use crate::harness::Cluster;
+use crate::harness::Settings;
+use crate::harness::eventually;
+
+const HTTP: &str = "[http]\nlisten = \"127.0.0.1:0\"\n";
+
+/// One node with authentication and without TLS, and its first administrator.
+async fn closed(sections: &'static str) -> (Cluster, Api) {
+    let cluster = Cluster::form(Settings { nodes: 1, sections, ..Settings::default() }).await;
+    let open = Api::of(&cluster.nodes[0]);
+    let admin = open.with(text(&open.ok("InitAuth", json!({})).await["token"]));
+    (cluster, admin)
+}
+
+#[track_caller]
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
+}
+
+#[track_caller]
+fn number(value: &Value) -> u64 {
+    value.as_u64().unwrap_or_else(|| panic!("{value} is no number"))
+}
+
+fn memory(scope: &str, amount: u32) -> Value {
+    json!([{"scope": scope, "resource": "memory_gb", "amount": amount.to_string()}])
+}
+
+fn set_quota(scope: &str, resource: &str, limit: u32) -> Value {
+    json!({"scope": scope, "resource": resource, "policy": {"limit": limit.to_string()}})
+}
+
+/// The value of a series in the text of a scrape.
+#[track_caller]
+fn sample(scrape: &str, series: &str) -> u64 {
+    let found = scrape.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
+    found.unwrap_or_else(|| panic!("no {series} in {scrape}"))
+}
