@@ -1,10 +1,8 @@
 import { render } from "preact";
-import { follow } from "./api/live";
 import { App } from "./app/App";
-import { onKey } from "./app/keys";
+import { startSession } from "./auth/session";
 import "./styles/index.css";
 
-addEventListener("keydown", onKey);
-follow(undefined);
+void startSession();
 const root = document.getElementById("app");
 if (root) render(<App />, root);

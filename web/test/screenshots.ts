@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Quota } from "../src/api/types";
+import { initAuth, signIn } from "./support/auth";
 import { button, card, field, gone, launch, watchedPage } from "./support/browser";
 import { Node } from "./support/node";
 
@@ -55,6 +56,11 @@ try {
   await page.getByRole("button", { name: "Children of demo/" }).first().click();
   await shoot("tree");
   for (const name of ["quotas", "cost", "bookings", "events", "templates", "cluster"]) await visit(name, name);
+  await initAuth(node);
+  await visit("sign-in", "");
+  await signIn(page, node.token);
+  await card(page, "Account").waitFor();
+  await shoot("signed-in");
   assert.deepEqual(
     problems.filter((problem) => !problem.includes("status of 4")),
     [],

@@ -1,6 +1,7 @@
 import { noteServerDate } from "../lib/clock";
 import { base64, type Params, queryString } from "../lib/encoding";
 import { Emitter } from "../lib/store";
+import { rightsInDoubt, token, unauthenticated } from "./token";
 import type { Problem } from "./types";
 
 const MAX_LAG_MS = 2000;
@@ -33,20 +34,42 @@ export interface Change {
 export const invalidated = new Emitter();
 let lastChange = -Infinity;
 
-async function request<T>(path: string, init: RequestInit): Promise<T> {
+/** Throws unless the answer is a success. */
+async function call(path: string, init: RequestInit, bearer: string): Promise<Response> {
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   const signal = init.signal ? AbortSignal.any([init.signal, timeout]) : timeout;
-  const response = await fetch(apiUrl(path), { ...init, signal, cache: "no-store" }).catch(() => {
+  const headers = new Headers(init.headers);
+  if (bearer) headers.set("Authorization", `Bearer ${bearer}`);
+  const response = await fetch(apiUrl(path), { ...init, headers, signal, cache: "no-store" }).catch(() => {
     throw new ApiError("The node does not answer.");
   });
   noteServerDate(response.headers.get("Date"));
-  const body: unknown = await response.json().catch(() => undefined);
-  if (response.ok && body !== undefined) return body as T;
-  if (body && response.headers.get("Content-Type")?.startsWith("application/problem+json")) {
-    const problem = body as Problem;
-    throw new ApiError(problem.detail, problem);
-  }
-  throw new ApiError(`The answer could not be read (HTTP ${response.status}).`);
+  if (response.ok) return response;
+  if (!response.headers.get("Content-Type")?.startsWith("application/problem+json")) unreadable(response);
+  const problem = (await response.json().catch(() => unreadable(response))) as Problem;
+  // The page words these two in its own way.
+  const detail = problem.detail.replace(/^(unauthenticated|permission denied): /, "");
+  // An answer to an earlier token says nothing of the present one.
+  if (problem.status === 401 && bearer === token.value) unauthenticated.emit(detail);
+  if (problem.reason !== "PERMISSION_DENIED") throw new ApiError(detail, problem);
+  rightsInDoubt.emit();
+  throw new ApiError(`Permission denied: ${detail}`, problem);
+}
+
+function unreadable({ status }: Response): never {
+  throw new ApiError(`The answer could not be read (HTTP ${status}).`);
+}
+
+export async function request<T>(path: string, init: RequestInit, bearer = token.value): Promise<T> {
+  const response = await call(path, init, bearer);
+  return (await response.json().catch(() => unreadable(response))) as T;
+}
+
+/** Saves an answer as a file. A link cannot carry the token. */
+export async function download(path: string, name: string): Promise<void> {
+  const url = URL.createObjectURL(await (await call(path, {}, token.value)).blob());
+  Object.assign(document.createElement("a"), { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
 }
 
 export const apiUrl = (path: string) => `/api/v1${path}`;

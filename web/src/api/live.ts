@@ -1,6 +1,8 @@
+import { hasAuth, home, identity, may } from "../auth/rights";
 import { queryString } from "../lib/encoding";
 import { Emitter, Store } from "../lib/store";
 import { apiUrl, invalidated } from "./http";
+import { rightsInDoubt, token } from "./token";
 import type { LiveData, LiveMessage } from "./types";
 
 /** The node sends a bookmark after 5 seconds of silence. */
@@ -11,6 +13,8 @@ const MAX_RETRY_DELAY_MS = 4000;
 const MAX_MESSAGES_PER_SECOND = 5000;
 const POLLING_MS = 60_000;
 const MAX_CACHED_USAGES = 20_000;
+/** The reasons with which the node closes a socket that it would not open again. */
+const REFUSALS = ["UNAUTHENTICATED", "PERMISSION_DENIED", "UNKNOWN_SCOPE"];
 
 export interface LiveFilter {
   scope: string;
@@ -36,18 +40,38 @@ export function follow(next: LiveFilter | undefined): void {
   connectIn(0);
 }
 
-function connectIn(delayMs: number): void {
+identity.subscribe(() => {
+  usages.clear();
+  failures = 0;
+  if (!identity.value) connection.set("connecting");
+  connectIn(0);
+});
+
+function disconnect(): void {
   const old = socket;
   socket = undefined;
   // Closing during the handshake makes the browser log an error.
   if (old?.readyState === WebSocket.CONNECTING) old.onopen = () => old.close();
   else old?.close();
   clearTimeout(timer);
+}
+
+function connectIn(delayMs: number): void {
+  disconnect();
   timer = window.setTimeout(connect, delayMs);
+}
+
+/** The page polls until it follows another subtree, or the permissions change. */
+function refused(): void {
+  disconnect();
+  connection.set("polling");
+  rightsInDoubt.emit();
 }
 
 function lost(): void {
   void diagnose();
+  // A browser does not tell why a handshake failed.
+  if (hasAuth()) rightsInDoubt.emit();
   // The node may come back with a restored ledger, whose revisions are lower.
   usages.clear();
   connectIn(Math.min(250 * 2 ** failures++, MAX_RETRY_DELAY_MS) * (0.5 + Math.random() / 2));
@@ -67,18 +91,26 @@ function expectMessage(): void {
   timer = window.setTimeout(lost, DEAD_AFTER_MS);
 }
 
+/** A WebSocket cannot have headers, so the token goes as a subprotocol. The node picks the other one. */
+const subprotocols = () => (token.value ? ["quorate", `bearer.${token.value}`] : []);
+
 function connect(): void {
+  if (!identity.value) return;
+  const scope = filter?.scope || home("view");
+  if (!may("view", scope)) return connection.set("polling");
   const polling = performance.now() < pollingUntil;
   const types = filter && !polling ? ["usage_updated", "quota_exceeded", "quota_changed", "bookmark"] : ["bookmark"];
-  const url = apiUrl("/quotas/live") + queryString({ ...filter, types, coalesce_ms: 500 });
-  const current = new WebSocket(location.origin.replace(/^http/, "ws") + url);
+  const url = apiUrl("/quotas/live") + queryString({ ...filter, scope, types, coalesce_ms: 500 });
+  const current = new WebSocket(location.origin.replace(/^http/, "ws") + url, subprotocols());
   let second = -1;
   let received = 0;
 
   socket = current;
   expectMessage();
-  current.onclose = () => {
-    if (socket === current) lost();
+  current.onclose = ({ reason }) => {
+    if (socket !== current) return;
+    if (REFUSALS.includes(reason)) refused();
+    else lost();
   };
   current.onmessage = ({ data }: MessageEvent<string>) => {
     if (socket !== current) return;

@@ -1,7 +1,8 @@
+import { may } from "../auth/rights";
 import { now } from "../lib/clock";
 import { type Params, queryString } from "../lib/encoding";
 import { lineage } from "../lib/paths";
-import { apiUrl, ask, get, read } from "./http";
+import { ask, get, read } from "./http";
 import type * as api from "./types";
 
 /** An item with the revision that it shows, so that live updates know which is newer. */
@@ -42,7 +43,7 @@ export const history = (of: api.QuotaName | { job: string }) =>
 
 export const resources = pager<api.Resource>("/resources", "resources", {});
 export const templates = pager<api.Template>("/quotas/templates", "templates", {});
-export const drift = pager<api.Drift>("/drift", "drifts", {});
+export const drift = (scope: string) => pager<api.Drift>("/drift", "drifts", { scope });
 
 export const prices = (scope: string) => pager<api.Price>("/prices", "prices", { scope });
 
@@ -58,14 +59,24 @@ export const overview = (scope: string, signal: AbortSignal) =>
 export const scope = async (path: string, signal: AbortSignal) =>
   (await read<{ scope: api.Scope }>(`/scopes/${encodeURIComponent(path)}`, {}, signal)).scope;
 
+export const consumerView = (path: string, signal: AbortSignal) =>
+  read<api.GetConsumerViewResponse>(`/scopes/${encodeURIComponent(path)}/view`, {}, signal);
+
 export const quota = (id: string, signal: AbortSignal) =>
   read<api.Quota>(`/quotas/${encodeURIComponent(id)}`, {}, signal);
 
-/** The quotas on the same resource at the ancestors, from the root down. */
+/** The quotas on the same resource at the ancestors that the person may see, from the root down. */
 export async function quotasAbove({ scope, resource }: api.QuotaName, signal: AbortSignal): Promise<api.Quota[]> {
   const own = async (path: string) =>
     (await quotas({ scope: path, resource })("", 1, signal)).items.filter((found) => found.scope === path);
-  return (await Promise.all(lineage(scope).slice(0, -1).map(own))).flat();
+  return (
+    await Promise.all(
+      lineage(scope)
+        .slice(0, -1)
+        .filter((path) => may("view", path))
+        .map(own),
+    )
+  ).flat();
 }
 
 export const holders = async (of: api.QuotaName, signal: AbortSignal) =>
@@ -84,8 +95,8 @@ const since = (spanMs: number) => new Date(now() - spanMs).toISOString();
 export const usageHistory = ({ scope, resource }: api.QuotaName, spanMs: number, signal: AbortSignal) =>
   read<api.UsageHistory>(usagePath(scope), { resource, start: since(spanMs) }, signal);
 
-export const usageCsvUrl = ({ scope, resource }: api.QuotaName, spanMs: number) =>
-  apiUrl(usagePath(scope)) + queryString({ resource, start: since(spanMs), format: "csv" });
+export const usageCsvPath = ({ scope, resource }: api.QuotaName, spanMs: number) =>
+  usagePath(scope) + queryString({ resource, start: since(spanMs), format: "csv" });
 
 export const check = (lines: api.Line[], ttl_ms: number | undefined, signal: AbortSignal) =>
   ask<api.CheckAllocationResponse>(

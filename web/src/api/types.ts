@@ -7,7 +7,8 @@ export type Amount = string;
 export type Time = string;
 
 export type QuotaStatus = "active" | "locked" | "exceeded";
-export type Rule = "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit" | "period_limit" | "rate" | "booked";
+export type Rule =
+  "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit" | "period_limit" | "rate" | "booked" | "hidden";
 export type Enforcement = "enforce" | "warn" | "shadow" | "off";
 export type OnReduce = "refuse" | "freeze" | "drain";
 export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark" | "cost_alert";
@@ -338,6 +339,9 @@ export interface Event {
   log_time?: Time;
   request_id: string;
   actor: string;
+  principal: string;
+  credential: string;
+  groups: string[];
   reason: string;
   touched: { scope: string; resource: string; used_change: string; held_change: string }[];
   command?: BatchCommand;
@@ -367,6 +371,18 @@ export interface Event {
   unchanged?: { command: string };
   events_compacted?: { through_revision: number };
   cluster_upgraded?: { version: number };
+  access_changed?: AccessChanged;
+}
+
+export interface AccessChanged {
+  init_auth?: { name: string; keep_open: boolean };
+  create_api_key?: { name: string; role: string; scope: string };
+  rotate_api_key?: { name: string };
+  revoke_api_key?: { name: string };
+  grant_role?: { principal: string; role: string; scope: string };
+  revoke_role?: { principal: string; role: string; scope: string };
+  put_role?: { name: string; permissions: string[] };
+  delete_role?: { name: string };
 }
 
 export interface ListEventsResponse {
@@ -400,6 +416,8 @@ export interface NodeStatus {
   link_problems: { node_id: number; problem: string }[];
   last_backup?: Time;
   idempotency?: { warnings: string[] };
+  security_warnings: string[];
+  certificate_expires_at?: Time;
 }
 
 export interface Projection {
@@ -424,6 +442,46 @@ export interface LiveData {
   limit?: Amount;
   available?: Amount;
   utilization?: number;
+}
+
+export interface GetConsumerViewResponse {
+  quotas: ConsumerQuota[];
+}
+
+export interface ConsumerQuota {
+  resource: string;
+  unit: string;
+  limit?: Amount;
+  used: Amount;
+  available?: Amount;
+}
+
+export interface SignIn {
+  auth_enabled: boolean;
+  authorization_endpoint: string;
+  client_id: string;
+  oauth_scope: string;
+}
+
+export interface ExchangedCode {
+  token: string;
+}
+
+export interface GetIdentityResponse {
+  auth_enabled: boolean;
+  principal: string;
+  grants: RoleGrant[];
+  permissions: ScopePermissions[];
+}
+
+export interface RoleGrant {
+  role: string;
+  scope: string;
+}
+
+export interface ScopePermissions {
+  scope: string;
+  permissions: string[];
 }
 
 export interface Problem {

@@ -1,27 +1,48 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { identity, may } from "../auth/rights";
+import { SignInPage } from "../auth/SignInPage";
 import { OpenDialog, closeDialog } from "../components/Dialog";
 import { PageHeader } from "../components/Layout";
-import { Empty } from "../components/States";
+import { Empty, Notice } from "../components/States";
 import { Toast } from "../components/Toast";
 import { useStore } from "../lib/store";
 import { Banners } from "./Banners";
-import { KeyHelp } from "./keys";
-import { PAGES } from "./pages";
+import { KeyHelp, onKey } from "./keys";
+import { isAllowed, type Page, pageAt } from "./pages";
 import { href, route } from "./router";
+import { SecurityWarnings } from "./SecurityWarnings";
 import { Sidebar } from "./Sidebar";
 
 export function App() {
+  // Each page is drawn again when the permissions change.
+  const isIn = useStore(identity) !== undefined;
+  return (
+    <>
+      {isIn ? <Shell /> : <SignInPage />}
+      <Toast />
+    </>
+  );
+}
+
+function Shell() {
   const current = useStore(route);
-  const page = PAGES.find(({ path }) => path === current.page);
+  const page = pageAt(current.page);
   const main = useRef<HTMLElement>(null);
 
-  // Following a link behaves like loading a page; changing a filter fires no hashchange.
   useLayoutEffect(() => {
-    addEventListener("hashchange", () => {
+    // Following a link behaves like loading a page; changing a filter fires no hashchange.
+    const onLink = () => {
       closeDialog();
       scrollTo(0, 0);
       main.current?.focus({ preventScroll: true });
-    });
+    };
+    addEventListener("hashchange", onLink);
+    addEventListener("keydown", onKey);
+    return () => {
+      removeEventListener("hashchange", onLink);
+      removeEventListener("keydown", onKey);
+      closeDialog();
+    };
   }, []);
 
   return (
@@ -31,10 +52,13 @@ export function App() {
       </button>
       <Sidebar current={page?.under ?? page?.path} />
       <div class="content">
+        {may("view", "") && <SecurityWarnings />}
         <Banners />
         <main ref={main} tabIndex={-1}>
-          {page ? (
+          {page && isAllowed(page) ? (
             <page.component key={`${current.page}/${current.argument}`} route={current} />
+          ) : page ? (
+            <Denied page={page} />
           ) : (
             <>
               <PageHeader title="No such page" />
@@ -47,7 +71,18 @@ export function App() {
       </div>
       <OpenDialog />
       <KeyHelp />
-      <Toast />
+    </>
+  );
+}
+
+function Denied({ page }: { page: Page }) {
+  return (
+    <>
+      <PageHeader title="Permission denied" />
+      <Notice tone="danger">
+        This page needs the permission <code>{page.needs}</code>
+        {page.atTop && " at the top (/)"}. An administrator gives it with <code>quorate auth grant</code>.
+      </Notice>
     </>
   );
 }

@@ -1,11 +1,14 @@
 import { connection } from "../api/live";
 import { simulatedRoots } from "../api/reads";
+import { maySomewhere } from "../auth/rights";
 import { useQuery } from "../hooks/useQuery";
 import { useStore } from "../lib/store";
 
 export function Banners() {
   const disconnected = useStore(connection) === "disconnected";
-  const simulated = useQuery("simulated", simulatedRoots, { everyMs: 60_000 }).data ?? [];
+  const views = maySomewhere("view");
+  const simulated =
+    useQuery(views, async (signal) => (views ? simulatedRoots(signal) : []), { everyMs: 60_000 }).data ?? [];
   return (
     <div class="banners">
       {disconnected && (

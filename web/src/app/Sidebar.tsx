@@ -1,8 +1,9 @@
 import { connection } from "../api/live";
+import { Account } from "../auth/Account";
 import { Icon } from "../components/Icon";
 import { useStore } from "../lib/store";
 import { helpOpen } from "./keys";
-import { PAGES } from "./pages";
+import { offeredPages } from "./pages";
 import { href } from "./router";
 import { dark, toggleTheme } from "./theme";
 
@@ -23,7 +24,7 @@ export function Sidebar({ current }: { current?: string }) {
         Quorate
       </a>
       <nav aria-label="Pages">
-        {PAGES.map(
+        {offeredPages().map(
           ({ path, menu }) =>
             menu && (
               <a key={path} href={href(path)} aria-current={path === current ? "page" : undefined}>
@@ -33,6 +34,7 @@ export function Sidebar({ current }: { current?: string }) {
             ),
         )}
       </nav>
+      <Account />
       <div class="about">
         <a href="/swagger-ui/">API reference</a>
         <a href="/assets/licenses.txt">Licences</a>

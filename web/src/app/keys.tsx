@@ -1,6 +1,7 @@
+import { maySomewhere } from "../auth/rights";
 import { Dialog } from "../components/Dialog";
 import { Store, useStore } from "../lib/store";
-import { PAGES } from "./pages";
+import { offeredPages } from "./pages";
 import { href } from "./router";
 import { toggleTheme } from "./theme";
 
@@ -22,6 +23,7 @@ function focusSearch(): void {
     field()?.select();
     return;
   }
+  if (!maySomewhere("view")) return;
   // A timer runs after the rendering that the new hash sets off.
   addEventListener("hashchange", () => setTimeout(() => field()?.focus()), { once: true });
   location.hash = href("tree");
@@ -29,7 +31,7 @@ function focusSearch(): void {
 
 function actionOf(key: string, onRow: boolean): (() => void) | undefined {
   if (afterG) {
-    const page = PAGES.find(({ menu }) => menu?.key === key);
+    const page = offeredPages().find(({ menu }) => menu?.key === key);
     return page && (() => (location.hash = href(page.path)));
   }
   if (key === "j" || (onRow && key === "ArrowDown")) return () => moveFocus(1);
@@ -63,7 +65,9 @@ export function KeyHelp() {
     [["/"], "Search"],
     [["j", "k"], "Next and previous row"],
     [["→", "←"], "Open and close a branch of the tree"],
-    ...PAGES.flatMap(({ menu }): [string[], string][] => (menu ? [[["g", menu.key], `Go to ${menu.title}`]] : [])),
+    ...offeredPages().flatMap(({ menu }): [string[], string][] =>
+      menu ? [[["g", menu.key], `Go to ${menu.title}`]] : [],
+    ),
     [["d"], "Light or dark"],
     [["Esc"], "Close a dialog"],
   ];

@@ -1,5 +1,7 @@
 import type { ComponentType } from "preact";
+import { may, maySomewhere, type Permission, subtrees } from "../auth/rights";
 import type { IconName } from "../components/Icon";
+import { AllowancePage } from "../pages/AllowancePage";
 import { BookingsPage } from "../pages/BookingsPage";
 import { ClusterPage } from "../pages/ClusterPage";
 import { CostPage } from "../pages/CostPage";
@@ -13,25 +15,51 @@ import { TemplatesPage } from "../pages/TemplatesPage";
 import { TreePage } from "../pages/tree/TreePage";
 import type { Route } from "./router";
 
-interface Page {
+export interface Page {
   path: string;
   component: ComponentType<{ route: Route }>;
+  /** The permission without which it shows nothing: somewhere, or `atTop`. */
+  needs: Permission;
+  atTop?: boolean;
   /** Its entry in the navigation; `key` follows "g". */
   menu?: { title: string; icon: IconName; key: string };
   /** The entry that is marked while a page without one is open. */
   under?: string;
 }
 
-export const PAGES: Page[] = [
-  { path: "", component: OverviewPage, menu: { title: "Overview", icon: "overview", key: "o" } },
-  { path: "tree", component: TreePage, menu: { title: "Tree", icon: "tree", key: "t" } },
-  { path: "quotas", component: QuotasPage, menu: { title: "Quotas", icon: "bars", key: "q" } },
-  { path: "quota", component: QuotaPage, under: "quotas" },
-  { path: "jobs", component: JobsPage, menu: { title: "Jobs", icon: "job", key: "j" } },
-  { path: "cost", component: CostPage, menu: { title: "Cost", icon: "cost", key: "m" } },
-  { path: "bookings", component: BookingsPage, menu: { title: "Bookings", icon: "calendar", key: "b" } },
-  { path: "events", component: EventsPage, menu: { title: "Events", icon: "events", key: "e" } },
-  { path: "event", component: EventPage, under: "events" },
-  { path: "templates", component: TemplatesPage, menu: { title: "Templates", icon: "template", key: "p" } },
-  { path: "cluster", component: ClusterPage, menu: { title: "Cluster", icon: "cluster", key: "c" } },
+const PAGES: Page[] = [
+  { path: "", component: OverviewPage, needs: "view", menu: { title: "Overview", icon: "overview", key: "o" } },
+  { path: "tree", component: TreePage, needs: "view", menu: { title: "Tree", icon: "tree", key: "t" } },
+  { path: "quotas", component: QuotasPage, needs: "view", menu: { title: "Quotas", icon: "bars", key: "q" } },
+  { path: "quota", component: QuotaPage, needs: "view", under: "quotas" },
+  { path: "allowance", component: AllowancePage, needs: "check", menu: { title: "Allowance", icon: "bars", key: "a" } },
+  { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
+  { path: "cost", component: CostPage, needs: "view", menu: { title: "Cost", icon: "cost", key: "m" } },
+  { path: "bookings", component: BookingsPage, needs: "view", menu: { title: "Bookings", icon: "calendar", key: "b" } },
+  { path: "events", component: EventsPage, needs: "events", menu: { title: "Events", icon: "events", key: "e" } },
+  { path: "event", component: EventPage, needs: "events", under: "events" },
+  {
+    path: "templates",
+    component: TemplatesPage,
+    needs: "view",
+    menu: { title: "Templates", icon: "template", key: "p" },
+  },
+  {
+    path: "cluster",
+    component: ClusterPage,
+    needs: "view",
+    atTop: true,
+    menu: { title: "Cluster", icon: "cluster", key: "c" },
+  },
 ];
+
+export const isAllowed = ({ needs, atTop }: Page) => (atTop ? may(needs, "") : maySomewhere(needs));
+
+/** The allowance is for scopes of which the other pages show nothing. */
+const isOfUse = ({ needs }: Page) => needs !== "check" || subtrees("check").some((scope) => !may("view", scope));
+
+export const offeredPages = () => PAGES.filter((page) => isAllowed(page) && isOfUse(page));
+
+/** Whoever has no overview starts at the first page that they have. */
+export const pageAt = (path: string) =>
+  (path === "" ? offeredPages()[0] : undefined) ?? PAGES.find((page) => page.path === path);

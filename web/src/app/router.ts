@@ -26,6 +26,10 @@ export const scopeHref = (scope: string) => href("tree", { scope });
 export function setParams(changes: Params): void {
   const { page, argument, params } = route.value;
   const kept = Object.fromEntries([...params.keys()].map((name) => [name, params.getAll(name)]));
-  history.replaceState(null, "", href(argument ? `${page}/${argument}` : page, { ...kept, ...changes }));
+  replaceUrl(href(argument ? `${page}/${argument}` : page, { ...kept, ...changes }));
+}
+
+export function replaceUrl(url: string): void {
+  history.replaceState(null, "", url);
   route.set(parse());
 }

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Change, dryRun } from "../api/http";
+import { principal } from "../auth/rights";
 import { closeDialog, Dialog } from "../components/Dialog";
 import { Field } from "../components/Fields";
 import { Loading, Notice } from "../components/States";
@@ -35,6 +36,7 @@ export function ChangeDialog<T>(props: Props<T>) {
   const [reason, setReason] = useState("");
   const [recheck, setRecheck] = useState<"running" | "differs">();
   const name = useStore(actor);
+  const [behalf, setBehalf] = useState("");
   const open = useRef(true);
   useEffect(() => () => void (open.current = false), []);
   // Following a link closes the dialog, and the outcome must still be told.
@@ -69,7 +71,8 @@ export function ChangeDialog<T>(props: Props<T>) {
       setRecheck(same ? undefined : "differs");
       if (!same || !open.current) return preview.retry();
     }
-    await submit(confirmed, { actor: name.trim() || "dashboard", reason: (props.reason ?? reason).trim() });
+    const by = principal() ? behalf.trim() || principal() : name.trim() || "dashboard";
+    await submit(confirmed, { actor: by, reason: (props.reason ?? reason).trim() });
   };
   const onSubmit = (event: Event) => {
     event.preventDefault();
@@ -85,7 +88,11 @@ export function ChangeDialog<T>(props: Props<T>) {
             {props.reason === undefined && (
               <Field label="Reason" placeholder="Optional" value={reason} onChange={setReason} />
             )}
-            <Field label="Your name" placeholder="dashboard" value={name} onChange={(value) => actor.set(value)} />
+            {principal() ? (
+              <Field label="On behalf of" placeholder="Optional" value={behalf} onChange={setBehalf} />
+            ) : (
+              <Field label="Your name" placeholder="dashboard" value={name} onChange={(value) => actor.set(value)} />
+            )}
           </div>
         </fieldset>
         <section class="preview" aria-label="Preview" aria-live="polite">

@@ -8,6 +8,8 @@ export type Sending = { state: "idle" | "sending" } | Outcome;
 /** Whether the command certainly had no effect. After an unknown outcome, only the ledger's own decision says so. */
 function isRefusal({ problem }: ApiError, retry: boolean): boolean {
   if (!problem || problem.reason === "OUTCOME_UNKNOWN") return false;
+  // The first try may have been made while it was still allowed.
+  if (retry && [401, 403].includes(problem.status)) return false;
   return retry ? problem.rejection !== undefined : problem.status < 500 || problem.status === 503;
 }
 

@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { resources } from "../api/reads";
 import { param, setParams } from "../app/router";
+import { home, lastScope, type Permission, subtrees } from "../auth/rights";
 import { useList } from "../hooks/useList";
 
 interface FieldProps {
@@ -59,6 +60,38 @@ export function Filter({ name, ...field }: { name: string } & Omit<FieldProps, "
     return () => clearTimeout(timer);
   }, [name, typed]);
   return <Field {...field} value={typed ?? param(name)} onChange={setTyped} />;
+}
+
+/** The node reads one subtree at a time, so a person with several picks one. */
+export function SubtreePicker({ permission }: { permission: Permission }) {
+  const all = subtrees(permission);
+  if (all.length < 2) return null;
+  const pick = (scope: string) => {
+    lastScope.set(scope);
+    setParams({ scope });
+  };
+  const value = home(permission, param("scope") || undefined);
+  return <Select label="Subtree" value={value} onChange={pick} options={all.map((scope) => [scope, scope])} />;
+}
+
+/** The scope that a `ScopeFilter` stands for. */
+export const filteredScope = (permission: Permission) => param("scope").trim() || home(permission);
+
+export function ScopeFilter({
+  permission,
+  label = "At and below scope",
+  everywhere = "Everywhere",
+}: {
+  permission: Permission;
+  label?: string;
+  everywhere?: string;
+}) {
+  return (
+    <>
+      <SubtreePicker permission={permission} />
+      <Filter name="scope" label={label} placeholder={home(permission) || everywhere} type="search" />
+    </>
+  );
 }
 
 export function ResourceFilter() {

@@ -1,8 +1,12 @@
+import { may, principal } from "../auth/rights";
 import { Card } from "./Layout";
+import { Empty } from "./States";
 
 export function FirstSteps() {
+  if (!may("scopes", "") || !may("quotas", "")) return <Empty>The ledger is empty.</Empty>;
   const command = [
     `curl ${location.origin}/api/v1/quotas \\`,
+    ...(principal() ? ['  -H "Authorization: Bearer $QUORATE_TOKEN" \\'] : []),
     "  -H 'Content-Type: application/json' \\",
     `  -d '{"scope": "acme", "resource": "vcpus", "limit": "64"}'`,
   ];

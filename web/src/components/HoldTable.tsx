@@ -1,4 +1,5 @@
 import type { Hold, HoldLine } from "../api/types";
+import { may } from "../auth/rights";
 import { ReleaseDialog } from "../changes/ReleaseDialog";
 import { describeLine } from "../events/kinds";
 import { openDialog } from "./Dialog";
@@ -30,14 +31,16 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
           </td>
           <td class="muted">{hold.expires_at ? <In time={hold.expires_at} /> : "never"}</td>
           <td class="number">
-            <button
-              type="button"
-              class="small"
-              aria-label={`Release hold ${hold.hold_id}`}
-              onClick={() => openDialog(<ReleaseDialog hold={hold} />)}
-            >
-              Release
-            </button>
+            {hold.lines.every(({ scope }) => may("settle", scope)) && (
+              <button
+                type="button"
+                class="small"
+                aria-label={`Release hold ${hold.hold_id}`}
+                onClick={() => openDialog(<ReleaseDialog hold={hold} />)}
+              >
+                Release
+              </button>
+            )}
           </td>
         </tr>
       ))}

@@ -1,25 +1,54 @@
-import { Fragment } from "preact";
+import { type ComponentChildren, Fragment } from "preact";
 import type { QuotaName } from "../api/types";
 import { href, quotaHref, scopeHref } from "../app/router";
+import { may, maySomewhere } from "../auth/rights";
 import { lastSegment, lineage } from "../lib/paths";
+
+interface LinkProps {
+  /** Whether the person may see what it leads to. */
+  if: boolean;
+  href: string;
+  class?: string;
+  row?: boolean;
+  children: ComponentChildren;
+}
+
+/** A link, or only its text. */
+export function Link({ if: allowed, row, children, ...link }: LinkProps) {
+  return allowed ? (
+    <a {...link} data-row={row}>
+      {children}
+    </a>
+  ) : (
+    <span class={link.class}>{children}</span>
+  );
+}
 
 /** `row` makes it the link that j and k stop at. */
 export function QuotaLink({ quota: { scope, resource }, row }: { quota: QuotaName; row?: boolean }) {
   return (
-    <a class="quota-link" href={quotaHref(scope, resource)} data-row={row}>
+    <Link class="quota-link" if={may("view", scope)} href={quotaHref(scope, resource)} row={row}>
       {scope} <code>{resource}</code>
-    </a>
+    </Link>
   );
 }
 
-export const ScopeLink = ({ scope }: { scope: string }) => <a href={scopeHref(scope)}>{scope}</a>;
+export const ScopeLink = ({ scope }: { scope: string }) => (
+  <Link if={may("view", scope)} href={scopeHref(scope)}>
+    {scope}
+  </Link>
+);
 
-export const JobLink = ({ job }: { job: string }) => <a href={href("jobs", { name: job })}>{job}</a>;
+export const JobLink = ({ job }: { job: string }) => (
+  <Link if={maySomewhere("view")} href={href("jobs", { name: job })}>
+    {job}
+  </Link>
+);
 
 export const HoldLink = ({ id }: { id: number }) => (
-  <a class="nowrap" href={href("events", { hold_id: id })}>
+  <Link class="nowrap" if={maySomewhere("events")} href={href("events", { hold_id: id })}>
     hold {id}
-  </a>
+  </Link>
 );
 
 export function Breadcrumbs({ scope }: { scope: string }) {
@@ -29,7 +58,9 @@ export function Breadcrumbs({ scope }: { scope: string }) {
       {(scope ? lineage(scope) : []).map((path) => (
         <Fragment key={path}>
           <span aria-hidden="true">/</span>
-          <a href={scopeHref(path)}>{lastSegment(path)}</a>
+          <Link if={may("view", path)} href={scopeHref(path)}>
+            {lastSegment(path)}
+          </Link>
         </Fragment>
       ))}
     </nav>

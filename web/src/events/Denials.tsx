@@ -3,6 +3,7 @@ import type { Tail } from "../api/event-tail";
 import { check } from "../api/reads";
 import type { Event, Line } from "../api/types";
 import { href } from "../app/router";
+import { may } from "../auth/rights";
 import { JobLink } from "../components/Links";
 import { Empty, type Growing, Loaded, More, Notice } from "../components/States";
 import { Ago } from "../components/Time";
@@ -22,7 +23,7 @@ export function Denial({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
   const reservations = reservationsOf(event);
   const only = reservations.length === 1 ? reservations[0] : undefined;
-  const who = only?.consumer || event.actor;
+  const who = only?.consumer || event.actor || event.principal;
   return (
     <article class="denial">
       <header>
@@ -43,10 +44,13 @@ export function Denial({ event }: { event: Event }) {
 /** Whether a rejected reservation would be granted now. */
 export function Recheck({ event }: { event: Event }) {
   const [request, ...others] = reservationsOf(event);
+  const mayCheck = request?.lines.every(({ scope }) => may("check", scope));
   const { data, error } = useQuery(
     event.revision,
     async (signal) =>
-      request && others.length === 0 && isDenial(event) ? check(request.lines, request.ttl_ms, signal) : null,
+      request && mayCheck && others.length === 0 && isDenial(event)
+        ? check(request.lines, request.ttl_ms, signal)
+        : null,
     { everyMs: 3000 },
   );
   if (!data || error) return null;

@@ -1,13 +1,15 @@
 import type { Event } from "../api/types";
 import { href } from "../app/router";
+import { hasAuth } from "../auth/rights";
 import { Badge, Table } from "../components/Layout";
 import { Ago } from "../components/Time";
+import { onBehalfOf } from "./access";
 import { labelOf } from "./kinds";
 import { Summary } from "./Summary";
 
 export function EventTable({ events }: { events: Event[] }) {
   return (
-    <Table columns={["Revision", "When", "Event", "What", "Actor"]}>
+    <Table columns={["Revision", "When", "Event", "What", hasAuth() ? "Principal" : "Actor"]}>
       {events.map((event) => {
         const [label, tone] = labelOf(event);
         return (
@@ -29,8 +31,9 @@ export function EventTable({ events }: { events: Event[] }) {
                 <div class="muted">“{event.reason}”</div>
               )}
             </td>
-            <td class="clipped muted" title={event.actor}>
-              {event.actor}
+            <td class="clipped muted" title={event.principal || event.actor}>
+              {hasAuth() ? event.principal || "–" : event.actor}
+              {hasAuth() && onBehalfOf(event) && <div title={event.actor}>on behalf of {event.actor}</div>}
             </td>
           </tr>
         );

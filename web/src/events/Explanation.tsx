@@ -6,7 +6,7 @@ import { amount, duration, roughDuration, words } from "../lib/format";
 import { useStore } from "../lib/store";
 import { reasonOf } from "./kinds";
 
-const RULES: Record<Rule, [name: string, why?: string]> = {
+const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
   hard_limit: ["limit"],
   burst_limit: ["burst limit"],
   burst_ended: ["limit", "Its burst time was used up."],
@@ -43,6 +43,7 @@ export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time
 }
 
 function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
+  if (blocking.rule === "hidden") return <Hidden blocking={blocking} at={at} />;
   const [rule, why] = RULES[blocking.rule ?? "hard_limit"];
   const [used, held, requested, limit] = [
     Number(blocking.used),
@@ -72,6 +73,20 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
   );
 }
 
+/** The node leaves out the figures of a quota above the person's subtree. */
+function Hidden({ blocking, at }: { blocking: Blocking; at?: Time }) {
+  return (
+    <div class="obstacle">
+      <p>
+        <QuotaLink quota={blocking} /> had <strong class="nowrap">no room</strong>
+      </p>
+      <p class="muted">
+        This limit is above your scopes, so its figures are not shown. <Outlook blocking={blocking} at={at} />
+      </p>
+    </div>
+  );
+}
+
 function Outlook({ blocking: { fits_at, waiting_can_help }, at }: { blocking: Blocking; at?: Time }) {
   useStore(seconds);
   if (!fits_at)
@@ -95,8 +110,9 @@ function Outlook({ blocking: { fits_at, waiting_can_help }, at }: { blocking: Bl
 export function briefly(rejection: Rejection): string {
   const name = (quota: QuotaName | undefined) => `${quota?.scope ?? ""} ${quota?.resource ?? ""}`;
   const { denied, locked, malformed, ttl_too_long: ttl } = rejection;
-  if (denied)
-    return denied.blocking.map((blocking) => `${name(blocking)} short by ${amount(blocking.shortfall)}`).join("; ");
+  const lack = ({ rule, shortfall }: Blocking) =>
+    rule === "hidden" ? "without room" : `short by ${amount(shortfall)}`;
+  if (denied) return denied.blocking.map((blocking) => `${name(blocking)} ${lack(blocking)}`).join("; ");
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
   if (rejection.unbookable)
     return `No room to book at ${rejection.unbookable.conflicts.map(({ quota }) => name(quota)).join(", ")}`;

@@ -2,7 +2,9 @@ import { Fragment } from "preact";
 import type { Event, Scheduled } from "../api/types";
 import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
 import { amount, count, dateTime } from "../lib/format";
+import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
+import { describeAccess } from "./access";
 import { briefly } from "./Explanation";
 import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
 
@@ -85,15 +87,17 @@ function Owner({ id, job }: { id: number; job?: string }) {
   );
 }
 
-/** A hold lies in one tree, whose root counts all of it. */
+/** The topmost scopes that the person is shown count all of a hold. */
 function describeReturn({ touched }: Event): string {
+  const isTopmost = (path: string) => !touched.some(({ scope }) => scope !== path && isWithin(path, scope));
   return touched
-    .filter((counter) => !counter.scope.includes("/") && returned(counter).length > 0)
+    .filter((counter) => isTopmost(counter.scope) && returned(counter).length > 0)
     .map((counter) => `${returned(counter).map(amount).join(" + ")} ${counter.resource}`)
     .join(", ");
 }
 
 function subjectOf(event: Event): string | undefined {
+  if (event.access_changed) return describeAccess(event.access_changed);
   if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
   if (event.resource_updated) return `${event.resource_updated.resource}: ${event.resource_updated.decimals} decimals`;
   if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;

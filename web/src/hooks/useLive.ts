@@ -2,12 +2,14 @@ import { useEffect, useState } from "preact/hooks";
 import { follow, messages, usages } from "../api/live";
 import type { At } from "../api/reads";
 import type { Quota, QuotaSummary } from "../api/types";
+import { lastScope } from "../auth/rights";
 
 /** Receives the live updates of a subtree while the page is open. One call per page.
  * Pass no scope until it is known to be valid: the node refuses a socket with a malformed filter. */
 export function useFollow(scope: string | undefined, resource?: string): void {
   useEffect(() => {
     if (scope === undefined) return;
+    if (scope) lastScope.set(scope);
     follow({ scope, resource });
     return () => follow(undefined);
   }, [scope, resource]);

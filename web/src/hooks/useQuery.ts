@@ -61,7 +61,7 @@ export function useQuery<T>(
       if (signal.aborted) return;
       running = undefined;
       setState((old) => {
-        const keep = old?.id === id && outcome.error?.problem?.status !== 404;
+        const keep = old?.id === id && ![403, 404].includes(outcome.error?.problem?.status ?? 0);
         return { id, extent, error: outcome.error, data: outcome.error && keep ? old.data : outcome.data };
       });
       const rest = Math.min((performance.now() - started) * REST_FACTOR, MAX_REST_MS);

@@ -15,9 +15,14 @@ export function base64(text: string): string {
   return btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 }
 
-export function quotaId(scope: string, resource: string): string {
-  return base64(`${scope}:${resource}`).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+export function base64Url(bytes: Uint8Array): string {
+  return btoa(String.fromCharCode(...bytes))
+    .replaceAll("+", "-")
+    .replaceAll("/", "_")
+    .replaceAll("=", "");
 }
+
+export const quotaId = (scope: string, resource: string) => base64Url(new TextEncoder().encode(`${scope}:${resource}`));
 
 /** crypto.randomUUID needs a secure context, which plain HTTP is not. */
 export function idempotencyKey(): string {

@@ -6,4 +6,7 @@ export function lineage(path: string): string[] {
 
 export const lastSegment = (path: string) => path.slice(path.lastIndexOf("/") + 1);
 
+/** "" for a root. */
+export const parentOf = (path: string) => lineage(path).at(-2) ?? "";
+
 export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);

@@ -36,10 +36,15 @@ export function useStore<T>(store: Store<T>): T {
 }
 
 /** A preference that survives a reload, where the browser allows storage. */
-export function preference(name: string): Store<string> {
+export const preference = (name: string) => stored(() => localStorage, name);
+
+/** A value that survives a reload, and ends with the tab. */
+export const tabValue = (name: string) => stored(() => sessionStorage, name);
+
+function stored(storage: () => Storage, name: string): Store<string> {
   const key = `quorate.${name}`;
-  const store = new Store(tolerate(() => localStorage.getItem(key)) ?? "");
-  store.subscribe((value) => tolerate(() => localStorage.setItem(key, value)));
+  const store = new Store(tolerate(() => storage().getItem(key)) ?? "");
+  store.subscribe((value) => tolerate(() => (value ? storage().setItem(key, value) : storage().removeItem(key))));
   return store;
 }
 

@@ -1,7 +1,7 @@
 import { bookings } from "../api/reads";
 import type { Booking } from "../api/types";
 import { param, setParams } from "../app/router";
-import { Filter, ResourceFilter } from "../components/Fields";
+import { filteredScope, ResourceFilter, ScopeFilter } from "../components/Fields";
 import { Card, PageHeader } from "../components/Layout";
 import { QuotaLink } from "../components/Links";
 import { Empty, Loaded, More } from "../components/States";
@@ -20,7 +20,7 @@ export function BookingsPage() {
   const day = Number.isNaN(asked.getTime()) ? new Date(now()) : asked;
   const monday = daysAfter(day, -((day.getDay() + 6) % 7));
   const filter = {
-    scope: param("scope").trim(),
+    scope: filteredScope("view"),
     resource: param("resource"),
     from: monday.toISOString(),
     to: daysAfter(monday, 7).toISOString(),
@@ -42,7 +42,7 @@ export function BookingsPage() {
     <>
       <PageHeader title="Bookings" subtitle={`Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`} />
       <div class="fields filters">
-        <Filter name="scope" label="At and below scope" placeholder="Everywhere" type="search" />
+        <ScopeFilter permission="view" />
         <ResourceFilter />
       </div>
       <Card title={`Week of ${monday.toLocaleDateString(undefined, { dateStyle: "medium" })}`} aside={aside}>

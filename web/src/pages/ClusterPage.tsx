@@ -2,7 +2,7 @@ import { cluster, projections } from "../api/reads";
 import type { NodeStatus } from "../api/types";
 import { Badge, Card, PageHeader, Stat, Table, type Tone } from "../components/Layout";
 import { Loaded, Notice } from "../components/States";
-import { Ago } from "../components/Time";
+import { Ago, In } from "../components/Time";
 import { useQuery } from "../hooks/useQuery";
 import { bytes, count, plural, words } from "../lib/format";
 
@@ -57,6 +57,9 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
   const reachable = voters.filter(({ role }) => role !== "unreachable").length;
   const quorum = reachable * 2 > voters.length;
   const newest = Math.max(0, ...nodes.map(({ revision }) => revision));
+  const hasTls = nodes.some((node) => node.certificate_expires_at);
+  const columns = ["Node", "Role", "Address", ">Term", ">Revision", ">Lag", ">Disk free", ">Last backup", ">Release"];
+  if (hasTls) columns.push(">Certificate expires");
   return (
     <>
       {!quorum && (
@@ -84,9 +87,7 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
         <Stat label="Cluster version" value={leader ? String(leader.cluster_version) : "–"} />
       </div>
       <Card title="Nodes">
-        <Table
-          columns={["Node", "Role", "Address", ">Term", ">Revision", ">Lag", ">Disk free", ">Last backup", ">Release"]}
-        >
+        <Table columns={columns}>
           {nodes.map((node) => (
             <tr key={node.member?.node_id}>
               <td>
@@ -99,7 +100,7 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
                 <code>{node.member?.client_address}</code>
               </td>
               {node.role === "unreachable" ? (
-                <td colSpan={6} class="number muted">
+                <td colSpan={columns.length - 3} class="number muted">
                   No answer
                 </td>
               ) : (
@@ -112,6 +113,11 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
                     <Ago time={node.last_backup} />
                   </td>
                   <td class="number">{node.version}</td>
+                  {hasTls && (
+                    <td class="number">
+                      <In time={node.certificate_expires_at} />
+                    </td>
+                  )}
                 </>
               )}
             </tr>

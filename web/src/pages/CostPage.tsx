@@ -1,7 +1,7 @@
 import { cost, prices, tree } from "../api/reads";
 import type { CostProjection } from "../api/types";
 import { href, param, setParams } from "../app/router";
-import { Filter, Select } from "../components/Fields";
+import { Filter, filteredScope, ScopeFilter, Select } from "../components/Fields";
 import { Badge, Card, PageHeader, Stat, Table } from "../components/Layout";
 import { Empty, List, Loaded } from "../components/States";
 import { useList } from "../hooks/useList";
@@ -21,13 +21,13 @@ const MAX_ROWS = 200;
 export function CostPage() {
   const roots = useList("roots", tree(""), 1, { everyMs: 30_000 });
   const firstRoot = roots.data?.items[0]?.scope?.path ?? "";
-  const scope = param("scope").trim() || firstRoot;
+  const scope = filteredScope("view") || firstRoot;
   const by = param("by") || "scope";
   return (
     <>
       <PageHeader title="Cost" subtitle={scope && `Of ${scope} and everything below it`} />
       <div class="fields filters">
-        <Filter name="scope" label="At and below scope" placeholder={firstRoot} type="search" />
+        <ScopeFilter permission="view" everywhere={firstRoot} />
         <Select label="Group by" value={by} onChange={(value) => setParams({ by: value })} options={GROUPS} />
         {by === "label" && <Filter name="label" label="Label key" />}
         <Select label="Time" value={param("days")} onChange={(days) => setParams({ days })} options={SPANS} />

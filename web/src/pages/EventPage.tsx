@@ -3,6 +3,7 @@ import type { Event } from "../api/types";
 import type { Route } from "../app/router";
 import { Badge, Card, Facts, PageHeader } from "../components/Layout";
 import { Empty, Loaded } from "../components/States";
+import { onBehalfOf } from "../events/access";
 import { Denial, Recheck } from "../events/Denials";
 import { labelOf } from "../events/kinds";
 import { Summary } from "../events/Summary";
@@ -39,7 +40,10 @@ function Details({ event }: { event: Event }) {
         <Facts
           facts={[
             ["Log time", event.log_time && dateTime(event.log_time)],
-            ["Actor", event.actor],
+            ["Principal", event.principal],
+            ["Credential", event.credential],
+            ["Groups", event.groups.join(", ")],
+            event.principal ? ["On behalf of", onBehalfOf(event)] : ["Actor", event.actor],
             ["Reason", event.reason],
             ["Request id", event.request_id],
           ]}

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { href, param, route, setParams } from "../app/router";
+import { hasAuth } from "../auth/rights";
 import { Filter, ResourceFilter, Select } from "../components/Fields";
 import { Card, PageHeader } from "../components/Layout";
 import { Searched } from "../events/Denials";
@@ -35,6 +36,7 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
   ],
   ["clocks", { title: "Clocks that ended", kinds: ["clock_ended"] }],
   ["scopes", { title: "Scopes", kinds: ["scope_created", "scope_updated", "scope_moved", "scope_deleted"] }],
+  ["access", { title: "Keys, grants and roles", kinds: ["access_changed"] }],
   [
     "cluster",
     {
@@ -50,6 +52,7 @@ export function EventsPage() {
   const filter = {
     scope: param("scope").trim(),
     resource: param("resource"),
+    principal: param("principal").trim(),
     actor: param("actor"),
     hold_id: param("hold_id").trim(),
     kinds: GROUPS.get(kind)?.kinds ?? [kind],
@@ -80,7 +83,8 @@ export function EventsPage() {
           options={[...GROUPS].map(([value, { title }]) => [value, title])}
         />
         <ResourceFilter />
-        <Filter name="actor" label="Actor" placeholder="Anybody" />
+        {hasAuth() && <Filter name="principal" label="Principal" placeholder="Anybody" />}
+        <Filter name="actor" label={hasAuth() ? "On behalf of" : "Actor"} placeholder="Anybody" />
         <Filter name="hold_id" label="Hold" placeholder="Any" />
       </div>
       <Card title="Feed" aside={paused && <span class="muted">Paused</span>}>

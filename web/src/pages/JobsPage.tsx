@@ -1,10 +1,12 @@
 import { history, holds } from "../api/reads";
 import type { Event } from "../api/types";
 import { param } from "../app/router";
+import { maySomewhere } from "../auth/rights";
+import { filteredScope, SubtreePicker } from "../components/Fields";
 import { HoldTable } from "../components/HoldTable";
 import { JobSearch } from "../components/JobSearch";
 import { Card, PageHeader } from "../components/Layout";
-import { List, Notice } from "../components/States";
+import { Empty, List, Notice } from "../components/States";
 import { Ago } from "../components/Time";
 import { Denials, Recheck } from "../events/Denials";
 import { EventTable } from "../events/EventTable";
@@ -13,6 +15,7 @@ import { useEvents, useList } from "../hooks/useList";
 
 export function JobsPage() {
   const job = param("name");
+  const hasEvents = maySomewhere("events");
   return (
     <>
       <PageHeader
@@ -23,9 +26,15 @@ export function JobsPage() {
             : "Look up a job by its exact name to see why it was denied."
         }
       >
+        {job && <SubtreePicker permission="view" />}
         <JobSearch name={job} />
       </PageHeader>
-      {job ? <Job job={job} /> : <LatestDenials />}
+      {hasEvents ? job ? <Job job={job} /> : <LatestDenials /> : job && <Holds job={job} />}
+      {!hasEvents && (
+        <Empty>
+          Denials and histories need the permission <code>events</code>.
+        </Empty>
+      )}
     </>
   );
 }
@@ -39,11 +48,22 @@ function LatestDenials() {
   );
 }
 
+function Holds({ job }: { job: string }) {
+  const scope = filteredScope("view");
+  const live = useList([job, scope], holds({ job, scope }), 10);
+  return (
+    <Card title="Holds">
+      <List query={live} empty="This job holds nothing.">
+        {(items) => <HoldTable holds={items} />}
+      </List>
+    </Card>
+  );
+}
+
 function Job({ job }: { job: string }) {
   // The node indexes a job's holds but not its rejections, so those are searched for among all rejections.
   const keep = (event: Event) => reservationsOf(event).some((request) => request.job === job.normalize());
   const denials = useEvents(job, { kinds: ["rejected"] }, 5, { keep, everyMs: 3000 });
-  const live = useList(job, holds({ job }), 10);
   const events = useList(job, history({ job }), 20);
   const denied = denials.data?.events[0];
   const granted = events.data?.items.find((event) => event.reserved);
@@ -62,11 +82,7 @@ function Job({ job }: { job: string }) {
       <Card title="Denials">
         <Denials query={denials} empty="No denial of this job" />
       </Card>
-      <Card title="Holds">
-        <List query={live} empty="This job holds nothing.">
-          {(items) => <HoldTable holds={items} />}
-        </List>
-      </Card>
+      <Holds job={job} />
       <Card title="History">
         <List query={events} empty="Nothing was granted to a job of this name.">
           {(items) => <EventTable events={items} />}

@@ -1,7 +1,7 @@
 import { fullest, type Pager, quotas } from "../api/reads";
 import type { QuotaSummary } from "../api/types";
 import { param, setParams } from "../app/router";
-import { Filter, ResourceFilter, Select } from "../components/Fields";
+import { filteredScope, ResourceFilter, ScopeFilter, Select } from "../components/Fields";
 import { Card, PageHeader } from "../components/Layout";
 import { QuotaTable } from "../components/QuotaTable";
 import { List } from "../components/States";
@@ -16,7 +16,7 @@ const STATUSES: [string, string][] = [
 ];
 
 export function QuotasPage() {
-  const filter = { scope: param("scope").trim(), resource: param("resource") };
+  const filter = { scope: filteredScope("view"), resource: param("resource") };
   const status = param("status");
   const byPath: Pager<QuotaSummary> = async (...request) => {
     const page = await quotas({ ...filter, status: status === "all" ? "" : status })(...request);
@@ -28,7 +28,7 @@ export function QuotasPage() {
     <>
       <PageHeader title="Quotas" />
       <div class="fields filters">
-        <Filter name="scope" label="At and below scope" placeholder="Everywhere" type="search" />
+        <ScopeFilter permission="view" />
         <ResourceFilter />
         <Select label="Show" value={status} onChange={(value) => setParams({ status: value })} options={STATUSES} />
       </div>

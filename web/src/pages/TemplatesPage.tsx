@@ -1,7 +1,9 @@
 import { drift, templates } from "../api/reads";
 import type { Drift, Template } from "../api/types";
+import { mayChangeQuotas, maySomewhere } from "../auth/rights";
 import { TemplateDialog } from "../changes/TemplateDialog";
 import { openDialog } from "../components/Dialog";
+import { filteredScope, SubtreePicker } from "../components/Fields";
 import { Card, PageHeader, Table } from "../components/Layout";
 import { ScopeLink } from "../components/Links";
 import { List } from "../components/States";
@@ -11,10 +13,13 @@ import { describePolicy } from "../lib/policy";
 
 export function TemplatesPage() {
   const all = useList("templates", templates, 30, { everyMs: 15_000 });
-  const drifts = useList("drift", drift, 20, { everyMs: 15_000 });
+  const scope = filteredScope("view");
+  const drifts = useList(scope, drift(scope), 20, { everyMs: 15_000 });
   return (
     <>
-      <PageHeader title="Templates" subtitle="Named sets of quotas. Applying one sets them all at a scope, or none." />
+      <PageHeader title="Templates" subtitle="Named sets of quotas. Applying one sets them all at a scope, or none.">
+        <SubtreePicker permission="view" />
+      </PageHeader>
       <List query={all} empty="There are no templates.">
         {(items) => (
           <div class="tiles">
@@ -45,7 +50,7 @@ function Tile({ template }: { template: Template }) {
       aside={
         <>
           <span class="muted">Version {template.version}</span>
-          {apply}
+          {maySomewhere("quotas") && apply}
         </>
       }
     >
@@ -88,13 +93,15 @@ function Drifts({ drifts }: { drifts: Drift[] }) {
             ))}
           </td>
           <td class="number">
-            <button
-              type="button"
-              class="small"
-              onClick={() => openDialog(<TemplateDialog scope={scope} template={template} />)}
-            >
-              Apply again…
-            </button>
+            {mayChangeQuotas(scope) && (
+              <button
+                type="button"
+                class="small"
+                onClick={() => openDialog(<TemplateDialog scope={scope} template={template} />)}
+              >
+                Apply again…
+              </button>
+            )}
           </td>
         </tr>
       ))}

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const running = new Set<Node>();
 process.on("exit", () => running.forEach((node) => node.abandon()));
@@ -14,8 +15,12 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
 export class Node {
   private readonly directory = mkdtempSync(join(tmpdir(), "quorate-web-"));
   private child?: ChildProcess;
+  private log = "";
   private clientAddress = "127.0.0.1:0";
   private httpAddress = "127.0.0.1:0";
+
+  /** Sent with each `call`. */
+  token = "";
 
   constructor(private readonly flags: string[] = []) {}
 
@@ -23,21 +28,25 @@ export class Node {
     return `http://${this.httpAddress}`;
   }
 
-  /** After `kill`, starts it again with the same data and addresses. */
-  async start(): Promise<void> {
+  private launch(args: string[]) {
     const program = process.env.QUORATE_BIN;
     assert(program, "QUORATE_BIN is not set: run scripts/web.sh test PROGRAM");
-    const listen = ["--client-listen", this.clientAddress, "--http-listen", this.httpAddress];
-    const child = spawn(program, ["dev", "--data-dir", join(this.directory, "data"), ...listen, ...this.flags], {
+    const child = spawn(program, [...args, "--data-dir", join(this.directory, "data")], {
       stdio: ["ignore", "pipe", "pipe"],
     });
     this.child = child;
     running.add(this);
-    let log = "";
-    child.stderr.on("data", (chunk: Buffer) => (log = (log + chunk.toString()).slice(-4000)));
+    child.stderr.on("data", (chunk: Buffer) => (this.log = (this.log + chunk.toString()).slice(-4000)));
+    return child;
+  }
+
+  /** After `kill`, starts it again with the same data and addresses. */
+  async start(): Promise<void> {
+    const listen = ["--client-listen", this.clientAddress, "--http-listen", this.httpAddress];
+    const child = this.launch(["dev", ...listen, ...this.flags]);
     await new Promise<void>((resolve, reject) => {
       child.on("error", reject);
-      child.on("close", () => reject(new Error(`quorate dev ended before it was ready:\n${log}`)));
+      child.on("close", () => reject(new Error(`quorate dev ended before it was ready:\n${this.log}`)));
       createInterface(child.stdout).on("line", (line) => {
         this.clientAddress = /ready at ([\d.]+:\d+)/.exec(line)?.[1] ?? this.clientAddress;
         const address = /Dashboard: +http:\/\/([^/]+)\//.exec(line)?.[1];
@@ -46,6 +55,23 @@ export class Node {
         resolve();
       });
     });
+  }
+
+  /** Goes on as a `quorate start` with these sections, because `quorate dev` reads no configuration. */
+  async restartWith(sections: string): Promise<void> {
+    await this.kill();
+    const file = join(this.directory, "node.toml");
+    const listen = { client: this.clientAddress, peer: "127.0.0.1:0", http: this.httpAddress };
+    const ports = Object.entries(listen).map(([name, address]) => `${name}.listen = "${address}"`);
+    writeFileSync(
+      file,
+      ['cluster = "quorate-dev"', "node_id = 1", "disk.reserve_bytes = 0", ...ports, sections].join("\n"),
+    );
+    const child = this.launch(["start", "--config", file]);
+    while (!(await fetch(`${this.origin}/ready`).catch(() => undefined))?.ok) {
+      assert(child.exitCode === null && !child.signalCode, `quorate start ended before it was ready:\n${this.log}`);
+      await sleep(50);
+    }
   }
 
   async kill(): Promise<void> {
@@ -75,6 +101,7 @@ export class Node {
       body: body && JSON.stringify(body),
       headers: {
         "Content-Type": "application/json",
+        ...(this.token && { Authorization: `Bearer ${this.token}` }),
         "Quorate-Actor-Bin": Buffer.from(options.actor ?? "scheduler").toString("base64"),
       },
     });

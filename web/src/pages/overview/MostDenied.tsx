@@ -1,14 +1,15 @@
 import type { DenialCount } from "../../api/types";
 import { href } from "../../app/router";
+import { may } from "../../auth/rights";
 import { Table } from "../../components/Layout";
-import { QuotaLink } from "../../components/Links";
+import { Link, QuotaLink } from "../../components/Links";
 import { Empty } from "../../components/States";
 import { Ago } from "../../components/Time";
 import { quotaId } from "../../lib/encoding";
 import { count } from "../../lib/format";
 
 export function MostDenied({ counts }: { counts: DenialCount[] }) {
-  if (counts.length === 0) return <Empty>Nothing was denied in the last 24 hours.</Empty>;
+  if (counts.length === 0) return <Empty>No quota here denied anything in the last 24 hours.</Empty>;
   return (
     <Table columns={["Quota", ">Denials", ">Latest"]}>
       {counts.map((denied) => (
@@ -20,9 +21,9 @@ export function MostDenied({ counts }: { counts: DenialCount[] }) {
             <strong>{count(denied.count)}</strong>
           </td>
           <td class="number">
-            <a class="muted" href={href(`event/${denied.last_revision}`)}>
+            <Link class="muted" if={may("events", denied.scope)} href={href(`event/${denied.last_revision}`)}>
               <Ago time={denied.last} />
-            </a>
+            </Link>
           </td>
         </tr>
       ))}

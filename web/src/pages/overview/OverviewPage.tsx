@@ -1,6 +1,8 @@
 import { denialsOfADay, overview } from "../../api/reads";
 import type { ResourceTotal } from "../../api/types";
-import { href, param } from "../../app/router";
+import { href } from "../../app/router";
+import { may } from "../../auth/rights";
+import { filteredScope, SubtreePicker } from "../../components/Fields";
 import { FirstSteps } from "../../components/FirstSteps";
 import { JobSearch } from "../../components/JobSearch";
 import { Card, PageHeader, Stat, Table } from "../../components/Layout";
@@ -19,16 +21,16 @@ import { MostDenied } from "./MostDenied";
 const ROWS = 8;
 
 export function OverviewPage() {
-  const scope = param("scope");
+  const scope = filteredScope("view");
   const totals = useQuery(scope, (signal) => overview(scope, signal), { on: ["quota_changed", "usage_updated"] });
   // The node scans a day of counts for each answer.
   const denied = useQuery(scope, (signal) => denialsOfADay(scope, signal), { everyMs: 15_000 });
-  const latest = useEvents(scope, { scope, kinds: DENIAL_KINDS }, 3, { keep: isDenial });
   useFollow(totals.data && scope);
-  const denialsHref = href("events", { scope, kind: "denied" });
+  const denialsHref = may("events", scope) ? href("events", { scope, kind: "denied" }) : undefined;
   return (
     <>
       <PageHeader title="Overview" above={scope && <Breadcrumbs scope={scope} />}>
+        <SubtreePicker permission="view" />
         <JobSearch />
       </PageHeader>
       <Loaded query={totals}>
@@ -76,9 +78,7 @@ export function OverviewPage() {
                     {({ denials }) => <MostDenied counts={byQuota(denials).slice(0, ROWS)} />}
                   </Loaded>
                 </Card>
-                <Card title="Latest denials" aside={<a href={denialsHref}>All denials</a>}>
-                  <Denials query={latest} />
-                </Card>
+                {denialsHref && <LatestDenials scope={scope} all={denialsHref} />}
                 <Card title="Resources">
                   <Totals scope={scope} totals={resources} />
                 </Card>
@@ -88,6 +88,15 @@ export function OverviewPage() {
         }
       </Loaded>
     </>
+  );
+}
+
+function LatestDenials({ scope, all }: { scope: string; all: string }) {
+  const latest = useEvents(scope, { scope, kinds: DENIAL_KINDS }, 3, { keep: isDenial });
+  return (
+    <Card title="Latest denials" aside={<a href={all}>All denials</a>}>
+      <Denials query={latest} />
+    </Card>
   );
 }
 

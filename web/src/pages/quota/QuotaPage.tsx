@@ -1,6 +1,7 @@
 import { quota as readQuota } from "../../api/reads";
 import type { Quota } from "../../api/types";
 import type { Route } from "../../app/router";
+import { may, mayChangeQuotas } from "../../auth/rights";
 import { LimitDialog } from "../../changes/LimitDialog";
 import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
 import { openDialog } from "../../components/Dialog";
@@ -33,6 +34,7 @@ export function QuotaPage({ route }: { route: Route }) {
 function Details({ quota }: { quota: Quota }) {
   const usage = useLiveUsage(summarize(quota));
   const name = { scope: quota.scope, resource: quota.resource };
+  const hasEvents = may("events", quota.scope);
   const badges = (
     <>
       <StatusBadge status={usage.status} />
@@ -49,15 +51,19 @@ function Details({ quota }: { quota: Quota }) {
         above={<Breadcrumbs scope={quota.scope} />}
         badges={badges}
       >
-        <button
-          type="button"
-          onClick={() => openDialog(quota.lock ? <UnlockDialog quota={quota} /> : <LockDialog quota={quota} />)}
-        >
-          {quota.lock ? "Unlock" : "Lock"}
-        </button>
-        <button type="button" class="primary" onClick={() => openDialog(<LimitDialog quota={quota} />)}>
-          Change limit
-        </button>
+        {mayChangeQuotas(quota.scope) && (
+          <>
+            <button
+              type="button"
+              onClick={() => openDialog(quota.lock ? <UnlockDialog quota={quota} /> : <LockDialog quota={quota} />)}
+            >
+              {quota.lock ? "Unlock" : "Lock"}
+            </button>
+            <button type="button" class="primary" onClick={() => openDialog(<LimitDialog quota={quota} />)}>
+              Change limit
+            </button>
+          </>
+        )}
       </PageHeader>
       {quota.lock && (
         <Notice tone="warning">
@@ -85,7 +91,7 @@ function Details({ quota }: { quota: Quota }) {
         <div class="stack">
           <BurnDown quota={quota} />
           <UsageCard quota={quota} usage={usage} />
-          <RecentDenials name={name} />
+          {hasEvents && <RecentDenials name={name} />}
         </div>
         <div class="stack">
           <OverTime quota={quota} />
@@ -96,7 +102,7 @@ function Details({ quota }: { quota: Quota }) {
         </div>
       </div>
       <Holds name={name} />
-      <History name={name} />
+      {hasEvents && <History name={name} />}
     </>
   );
 }

@@ -1,10 +1,13 @@
 import { useEffect, useState } from "preact/hooks";
+import { ApiError, apiUrl, download } from "../../api/http";
 import { connection } from "../../api/live";
-import { usageCsvUrl, usageHistory } from "../../api/reads";
+import { usageCsvPath, usageHistory } from "../../api/reads";
+import { token } from "../../api/token";
 import type { Quota, QuotaSummary, UsagePoint } from "../../api/types";
 import { param, setParams } from "../../app/router";
 import { Card } from "../../components/Layout";
 import { Loaded } from "../../components/States";
+import { toast } from "../../components/Toast";
 import { useQuery } from "../../hooks/useQuery";
 import { now, seconds } from "../../lib/clock";
 import { amount } from "../../lib/format";
@@ -30,6 +33,11 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
   const lifetime = quota.current_period?.lifetime_used;
   const live = useLiveSamples(lifetime ? { ...usage, used: lifetime, held: quota.held } : usage, connected);
   useStore(seconds);
+  const csv = usageCsvPath(quota, span);
+  const save = (event: Event) => {
+    event.preventDefault();
+    download(csv, "usage.csv").catch((error: unknown) => toast(ApiError.from(error).message));
+  };
   const aside = (
     <>
       <div class="segments" role="group" aria-label="Time range">
@@ -39,7 +47,7 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
           </button>
         ))}
       </div>
-      <a class="button small" href={usageCsvUrl(quota, span)} download="usage.csv">
+      <a class="button small" href={apiUrl(csv)} download="usage.csv" onClick={token.value ? save : undefined}>
         CSV
       </a>
     </>

@@ -16,6 +16,8 @@ export interface View {
   columns: string[];
   /** Search results show whole paths and do not open. */
   flat: boolean;
+  /** The scope whose children the first level is; "" for the roots, or the person's subtrees. */
+  top: string;
   isOpen: (path: string) => boolean;
   setOpen: (path: string, open: boolean) => void;
 }
@@ -85,7 +87,7 @@ function Row({ scope, entry, depth, view }: { scope: Scope; entry: At<TreeEntry>
             <span class="leaf" />
           )}
           <a href={scopeHref(scope.path)} data-row onKeyDown={onKeyDown}>
-            {view.flat ? scope.path : lastSegment(scope.path)}
+            {view.flat || (depth === 0 && !view.top) ? scope.path : lastSegment(scope.path)}
           </a>
           <small class="muted">
             {scope.kind}

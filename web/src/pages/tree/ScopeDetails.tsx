@@ -1,6 +1,7 @@
 import { quotas } from "../../api/reads";
 import type { Scope } from "../../api/types";
 import { href } from "../../app/router";
+import { may, mayChangeQuotas } from "../../auth/rights";
 import { TemplateDialog } from "../../changes/TemplateDialog";
 import { openDialog } from "../../components/Dialog";
 import { Badge, Card, PageHeader } from "../../components/Layout";
@@ -9,7 +10,7 @@ import { QuotaTable } from "../../components/QuotaTable";
 import { Empty, Loaded } from "../../components/States";
 import { summarize } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
-import { lastSegment, lineage } from "../../lib/paths";
+import { lastSegment, parentOf } from "../../lib/paths";
 
 export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
   const badges = scope && (
@@ -27,7 +28,7 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
     <PageHeader
       title={lastSegment(path)}
       tabTitle={path}
-      above={<Breadcrumbs scope={lineage(path).at(-2) ?? ""} />}
+      above={<Breadcrumbs scope={parentOf(path)} />}
       badges={badges}
     >
       {scope && (
@@ -35,16 +36,20 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
           <a class="button" href={href("", { scope: path })}>
             Overview
           </a>
-          <a class="button" href={href("events", { scope: path })}>
-            Events
-          </a>
-          <button
-            type="button"
-            class="primary"
-            onClick={() => openDialog(<TemplateDialog scope={path} template={scope.template?.name} />)}
-          >
-            Apply template
-          </button>
+          {may("events", path) && (
+            <a class="button" href={href("events", { scope: path })}>
+              Events
+            </a>
+          )}
+          {mayChangeQuotas(path) && (
+            <button
+              type="button"
+              class="primary"
+              onClick={() => openDialog(<TemplateDialog scope={path} template={scope.template?.name} />)}
+            >
+              Apply template
+            </button>
+          )}
         </>
       )}
     </PageHeader>

@@ -63,6 +63,7 @@ function Tree({ top, total }: { top: string; total?: number }) {
   const view: View = {
     columns: param("resource") ? [param("resource")] : commonResources([...entries, ...(below.data ?? [])]),
     flat: search !== "",
+    top,
     isOpen: (path) => (path === only ? param("closed") !== path : params.getAll("open").includes(path)),
     setOpen: (path, open) => {
       const others = params.getAll("open").filter((other) => other !== path);

@@ -1,0 +1,50 @@
+import { consumerView } from "../api/reads";
+import { filteredScope, ScopeFilter } from "../components/Fields";
+import { Card, PageHeader, Table } from "../components/Layout";
+import { Empty, Loaded } from "../components/States";
+import { useQuery } from "../hooks/useQuery";
+import { amount } from "../lib/format";
+
+/** The consumer view: all that is shown of a scope without the permission view. */
+export function AllowancePage() {
+  const scope = filteredScope("check");
+  return (
+    <>
+      <PageHeader title="Allowance" subtitle="What a scope may take, what it takes, and what is left." />
+      <div class="fields filters">
+        <ScopeFilter permission="check" label="Scope" everywhere="acme/ml" />
+      </div>
+      {scope ? <Allowance scope={scope} /> : <Empty>Enter the path of a scope.</Empty>}
+    </>
+  );
+}
+
+function Allowance({ scope }: { scope: string }) {
+  const query = useQuery(scope, (signal) => consumerView(scope, signal));
+  return (
+    <Card title={scope}>
+      <Loaded query={query}>
+        {({ quotas }) =>
+          quotas.length === 0 ? (
+            <Empty>No quota applies here.</Empty>
+          ) : (
+            <Table columns={["Resource", ">Taken", ">Available", ">Limit"]}>
+              {quotas.map(({ resource, unit, used, available, limit }) => (
+                <tr key={resource}>
+                  <th scope="row">
+                    <code>{resource}</code>
+                  </th>
+                  <td class="number">{amount(used)}</td>
+                  <td class="number">{amount(available ?? "unlimited")}</td>
+                  <td class="number">
+                    {amount(limit ?? "unlimited")} <span class="muted">{limit && unit}</span>
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}
