@@ -12,8 +12,9 @@ use std::path::PathBuf;
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
 
-const PROTOS: [&str; 18] = [
+const PROTOS: [&str; 20] = [
     "quorate/v1/types.proto",
+    "quorate/v1/access.proto",
     "quorate/v1/policy.proto",
     "quorate/v1/rejection.proto",
     "quorate/v1/cost.proto",
@@ -25,6 +26,7 @@ const PROTOS: [&str; 18] = [
     "quorate/v1/query.proto",
     "quorate/v1/events.proto",
     "quorate/v1/cluster.proto",
+    "quorate/v1/auth.proto",
     "quorate/rest/v1/rest.proto",
     "quorate/storage/v1/log.proto",
     "quorate/storage/v1/raft.proto",

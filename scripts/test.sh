@@ -109,6 +109,7 @@ if [[ -z $full ]]; then
     step "simulation: 4 seeds, 2 of them twice" scripts/sim.sh --seeds 4 --twice 2
     step "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
 else
+    step "dependencies: cargo-deny" scripts/deny.sh
     step "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
     # With those of the suites: 200 seeds, 20 of them twice.
     step "simulation: 192 more seeds" scripts/sim.sh --first 8 --seeds 192 --twice 18

@@ -268,6 +268,24 @@ tests:
               summary: "Node n1 has less free space than disk.reserve_bytes."
               runbook: docs/operations.md#low-disk-space
 
+  # Time starts at 0, and 7 days are 604800 s.
+  - name: a certificate enters its last week after 10 minutes, and another is renewed in time
+    interval: 1m
+    input_series:
+      - series: quorate_certificate_expiry_timestamp_seconds{cluster="a", instance="n1"}
+        values: 605400x30
+      - series: quorate_certificate_expiry_timestamp_seconds{cluster="a", instance="n2"}
+        values: 605400x20 31536000x9
+    alert_rule_test:
+      - {alertname: QuorateCertificateExpiring, eval_time: 25m, exp_alerts: []}
+      - alertname: QuorateCertificateExpiring
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "A certificate of n1 expires within 7 days, or has expired."
+              runbook: docs/security.md#renewing-certificates
+
   - name: hourly backups stop, and a daily one is not due
     interval: 1m
     input_series:

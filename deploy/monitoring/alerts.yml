@@ -58,6 +58,16 @@ groups:
           summary: "Node {{ $labels.instance }} reports a problem: see `quorate cluster status`."
           runbook: docs/operations.md#runbook
 
+      # QuorateNodeProblem warns earlier. Lower the bound for certificates that live only days.
+      - alert: QuorateCertificateExpiring
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 7 * 24 * 3600
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 7 days, or has expired."
+          runbook: docs/security.md#renewing-certificates
+
   # A lag is compared with recent progress, so that one rule fits an idle cluster and a busy one.
   - name: quorate-lag
     rules:

@@ -15,3 +15,9 @@ scrape_configs:
       - targets: ["127.0.0.1:7301", "127.0.0.1:7302", "127.0.0.1:7303"]
         labels:
           cluster: local
+    # For a closed cluster, with the token of: quorate auth key create prometheus --role viewer --scope /
+    #scheme: https
+    #tls_config:
+    #  ca_file: /etc/prometheus/quorate-ca.pem
+    #authorization:
+    #  credentials_file: /etc/prometheus/quorate-token
