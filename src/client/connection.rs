@@ -136,12 +136,25 @@ fn connect(settings: &Endpoint, lazy: &Lazy) -> Channel {
     let is_reached = Arc::clone(&lazy.is_reached);
     // The connector says in time that there is no connection. If anybody else did, it would not be clear from that.
     let settings = settings.clone().connect_timeout(CONNECT_TIMEOUT * 10);
-    let Some(tls) = lazy.tls.clone() else {
-        return settings.connect_with_connector_lazy(connector.map_response(move |connection| {
+    match lazy.tls.clone() {
+        #[cfg(not(feature = "tls"))]
+        Some(never) => match never {},
+        #[cfg(feature = "tls")]
+        Some(tls) => connect_with_tls(settings, connector, tls, is_reached),
+        None => settings.connect_with_connector_lazy(connector.map_response(move |connection| {
             is_reached.store(true, Ordering::SeqCst);
             connection
-        }));
-    };
+        })),
+    }
+}
+
+#[cfg(feature = "tls")]
+fn connect_with_tls(
+    settings: Endpoint,
+    connector: HttpConnector,
+    tls: Tls,
+    is_reached: Arc<AtomicBool>,
+) -> Channel {
     let authority = settings.uri().authority().expect("it has a host").clone();
     let origin = format!("https://{authority}").parse().expect("only the scheme differs");
     settings.origin(origin).connect_with_connector_lazy(tower::service_fn(move |uri| {
@@ -174,8 +187,11 @@ pub fn channel_settings(address: &str) -> Result<Endpoint, ClientError> {
     let address = bare(address);
     if let Some((scheme, _)) = address.split_once("://") {
         let is_tls = scheme.eq_ignore_ascii_case("https");
-        let problem =
-            if is_tls { "TLS needs Client::new" } else { "the only schemes are http:// and https://" };
+        let problem = if is_tls {
+            "this connection cannot use TLS"
+        } else {
+            "the only schemes are http:// and https://"
+        };
         return Err(invalid(address, &format!("{problem}: {form}")));
     }
     let Some((host, port)) = address.rsplit_once(':') else {
