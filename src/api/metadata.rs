@@ -1,4 +1,5 @@
-//! The credentials, the actor, the reason and the trace of a call. Plain gRPC metadata is ASCII, so a text has a binary twin for UTF-8.
+//! The credentials, the actor, the reason and the trace of a call. Plain gRPC metadata is ASCII, so a text has a
+//! binary twin for UTF-8.
 
 use std::borrow::Cow;
 

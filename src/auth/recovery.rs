@@ -7,6 +7,7 @@ use std::path::Path;
 use super::token;
 use crate::codec::access;
 use crate::ledger::access::TokenHash;
+use std::io::Write as _;
 
 pub(crate) const FILE: &str = "recovery-token";
 
@@ -14,8 +15,13 @@ pub(crate) const LIFETIME_MS: u64 = 15 * 60_000;
 
 /// The file has the hash only, and the node may run as another user than whoever writes it.
 pub(crate) fn write(data_dir: &Path, token: &str, now_ms: u64) -> io::Result<()> {
-    std::fs::write(data_dir.join(FILE), format!("{} {}\n", token::hash_text(token), now_ms + LIFETIME_MS))?;
-    std::fs::set_permissions(data_dir.join(FILE), std::fs::Permissions::from_mode(0o644))
+    let path = data_dir.join(FILE);
+    // Root must not follow a symbolic link that the node's user has put there.
+    std::fs::remove_file(&path)
+        .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
+    let mut file = std::fs::File::create_new(path)?;
+    file.set_permissions(std::fs::Permissions::from_mode(0o644))?;
+    file.write_all(format!("{} {}\n", token::hash_text(token), now_ms + LIFETIME_MS).as_bytes())
 }
 
 /// Until when the token with this hash is accepted, if it is that of the file.

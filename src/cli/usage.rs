@@ -405,12 +405,18 @@ impl ViewArgs {
         let response = client.get_consumer_view(message).await?;
         Ok(context.output.show(&response, |response| {
             let rows = response.quotas.iter().map(|quota| {
+                let bound = |amount: &Option<String>| match (amount, quota.hidden_limit) {
+                    (Some(amount), true) => format!("at most {amount}"),
+                    (Some(amount), false) => amount.clone(),
+                    (None, true) => "hidden".to_owned(),
+                    (None, false) => "unlimited".to_owned(),
+                };
                 vec![
                     quota.resource.clone(),
                     quota.unit.clone(),
-                    quota.limit.clone().unwrap_or_else(|| "unlimited".to_owned()),
+                    bound(&quota.limit),
                     quota.used.clone(),
-                    quota.available.clone().unwrap_or_else(|| "unlimited".to_owned()),
+                    bound(&quota.available),
                 ]
             });
             table(&["resource", "unit", "#limit", "#used", "#available"], rows)

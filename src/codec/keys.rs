@@ -30,6 +30,7 @@
 //! | 6 | transfer | revision that made it, 8 bytes |
 //! | 6 | prices | 255, 1; resource, 4 bytes; scope + 1 or 0, 8 bytes; budget, 4 bytes |
 //! | 6 | billing, booking, principal | 255, then 2, 3 or 4; the id of the hold, booking or principal, 8 bytes |
+//! | 6 | history of a path | 255, 5; scope + 1 or 0, 8 bytes |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -115,6 +116,9 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Billing(id) => (6, &[&[0xFF, 2], &id.to_be_bytes()]),
         RowKey::Booking(id) => (6, &[&[0xFF, 3], &id.to_be_bytes()]),
         RowKey::Principal(id) => (6, &[&[0xFF, 4], &id.to_be_bytes()]),
+        RowKey::PathHistory(at) => {
+            (6, &[&[0xFF, 5], &at.map_or(0, |scope| u64::from(scope.0) + 1).to_be_bytes()])
+        }
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),
@@ -213,6 +217,9 @@ mod tests {
             RowKey::Account(ScopeId(1), ResourceId(2)),
             RowKey::Account(ScopeId(2), ResourceId(1)),
             RowKey::Transfer(7),
+            RowKey::Principal(7),
+            RowKey::PathHistory(None),
+            RowKey::PathHistory(Some(ScopeId(0))),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
             RowKey::Hold(u64::MAX),

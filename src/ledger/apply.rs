@@ -3,6 +3,7 @@
 use super::LogTime;
 use super::access::Asker;
 use super::access::IdSpaces;
+use super::access::Remembered;
 use super::bulk;
 use super::command::Command;
 use super::decide;
@@ -22,7 +23,6 @@ use super::rejection::Malformed;
 use super::rejection::Rejection;
 use super::request::AHEAD_MS;
 use super::request::Request;
-use super::request::RequestId;
 use super::state::State;
 use super::warm::TOGETHER;
 use super::warm::warm;
@@ -122,9 +122,10 @@ impl<'a> Applying<'a> {
         warm(state, requests);
         for request in requests {
             let own = request.with_own_keys();
-            let (request, id) = (own.as_ref().unwrap_or(request), ids.own(request.id, &request.actor));
+            let request = own.as_ref().unwrap_or(request);
+            let remembered = ids.own(request.id, request.fingerprint, &request.actor);
             let asker = state.asker(&request.actor, *now);
-            if let Some(outcome) = answer_without_event(state, *now, id, request, asker.as_deref()) {
+            if let Some(outcome) = answer_without_event(state, *now, remembered, request, asker.as_deref()) {
                 outcomes.push(outcome);
                 continue;
             }
@@ -141,7 +142,7 @@ impl<'a> Applying<'a> {
             if let Command::Keyed(keyed) = &request.command {
                 state.remember_key(&keyed.key, keyed.fingerprint, verdict.clone());
             }
-            state.remember(id, request.fingerprint, verdict.clone());
+            state.remember(remembered, verdict.clone());
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
         }
         events
@@ -317,12 +318,12 @@ fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
 fn answer_without_event(
     state: &State,
     now: LogTime,
-    id: RequestId,
+    remembered: Remembered,
     request: &Request,
     asker: Option<&Asker>,
 ) -> Option<Outcome> {
-    if let Some(decided) = state.requests.get(id) {
-        let replayed = decided.fingerprint == request.fingerprint;
+    if let Some(decided) = state.requests.get(remembered.id) {
+        let replayed = decided.fingerprint == remembered.fingerprint;
         let verdict = if replayed {
             decided.verdict.clone()
         } else {
@@ -334,8 +335,8 @@ fn answer_without_event(
     if let Some(outcome) = repeat_under_key(state, now, request) {
         return Some(outcome);
     }
-    let floor = state.request_floor_at(now);
-    let rejection = if id <= floor {
+    let floor = state.request_floor_of(remembered.owner(), now);
+    let rejection = if remembered.id <= floor {
         Rejection::RequestIdExpired { oldest_accepted_ms: floor.time_ms() + 1 }
     } else if request.id.time_ms() > now.saturating_add(AHEAD_MS) {
         Rejection::Malformed(Malformed::new(

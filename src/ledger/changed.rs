@@ -129,6 +129,8 @@ impl Changed {
             RowKey::Account(scope, resource) => {
                 self.recent.note(&mut self.others, scope, resource, key);
             }
+            // Each eviction from a full table of requests changes it.
+            RowKey::Globals if self.others.last() == Some(&key) => {}
             key => self.others.push(key),
         }
     }

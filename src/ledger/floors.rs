@@ -1,8 +1,8 @@
 //! Keeps a quota's version, and its sequence, from coming twice for one path.
 //!
 //! Both count per account, and an account leaves its path when its scope is deleted or moved, or its resource deleted.
-//! Remembering each vacated path would grow without bound, so the ledger keeps one high-water mark over all of them:
-//! whatever comes to a path continues above it.
+//! Whatever comes to a path continues above a high-water mark: that of the whole ledger, and those in the
+//! `path_history` of the scopes above.
 
 use super::resource::ResourceId;
 use super::rows::RowKey;
@@ -20,7 +20,7 @@ pub struct Floors {
     /// For every account: it bounds the numbers of which the ledger has no record, from before version 13 or from the
     /// future that a restore has lost. Never above the other two.
     pub unknown: u64,
-    /// For an account that is new at its path: the greatest version that has left a path.
+    /// For an account that is new at its path: the greatest version that may have left it.
     pub version: u64,
     /// The same for sequences.
     pub sequence: u64,
@@ -40,10 +40,28 @@ impl Floors {
 }
 
 impl State {
-    /// What new versions and sequences must exceed.
+    /// What new versions and sequences must exceed everywhere.
     #[inline]
     pub fn floors(&self) -> Floors {
         self.globals.floors
+    }
+
+    /// What they must exceed at a scope.
+    pub fn floors_at(&self, scope: ScopeId) -> Floors {
+        if self.path_histories.is_empty() {
+            return self.floors();
+        }
+        self.path_histories_above(scope).fold(self.floors(), |floors, history| Floors {
+            version: floors.version.max(history.version),
+            sequence: floors.sequence.max(history.sequence),
+            ..floors
+        })
+    }
+
+    /// The sequence that follows one at a scope; 0 is "none yet".
+    #[inline]
+    pub(super) fn next_sequence(&self, scope: ScopeId, sequence: u64) -> u64 {
+        if sequence == 0 { self.floors_at(scope) } else { self.floors() }.next_sequence(sequence)
     }
 
     /// At the upgrade to version 13, before which deletions and moves left no record. An event raises a number by at
@@ -63,7 +81,7 @@ impl State {
         }
     }
 
-    /// An account is about to leave its path.
+    /// An account is about to go with its resource.
     pub(super) fn retire_numbers(&mut self, scope: ScopeId, resource: ResourceId) {
         let account = self.account(scope, resource).expect("an account that leaves is there");
         let before = self.floors();
@@ -75,18 +93,18 @@ impl State {
         }
     }
 
-    /// A subtree changes its paths: its numbers leave the old ones, and rise above what the new ones may have had.
-    pub(super) fn renumber_subtree(&mut self, top: ScopeId) {
+    /// A subtree has come from below `parent`: its numbers leave the old ones, and rise above what the new ones may have had.
+    pub(super) fn renumber_subtree(&mut self, top: ScopeId, parent: Option<ScopeId>) {
         if self.version() < SINCE {
             return;
         }
-        let floors = self.floors();
+        let floors = self.floors_at(top);
+        self.vacate(top, parent);
         let accounts: Vec<_> = self
             .subtree(top)
             .flat_map(|scope| scope.accounts().iter().map(|account| (scope.id, account.resource)))
             .collect();
         for (scope, resource) in accounts {
-            self.retire_numbers(scope, resource);
             self.renumber(scope, resource, floors);
         }
     }

@@ -7,7 +7,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `amount`, `name`, `labels`, `request` | values: exact amounts, paths and names, request ids |
+//! | `amount`, `name`, `labels`, `request/` | values: exact amounts, paths and names, request ids |
 //! | `text` | the characters of names; which need cluster version 13 |
 //! | `resource`, `scope`, `quota`, `hold` | what the state is made of |
 //! | `tree`, `template`, `transfer` | what there is once per tree, and between scopes |
@@ -20,7 +20,7 @@
 //! | `key/` | idempotency keys |
 //! | `access/` | principals, roles and grants; the permission of each command |
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
-//! | `floors` | versions and sequences never come twice for one path |
+//! | `floors`, `path_history` | versions and sequences never come twice for one path; nor is its past inherited |
 //! | `decide/` | one file per command family |
 //! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
@@ -64,6 +64,7 @@ pub mod meter;
 pub mod name;
 mod non_growing;
 pub mod outcome;
+mod path_history;
 pub mod price;
 mod promise;
 mod prune;

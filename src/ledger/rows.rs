@@ -26,6 +26,7 @@ use super::labels::Labels;
 use super::loading::Loading;
 use super::name::Name;
 use super::name::Path;
+pub use super::path_history::PathHistory;
 use super::price::PriceKey;
 use super::price::PriceStep;
 use super::request::Decided;
@@ -74,6 +75,8 @@ pub enum RowKey {
     Booking(BookingId),
     /// Somebody with an API key or a grant.
     Principal(PrincipalId),
+    /// The history of the path of a scope; `None` is the top.
+    PathHistory(Option<ScopeId>),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -146,6 +149,8 @@ pub enum Row {
     Booking(Booking),
     /// Of [`RowKey::Principal`].
     Principal(Principal),
+    /// Of [`RowKey::PathHistory`].
+    PathHistory(Option<ScopeId>, PathHistory),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -176,6 +181,7 @@ impl Row {
             Self::Booking(booking) => RowKey::Booking(booking.id),
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Principal(principal) => RowKey::Principal(principal.id),
+            Self::PathHistory(at, _) => RowKey::PathHistory(*at),
             Self::Closed(closing) | Self::ClosedWithin(closing, _) => RowKey::Closed(closing.revision),
             Self::Request(id, _) => RowKey::Request(*id),
             Self::HoldKey(id, _) => RowKey::HoldKey(*id),
@@ -233,6 +239,9 @@ impl State {
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
             RowKey::Principal(id) => self.directory.get(id).cloned().map(Row::Principal),
+            RowKey::PathHistory(at) => {
+                self.path_histories.get(&at).map(|history| Row::PathHistory(at, *history))
+            }
             RowKey::Closed(revision) => self.closed.at(revision).map(|closing| self.closed_row(closing)),
             RowKey::Request(id) => self.requests.get(id).cloned().map(|decided| Row::Request(id, decided)),
         }
@@ -256,6 +265,7 @@ impl State {
             .chain(self.billings.iter().map(|(id, billing)| Row::Billing(*id, billing.clone())))
             .chain(self.bookings.values().cloned().map(Row::Booking))
             .chain(self.directory.iter().cloned().map(Row::Principal))
+            .chain(self.path_histories.iter().map(|(at, history)| Row::PathHistory(*at, *history)))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
@@ -334,6 +344,10 @@ impl State {
             (RowKey::Closed(_), Some(Row::Closed(closing))) => self.closed.insert(closing, None),
             (RowKey::Closed(_), Some(Row::ClosedWithin(closing, scope))) => {
                 self.closed.insert(closing, Some(scope));
+            }
+            (RowKey::PathHistory(at), None) => self.set_path_history(at, PathHistory::default()),
+            (RowKey::PathHistory(at), Some(Row::PathHistory(_, history))) => {
+                self.set_path_history(at, history);
             }
             (RowKey::Principal(id), None) => self.directory.set(id, None),
             (RowKey::Principal(id), Some(Row::Principal(principal))) => {

@@ -33,6 +33,7 @@ use super::key::KeyTable;
 use super::name::Name;
 use super::name::Path;
 use super::outcome::Grant;
+use super::path_history::PathHistory;
 use super::price::PriceKey;
 use super::price::PriceStep;
 use super::request::Decided;
@@ -86,6 +87,8 @@ pub struct State {
     pub(super) keys: KeyTable,
     pub(super) hold_keys: HoldKeys,
     pub(super) directory: Directory,
+    /// `None` is the top.
+    pub(super) path_histories: BTreeMap<Option<ScopeId>, PathHistory>,
     pub(super) prices: BTreeMap<PriceKey, Vec<PriceStep>>,
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
@@ -129,6 +132,8 @@ pub struct Globals {
     pub settings: Settings,
     /// The custom roles; `None` while authentication is off.
     pub roles: Option<BTreeMap<Name, Permissions>>,
+    /// For a principal, by the hash of its name: the greatest request id that was evicted from its share.
+    pub request_floors: BTreeMap<u64, RequestId>,
 }
 
 impl Default for Globals {
@@ -141,6 +146,7 @@ impl Default for Globals {
             floors: Floors::default(),
             settings: Settings::default(),
             roles: None,
+            request_floors: BTreeMap::new(),
         }
     }
 }
@@ -206,6 +212,7 @@ impl State {
             keys: KeyTable::default(),
             hold_keys: HoldKeys::default(),
             directory: Directory::default(),
+            path_histories: BTreeMap::new(),
             prices: BTreeMap::new(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),

@@ -244,7 +244,17 @@ fn decode(message: &storage::DenialCount) -> Count {
 pub fn counts(
     store: &dyn StateStore,
     within: Option<&Path>,
+    span: (LogTime, LogTime),
+) -> Result<BTreeMap<Kind, Count>, ProjectionError> {
+    counts_where(store, within, span, |_, _| true)
+}
+
+/// The same of the hourly counts that `is_shown` passes.
+pub(crate) fn counts_where(
+    store: &dyn StateStore,
+    within: Option<&Path>,
     (from, to): (LogTime, LogTime),
+    is_shown: impl Fn(&Kind, &Count) -> bool,
 ) -> Result<BTreeMap<Kind, Count>, ProjectionError> {
     let views = Views::new(store, ABOUT);
     let mut sums: BTreeMap<Kind, Count> = BTreeMap::new();
@@ -255,8 +265,9 @@ pub fn counts(
             (Some(kind), Ok(count)) => {
                 let wanted = within
                     .is_none_or(|within| Path::parse(&kind.scope).is_ok_and(|path| path.is_within(within)));
-                if wanted {
-                    sums.entry(kind).or_default().add(decode(&count));
+                let count = decode(&count);
+                if wanted && is_shown(&kind, &count) {
+                    sums.entry(kind).or_default().add(count);
                 }
             }
             (None, _) => problem = Some(Corrupt::new(WHAT, "its key makes no sense")),

@@ -39,6 +39,7 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Billing(_)
         | RowKey::Booking(_)
         | RowKey::Principal(_)
+        | RowKey::PathHistory(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }
@@ -50,7 +51,7 @@ const MANY_FORGOTTEN: usize = 256;
 pub(super) fn write(state: &State, changed: &[RowKey], batch: &mut Batch) {
     let requests = changed.partition_point(|key| space_of(*key) != Space::Requests);
     let (others, mut requests) = changed.split_at(requests);
-    // Requests are forgotten from the front: before the record of the oldest there is nothing any more.
+    // Requests are mostly forgotten from the front: before the record of the oldest there is nothing any more.
     if let Some((oldest, _)) = state.decided_from(RequestId::default()).next() {
         let kept = RowKey::Request(*keys::requests_beside(oldest).start());
         let forgotten = requests.partition_point(|key| *key < kept);

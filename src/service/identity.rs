@@ -11,6 +11,7 @@ use crate::codec::batch::Prepared;
 use crate::codec::command;
 use crate::ledger::Malformed;
 use crate::ledger::RequestId;
+use crate::ledger::access::Identity;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::node::Times;
@@ -40,7 +41,9 @@ impl Service {
 
     /// Gives an id to each request that lacks one.
     pub(super) async fn identify(&self, requests: &mut [Prepared], deadline: Instant) -> Result<(), Error> {
-        let time_ms = self.recent_times(deadline).await?.for_request_id(&self.node.state());
+        let times = self.recent_times(deadline).await?;
+        let principal = requests.first().map_or("", |first| Identity::of(&first.request.actor).1.principal);
+        let time_ms = times.for_request_id(&self.node.state(), principal);
         // Consecutive ids share their records on the disk. The cleared bits leave room for counting.
         let first = self.node.random() & !(1 << 127 | 1 << 61);
         for (random, prepared) in (first..).zip(requests.iter_mut().filter(|prepared| lacks_id(prepared))) {

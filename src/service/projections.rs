@@ -282,6 +282,7 @@ impl Service {
 
     pub(super) async fn denials(
         &self,
+        sight: &Sight,
         request: &v1::GetDenialsRequest,
         wanted: Wanted,
     ) -> Result<v1::GetDenialsResponse, Failure> {
@@ -290,7 +291,10 @@ impl Service {
         if to < request.from_ms {
             return Err(malformed("to_ms", "is before from_ms"));
         }
-        let read = |store: &_| denials::counts(store, within.as_ref(), (request.from_ms, to));
+        let is_own = |kind: &denials::Kind, count: &denials::Count| {
+            sight.as_of(count.last).is_none_or(|then| then.sees(&kind.scope))
+        };
+        let read = |store: &_| denials::counts_where(store, within.as_ref(), (request.from_ms, to), is_own);
         let (counts, revision) = self.read_views(denials::ABOUT, wanted, read).await?;
         let mut counts: Vec<_> = counts.into_iter().collect();
         counts.sort_by_key(|(_, count)| std::cmp::Reverse(count.count));

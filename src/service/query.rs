@@ -273,7 +273,7 @@ impl Service {
         request: v1::GetDenialsRequest,
     ) -> Result<v1::GetDenialsResponse, Failure> {
         let wanted = self.wanted(caller, request.read).await?;
-        self.denials(&request, wanted).await
+        self.denials(&caller.sight, &request, wanted).await
     }
 
     pub(super) async fn list_projections(

@@ -45,8 +45,9 @@ impl Service {
 
     /// The state that a call is answered from. Nothing may be awaited while it lives.
     pub(super) async fn view(&self, caller: &Caller, read: Option<v1::Read>) -> Result<View<'_>, Failure> {
-        let view = self.node.view(self.noted(caller, read), caller.deadline).await;
-        view.map_err(Failure::from)
+        let view = self.node.view(self.noted(caller, read), caller.deadline).await?;
+        caller.sight.check_past(&view).map_err(|unknown| Failure::not_found(unknown, view.revision()))?;
+        Ok(view)
     }
 
     /// The same with the time at which periods, rates and accruals are shown.

@@ -79,7 +79,8 @@ impl Service {
         requests: S,
         max_message_bytes: usize,
     ) -> Result<impl Stream<Item = Response> + use<E, S>, E> {
-        self.authorize(caller, super::Operation::PreparePlan.need(), None).await?;
+        let authorized = self.authorize(caller, super::Operation::PreparePlan.need(), None).await?;
+        let slot = self.open_plan(authorized.as_ref().unwrap_or(caller))?;
         let Ok(Ok(permit)) = timeout_at(caller.deadline, Arc::clone(&self.plans.calls).acquire_owned()).await
         else {
             let problem = format!("this node is checking {MAX_CALLS} large plans; try again later");
@@ -97,7 +98,7 @@ impl Service {
         let (sender, mut receiver) = mpsc::channel(2);
         let service = self.clone();
         tokio::spawn(async move {
-            let _permit = permit;
+            let _held = (permit, slot);
             let checked = tokio::select! {
                 biased;
                 () = sender.closed() => return,

@@ -57,7 +57,7 @@ impl Service {
         }
         if let Some(hash) = self.gate.first_token.filter(|_| version > OLDEST) {
             let init = v1::InitAuthRequest { token_hash: encode_hash(&hash), ..Default::default() };
-            Box::pin(self.execute(caller, init)).await.map_err(|failure| {
+            Box::pin(self.execute(&self.without_doubt(caller)?, init)).await.map_err(|failure| {
                 let cause = failure.detail(usize::MAX).message;
                 Error::new(
                     ErrorKind::Unavailable,

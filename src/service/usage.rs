@@ -246,6 +246,7 @@ pub(super) fn consumer_view(
         .collect();
     resources.sort_unstable();
     resources.dedup();
+    let unseen = || lineage().filter(|scope| !sight.sees(scope.path.as_str()));
     let lineage = || lineage().filter(|scope| sight.sees(scope.path.as_str()));
     let quotas = resources.into_iter().map(|id| {
         let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
@@ -260,6 +261,7 @@ pub(super) fn consumer_view(
             limit: least(&mut lineage().filter_map(|scope| standing(scope)?.limit)),
             used: number::write(taken),
             available: least(&mut lineage().filter_map(|scope| room(state, scope, id, now))),
+            hidden_limit: unseen().any(|scope| room(state, scope, id, now).is_some()),
         }
     });
     Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })

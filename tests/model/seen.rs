@@ -88,7 +88,11 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             Row::Closed(closing) => {
                 world.closed.insert(closing.hold, (closing.state, closing.revision));
             }
-            Row::Request(..) | Row::Key(..) | Row::HoldKey(..) => {}
+            Row::PathHistory(at, history) if history.sequence > 0 => {
+                let retired = Touches { sequence: history.sequence, version: history.version };
+                world.retired_below.insert(at.map(|scope| scope.0), retired);
+            }
+            Row::PathHistory(..) | Row::Request(..) | Row::Key(..) | Row::HoldKey(..) => {}
             Row::Price(..) | Row::Billing(..) | Row::Booking(_) => {
                 panic!("nothing was priced or booked: {row:?}")
             }

@@ -207,7 +207,7 @@ impl World {
             .collect();
         let details = Details { warnings: warnings(&overruns), ..Details::default() };
         self.happen(Happened { overruns, ..Happened::new("ScopeMoved") }, &[], &before);
-        self.renumber(to);
+        self.renumber(from, to);
         Ok(Grant::new(Granted::Done, details))
     }
 
@@ -216,7 +216,7 @@ impl World {
             return Err(Rejection::ScopeExists(path_of(to)));
         }
         self.rename(from, to);
-        self.renumber(to);
+        self.renumber(from, to);
         let before = self.counters();
         self.happen(Happened::new("ScopeMoved"), &[], &before);
         Ok(Grant::plain(Granted::Done))
@@ -298,8 +298,10 @@ impl World {
             }
         }
         let before = self.counters();
-        self.scopes.retain(|scope, _| !is_within(scope, path));
-        self.retire(|place| is_within(&place.0, path));
+        self.vacate(path, path);
+        for scope in self.subtree(path) {
+            self.retired_below.remove(&self.scopes.remove(&scope).map(|node| node.number));
+        }
         self.accounts.retain(|place, _| !is_within(&place.0, path));
         self.quotas.retain(|place, _| !is_within(&place.0, path));
         self.happen(Happened::new("ScopeDeleted"), &[], &before);

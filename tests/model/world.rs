@@ -186,8 +186,10 @@ pub struct World {
     pub compacted_at: u64,
     pub version: u32,
     pub epoch_id: u64,
-    /// The greatest numbers that have left a path, or may have.
+    /// The greatest numbers that have left with a resource, or may have left any path.
     pub retired: Touches,
+    /// Those that have left a path below a scope, by its number; `None` is the top.
+    pub retired_below: BTreeMap<Option<u32>, Touches>,
     /// Numbers up to this one may have been used anywhere.
     pub unknown: u64,
     /// Once it was changed.
@@ -303,8 +305,9 @@ impl World {
         self.time = self.now;
         happened.touched = self.in_order(touched);
         for place in &happened.touched {
+            let retired = self.retired_at(&place.0);
             let touches = self.accounts.entry(place.clone()).or_default();
-            touches.sequence = next(touches.sequence, self.retired.sequence, self.unknown);
+            touches.sequence = next(touches.sequence, retired.sequence, self.unknown);
             let (used, held) = of(&after, place);
             if let Some(quota) = self.quotas.get_mut(place) {
                 quota.run_clocks(used + held, self.now);
@@ -345,8 +348,9 @@ impl World {
 
     /// Its policy was changed: its version now.
     pub fn raise(&mut self, place: &Place) -> u64 {
+        let retired = self.retired_at(&place.0);
         let touches = self.accounts.entry(place.clone()).or_default();
-        touches.version = next(touches.version, self.retired.version, self.unknown);
+        touches.version = next(touches.version, retired.version, self.unknown);
         touches.version
     }
 
@@ -365,10 +369,33 @@ impl World {
         }
     }
 
+    /// The greatest numbers that may have been at a path.
+    fn retired_at(&self, path: &str) -> Touches {
+        let above = self.scopes.iter().filter(|(above, _)| *above != path && is_within(path, above));
+        let below = above.map(|(_, node)| Some(node.number)).chain([None]);
+        greatest(below.filter_map(|at| self.retired_below.get(&at)).chain([&self.retired]))
+    }
+
+    /// The subtree that is at `top` leaves, or has left, the path `from`.
+    pub fn vacate(&mut self, top: &str, from: &str) {
+        let at = from.rsplit_once('/').map(|(parent, _)| self.scopes[parent].number);
+        let within = self.scopes.iter().filter(|(path, _)| is_within(path, top));
+        let earlier = within
+            .map(|(_, node)| Some(node.number))
+            .chain([at])
+            .filter_map(|at| self.retired_below.get(&at));
+        let own =
+            self.accounts.iter().filter(|(place, _)| is_within(&place.0, top)).map(|(_, touches)| touches);
+        let retired = greatest(earlier.chain(own));
+        if self.version >= 13 && retired != Touches::default() {
+            self.retired_below.insert(at, retired);
+        }
+    }
+
     /// A subtree has just come to a path.
-    pub fn renumber(&mut self, top: &str) {
-        let retired = self.retired;
-        self.retire(|place| is_within(&place.0, top));
+    pub fn renumber(&mut self, from: &str, top: &str) {
+        let retired = self.retired_at(top);
+        self.vacate(top, from);
         for (place, touches) in self.accounts.iter_mut().filter(|(place, _)| is_within(&place.0, top)) {
             touches.sequence = touches.sequence.max(retired.sequence + 1);
             if (1..=retired.version).contains(&touches.version) {
@@ -389,6 +416,13 @@ impl World {
         below.sort_by_key(|scope| scope.split('/').map(str::to_string).collect::<Vec<_>>());
         below
     }
+}
+
+fn greatest<'a>(all: impl Iterator<Item = &'a Touches>) -> Touches {
+    all.fold(Touches::default(), |most, one| Touches {
+        sequence: most.sequence.max(one.sequence),
+        version: most.version.max(one.version),
+    })
 }
 
 /// The version or sequence after one.

@@ -92,7 +92,10 @@ pub struct RecoverArgs {
 }
 
 fn expiry(text: &str) -> Result<Moment, String> {
-    span(text).map(Moment::In).or_else(|_| text.parse())
+    span(text)
+        .map(Moment::In)
+        .or_else(|_| text.parse())
+        .map_err(|_| "write a duration like 90d, or a time like 2027-01-31".to_owned())
 }
 
 /// A token, before its hash is sent.

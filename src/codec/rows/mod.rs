@@ -56,6 +56,7 @@ use crate::ledger::quota::Clocks;
 use crate::ledger::quota::Live;
 use crate::ledger::request::Decided;
 use crate::ledger::rows::Count;
+use crate::ledger::rows::PathHistory;
 use crate::ledger::rows::Row;
 use crate::ledger::rows::RowKey;
 use crate::ledger::rows::TemplateId;
@@ -186,6 +187,11 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             settings: (!globals.settings.is_empty()).then(|| settings::encode(&globals.settings)),
             deleted_resource_ids: globals.deleted_resources.iter().map(|id| id.0).collect(),
             recent_minutes: globals.recent_minutes.clone(),
+            request_floors: globals
+                .request_floors
+                .iter()
+                .map(|(owner, floor)| (*owner, floor.to_bytes().to_vec()))
+                .collect(),
             unknown_floor: globals.floors.unknown,
             version_floor: globals.floors.version,
             sequence_floor: globals.floors.sequence,
@@ -231,6 +237,13 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         }),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
         Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
+        Row::PathHistory(at, history) => Message::PathHistory(storage::PathHistoryRow {
+            scope_id: at.map(|scope| scope.0),
+            arrived_revision: history.arrived,
+            vacated: history.is_vacated,
+            version_floor: history.version,
+            sequence_floor: history.sequence,
+        }),
         Row::Closed(closing) | Row::ClosedWithin(closing, _) => Message::ClosedHold(storage::ClosedHoldRow {
             scope_id: if let Row::ClosedWithin(_, scope) = row { Some(scope.0) } else { None },
             revision: closing.revision,
@@ -280,6 +293,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             settings: settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?,
             deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
             recent_minutes: row.recent_minutes,
+            request_floors: row.request_floors.iter().map(decode_request_floor).collect::<Result<_, _>>()?,
             floors: Floors {
                 unknown: row.unknown_floor,
                 version: row.version_floor,
@@ -325,13 +339,22 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
         Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::Principal(row) => Row::Principal(access::decode_row(row)?),
+        Message::PathHistory(row) => Row::PathHistory(
+            row.scope_id.map(ScopeId),
+            PathHistory {
+                arrived: row.arrived_revision,
+                is_vacated: row.vacated,
+                version: row.version_floor,
+                sequence: row.sequence_floor,
+            },
+        ),
         Message::ClosedHold(row) => {
             let closing =
                 Closing { hold: row.hold_id, state: hold::decode_state(row.state)?, revision: row.revision };
             row.scope_id.map_or(Row::Closed(closing), |scope| Row::ClosedWithin(closing, ScopeId(scope)))
         }
         Message::Request(row) => Row::Request(
-            RequestId::from_bytes(array(&row.request_id, WHAT, "request_id")?)
+            RequestId::from_stored(array(&row.request_id, WHAT, "request_id")?)
                 .map_err(|problem| Corrupt::new(WHAT, problem))?,
             Decided {
                 fingerprint: array(&row.fingerprint, WHAT, "fingerprint")?,
@@ -340,6 +363,10 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             },
         ),
     })
+}
+
+fn decode_request_floor((owner, floor): (&u64, &Vec<u8>)) -> Result<(u64, RequestId), Corrupt> {
+    Ok((*owner, RequestId::floor_from_bytes(array(floor, WHAT, "request_floors")?)))
 }
 
 fn decode_role((role, bits): (&String, &u32)) -> Result<(Name, Permissions), Corrupt> {

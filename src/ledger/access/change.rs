@@ -141,7 +141,10 @@ impl PlanWithGrants {
 }
 
 fn unknown_key(name: &PrincipalName) -> Rejection {
-    refusal(UNKNOWN_API_KEY, format!("there is no API key {name}"))
+    refusal(
+        UNKNOWN_API_KEY,
+        format!("there is no API key {name}; for the full names see: quorate auth key list"),
+    )
 }
 
 impl Permit<'_> {
@@ -158,6 +161,7 @@ impl Permit<'_> {
             AccessChange::RotateKey(key) => self.take_over(&key.name),
             AccessChange::RevokeKey(name) => self.take_over(name),
             AccessChange::Grant(grant) => self.assign(grant),
+            AccessChange::Revoke(grant) if self.is_own_external(grant) => Ok(()),
             AccessChange::Revoke(grant) => self.administer(grant),
         }
     }
@@ -180,6 +184,12 @@ impl Permit<'_> {
             ));
         }
         Ok(())
+    }
+
+    /// Any tenant can grant to a subject of a token or a certificate, so the subject can decline.
+    fn is_own_external(self, Assignment { principal, scope, .. }: &Assignment) -> bool {
+        self.rights.subject.as_deref() == Some(principal.as_str())
+            && scope.as_ref().is_some_and(|scope| self.rights.sees(scope.as_str()))
     }
 
     fn administer(self, Assignment { principal, role, scope }: &Assignment) -> Allowed {

@@ -8,14 +8,10 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
-use sha2::Digest;
-use sha2::Sha256;
-
 use super::TokenHash;
 use crate::ledger::Command;
 use crate::ledger::Malformed;
 use crate::ledger::Request;
-use crate::ledger::RequestId;
 use crate::ledger::text::check_length;
 use crate::ledger::text::check_printable;
 use crate::ledger::text::is_space;
@@ -159,53 +155,14 @@ pub(super) fn is_signed(actor: &str) -> bool {
 }
 
 #[inline]
-fn principal_of(signed: &str) -> Option<&str> {
+pub(super) fn principal_of(signed: &str) -> Option<&str> {
     is_signed(signed).then(|| signed.split(SEPARATOR).nth(1))?
-}
-
-/// Hashes something together with whose it is.
-pub(in crate::ledger) fn owned(principal: &str, bytes: &[u8; 16]) -> [u8; 16] {
-    let hash = Sha256::new().chain_update(bytes).chain_update(principal).finalize();
-    *hash.first_chunk().expect("SHA-256 is longer")
-}
-
-/// The last bits of a request id stay, so that the numbered ids of a batch stay neighbours.
-const NUMBERED: u128 = (1 << 13) - 1;
-
-/// Finds the id under which the request of a principal is remembered: no other principal can make it.
-#[derive(Default)]
-pub(in crate::ledger) struct IdSpaces {
-    /// The actor and the id of the last request without its last bits, and what became of them.
-    last: Option<(Arc<str>, u128, u128)>,
-}
-
-impl IdSpaces {
-    #[inline]
-    pub(in crate::ledger) fn own(&mut self, id: RequestId, signed: &Arc<str>) -> RequestId {
-        let number = u128::from_be_bytes(id.to_bytes());
-        let base = number & !NUMBERED;
-        let hashed = match &self.last {
-            Some((actor, known, hashed)) if *known == base && actor == signed => *hashed,
-            _ => {
-                let Some(principal) = principal_of(signed) else { return id };
-                let hashed = u128::from_be_bytes(owned(principal, &base.to_be_bytes())) & !NUMBERED;
-                self.last = Some((Arc::clone(signed), base, hashed));
-                hashed
-            }
-        };
-        RequestId::made_at(id.time_ms(), hashed | number & NUMBERED)
-    }
 }
 
 impl Request {
     /// Whose turn it is in a fair queue: the principal, or on an open cluster the actor.
     pub(crate) fn queue_name(&self) -> Arc<str> {
         principal_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), Arc::from)
-    }
-
-    /// The id under which it is remembered.
-    pub(crate) fn own_id(&self) -> RequestId {
-        IdSpaces::default().own(self.id, &self.actor)
     }
 
     /// The same with the idempotency keys of its principal; `None` if that changes nothing.

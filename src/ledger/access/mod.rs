@@ -4,7 +4,8 @@
 //! | file | subject |
 //! |---|---|
 //! | `permission` | permissions, and the roles that are made of them |
-//! | `identity` | the principal of a request; its own request ids and idempotency keys |
+//! | `identity` | the principal of a request |
+//! | `own_ids` | the request ids of a principal |
 //! | `directory` | the principals, with their API keys and grants |
 //! | `rights` | what a principal may do where |
 //! | `permit` | what each command needs |
@@ -13,6 +14,7 @@
 mod change;
 mod directory;
 mod identity;
+mod own_ids;
 mod permission;
 mod permit;
 mod rights;
@@ -28,13 +30,18 @@ pub use self::directory::Principal;
 pub use self::directory::PrincipalId;
 pub use self::directory::TokenHash;
 pub use self::identity::ANONYMOUS;
-pub(super) use self::identity::IdSpaces;
+
 pub use self::identity::Identity;
 pub use self::identity::PrincipalName;
 pub use self::identity::SYSTEM;
 pub use self::identity::credential_of;
-pub(super) use self::identity::owned;
+
 pub(crate) use self::identity::split_signed;
+pub(super) use self::own_ids::IdSpaces;
+pub(crate) use self::own_ids::Owner;
+pub(super) use self::own_ids::Remembered;
+pub(super) use self::own_ids::owned;
+pub(super) use self::own_ids::owner_of;
 pub use self::permission::ADMIN;
 pub use self::permission::Permission;
 pub use self::permission::Permissions;

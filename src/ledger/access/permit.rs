@@ -174,16 +174,8 @@ impl<'a> Permit<'a> {
         lines.map(move |line| &self.state.scope(line.scope).path)
     }
 
-    /// A hold draws on a booking at or above its scope.
-    pub(in crate::ledger) fn draws_on(self, id: BookingId) -> Allowed {
-        if self.booked(id).any(|path| self.rights.is_below(path.as_str())) {
-            Ok(())
-        } else {
-            self.sees_booking(id)
-        }
-    }
-
-    fn sees_booking(self, id: BookingId) -> Allowed {
+    /// Not one above its subtree: that was made for somebody else, too.
+    pub(in crate::ledger) fn sees_booking(self, id: BookingId) -> Allowed {
         let sees = !self.rights.is_confined() || self.booked(id).any(|path| self.rights.sees(path.as_str()));
         if sees { Ok(()) } else { Err(booking::unknown(id)) }
     }
@@ -213,6 +205,11 @@ impl<'a> Permit<'a> {
     pub(in crate::ledger) fn relocate(self, command: &MoveScope) -> Allowed {
         self.remove(&command.from)?;
         self.place(&command.to)?;
+        // Or the mover could give itself more there, and move the subtree back with those grants.
+        self.rights
+            .at(command.to.as_str())
+            .iter()
+            .try_for_each(|gained| self.rights.require(gained, Some(&command.from)))?;
         if command.force { self.rights.require(Permission::Force, Some(&command.to)) } else { Ok(()) }
     }
 

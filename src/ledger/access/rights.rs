@@ -16,6 +16,7 @@ use crate::ledger::HoldId;
 use crate::ledger::LogTime;
 use crate::ledger::Path;
 use crate::ledger::Rejection;
+use crate::ledger::Revision;
 use crate::ledger::State;
 
 /// The sum of a principal's grants, at one revision.
@@ -24,6 +25,10 @@ pub struct Rights {
     top: Permissions,
     /// Ascending, each path once.
     subtrees: Vec<(Path, Permissions)>,
+    /// Those of them whose path another scope may have had, with the revision at which they came there.
+    arrivals: Vec<(Path, Revision)>,
+    /// Its name, unless it is an API key or anonymous.
+    pub(super) subject: Option<Arc<str>>,
 }
 
 fn is_within(path: &str, top: &Path) -> bool {
@@ -32,7 +37,8 @@ fn is_within(path: &str, top: &Path) -> bool {
 
 impl Rights {
     /// Everything, everywhere.
-    pub const ALL: Self = Self { top: Permissions::ALL, subtrees: Vec::new() };
+    pub const ALL: Self =
+        Self { top: Permissions::ALL, subtrees: Vec::new(), arrivals: Vec::new(), subject: None };
 
     fn add(&mut self, scope: Option<&Path>, permissions: Permissions) {
         let Some(scope) = scope else { return self.top = self.top.with(permissions) };
@@ -89,13 +95,28 @@ impl Rights {
     pub fn narrowed(&self, wanted: Permissions) -> Self {
         let mut subtrees = self.subtrees.clone();
         subtrees.retain(|(_, permissions)| permissions.has_any(wanted));
-        Self { top: if self.top.has_any(wanted) { self.top } else { Permissions::default() }, subtrees }
+        let top = if self.top.has_any(wanted) { self.top } else { Permissions::default() };
+        Self { top, subtrees, arrivals: self.arrivals.clone(), subject: None }
+    }
+
+    /// The subtrees that came to their paths after a revision: what was there then is not theirs.
+    pub(crate) fn arrived_after(&self, revision: Revision) -> impl Iterator<Item = &Path> {
+        self.arrivals.iter().filter(move |(_, arrived)| *arrived > revision).map(|(path, _)| path)
+    }
+
+    /// Without those subtrees; `None` if there are none.
+    pub(crate) fn as_of(&self, revision: Revision) -> Option<Self> {
+        self.arrived_after(revision).next()?;
+        let mut subtrees = self.subtrees.clone();
+        subtrees.retain(|(path, _)| self.arrived_after(revision).all(|later| later != path));
+        Some(Self { top: self.top, subtrees, ..Self::default() })
     }
 
     /// The topmost subtrees.
     pub fn roots(&self) -> impl Iterator<Item = &Path> {
-        let paths = || self.subtrees.iter().map(|(path, _)| path);
-        paths().filter(move |path| !paths().any(|above| above != *path && path.is_within(above)))
+        let is_granted = |path: Path| self.subtrees.binary_search_by(|(other, _)| other.cmp(&path)).is_ok();
+        let paths = self.subtrees.iter().map(|(path, _)| path);
+        paths.filter(move |path| !std::iter::successors(path.parent(), Path::parent).any(is_granted))
     }
 
     /// Refuses unless it has a permission at a scope, or at the top. What it does not see is not there for it.
@@ -199,9 +220,16 @@ impl State {
                 Some(_) => {}
             }
         }
-        let mut rights = Rights::default();
+        let subject = (!is_anonymous && !identity.is_key()).then(|| identity.principal.into());
+        let mut rights = Rights { subject, ..Rights::default() };
         for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
             rights.add(scope, self.role(role).unwrap_or_default());
+        }
+        if !self.path_histories.is_empty() {
+            let arrival =
+                |(path, _): &(Path, _)| Some((path.clone(), self.arrival_of(self.scope_at(path)?.id)));
+            rights.arrivals =
+                rights.subtrees.iter().filter_map(arrival).filter(|(_, arrived)| *arrived > 0).collect();
         }
         if is_anonymous && rights.anywhere().is_empty() {
             return Err(unauthenticated("this cluster needs a token or a client certificate"));

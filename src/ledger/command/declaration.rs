@@ -449,7 +449,7 @@ commands! {
     ReserveBooked(command: Box<ReserveBooked>) {
         since: 13,
         subject: Subject::Lines(command.reserve.lines()),
-        permit: |may| may.reserve(&command.reserve).and_then(|()| may.draws_on(command.booking)),
+        permit: |may| may.reserve(&command.reserve).and_then(|()| may.sees_booking(command.booking)),
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::reserve::reserve_booked,

@@ -135,7 +135,9 @@ impl<'a> Charge<'a> {
             name: cx.state.resource(self.resource).name.clone(),
             used: used_after,
             held: held_after,
-            sequence: cx.state.floors().next_sequence(self.account.map_or(0, |account| account.sequence)),
+            sequence: cx
+                .state
+                .next_sequence(self.scope.id, self.account.map_or(0, |account| account.sequence)),
             used_change: number_of(more_used, used.scale())?,
             held_change: number_of(more_held, held.scale())?,
             clocks,
@@ -161,7 +163,7 @@ pub(super) fn touched_by_policy(
         name: definition.name.clone(),
         used: account.used,
         held: account.held,
-        sequence: cx.state.floors().next_sequence(account.sequence),
+        sequence: cx.state.next_sequence(scope.id, account.sequence),
         used_change: Decimal::ZERO,
         held_change: Decimal::ZERO,
         clocks: quota.map_or_else(Clocks::default, |quota| {

@@ -310,7 +310,7 @@ pub(super) fn version_of(scope: &Scope, resource: ResourceId) -> u64 {
 
 /// The version that the next change of a policy gives it.
 pub(super) fn next_version(state: &State, scope: &Scope, resource: ResourceId) -> u64 {
-    state.floors().next_version(version_of(scope, resource))
+    state.floors_at(scope.id).next_version(version_of(scope, resource))
 }
 
 pub(super) fn check_version(

@@ -60,7 +60,7 @@ impl State {
         if let Cause::Keyed(cause) = &event.cause {
             self.remember_key(&cause.key, cause.key_fingerprint, verdict.clone());
         }
-        self.remember(IdSpaces::default().own(*id, actor), *fingerprint, verdict);
+        self.remember(IdSpaces::default().own(*id, *fingerprint, actor), verdict);
     }
 
     /// Folds the next event into a state that is only read from: what was decided about requests is
@@ -81,7 +81,7 @@ impl State {
         self.mark(RowKey::Ledger);
         self.revision = event.revision;
         self.time = event.time;
-        // As they were for the decision: a move raises them.
+        // As they were for the decision: a restore raises them.
         let floors = self.floors();
         // The policy first: the clocks of what was touched are those of the new policy.
         let settled = self.settled_by(event);
@@ -114,7 +114,12 @@ impl State {
     fn touch(&mut self, touched: &Touched, floors: Floors, metering: Metering, settled: &Settled) {
         let (scope, resource) = (touched.scope, touched.resource);
         let count = |account: &mut Account| {
-            assert_eq!(touched.sequence, floors.next_sequence(account.sequence), "a sequence is the next");
+            let least = floors.next_sequence(account.sequence);
+            // The first also depends on the history of its path, which the event may have changed.
+            assert!(
+                touched.sequence == least || account.sequence == 0 && touched.sequence > least,
+                "a sequence is the next"
+            );
             account.used = touched.used;
             account.held = touched.held;
             account.sequence = touched.sequence;
@@ -222,7 +227,8 @@ impl State {
                 if self.scope(*scope).parent != parent {
                     self.reprice_moved(*scope);
                 }
-                self.renumber_subtree(*scope);
+                self.note_arrival(*scope);
+                self.renumber_subtree(*scope, parent);
                 self.count_overruns(overruns);
             }
             Body::ScopeDeleted { scope, below, .. } => {

@@ -42,6 +42,7 @@ impl State {
             template: None,
             accounts: Default::default(),
         })));
+        self.note_arrival(id);
     }
 
     /// Hangs a scope where a path says, with everything below it. A root stays a root.
@@ -89,11 +90,12 @@ impl State {
     }
 
     pub(super) fn delete_scope(&mut self, id: ScopeId) {
+        self.vacate(id, self.scope(id).parent);
+        self.drop_path_history(id);
         // Marked before the scope: put back after it.
         let resources: Vec<ResourceId> =
             self.scope(id).accounts.iter().map(|account| account.resource).collect();
         for resource in resources {
-            self.retire_numbers(id, resource);
             self.mark(RowKey::Account(id, resource));
         }
         self.drop_prices_at(id);

@@ -262,7 +262,8 @@ impl KeyTable {
         None
     }
 
-    /// Whether the principal of a key takes as much as is still free. So none can take more than half of what the others leave.
+    /// Whether the principal of a key takes as much as is still free. So none can take more than half of what the
+    /// others leave.
     pub(super) fn is_share_taken(&self, hash: KeyHash, capacity: u64, now: LogTime) -> bool {
         let (mut share, mut weight) = (self.shares.of(hash), self.weight);
         for (_, expired) in self.seconds.iter().take_while(|(second, _)| is_expired(**second, now)) {

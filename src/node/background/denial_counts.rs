@@ -11,6 +11,7 @@ use super::retention::own_actor;
 use crate::codec::batch::Prepared;
 use crate::ledger::Command;
 use crate::ledger::RequestId;
+use crate::ledger::access::SYSTEM;
 use crate::node::context::Context;
 use crate::node::time::LeaderClock;
 use crate::node::write::WritePath;
@@ -43,7 +44,7 @@ impl DenialRecorder {
         let counts = self.context.state().unrecorded_denials()?;
         let is_full = counts.counts().len() == crate::ledger::command::MAX_COUNTED;
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
-        let id = RequestId::made_at(times.for_request_id(&self.context.state()), random);
+        let id = RequestId::made_at(times.for_request_id(&self.context.state(), SYSTEM), random);
         let request =
             Prepared::new(id, own_actor(&self.context.state()), Arc::from(""), Command::CountDenials(counts));
         match self.writes.decide(request, deadline).await {

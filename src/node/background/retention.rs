@@ -158,7 +158,7 @@ impl Compactor {
         let command = Command::CompactEvents(through);
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let reason = Arc::from("the settings say how long events are kept");
-        let id = RequestId::made_at(times.for_request_id(&self.context.state()), random);
+        let id = RequestId::made_at(times.for_request_id(&self.context.state(), SYSTEM), random);
         let request = Prepared::new(id, own_actor(&self.context.state()), reason, command);
         self.writes.decide(request, Instant::now() + PATIENCE).await.map(Some)
     }

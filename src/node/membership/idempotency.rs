@@ -17,7 +17,7 @@ pub(super) fn status(state: &State, clock_ms: u64) -> v1::IdempotencyStatus {
     let has_settings = state.version() >= SETTINGS_SINCE;
     let of_keys = |setting| if has_settings { settings.get(setting) } else { 0 };
     let mut status = v1::IdempotencyStatus {
-        request_window_ms: clock_ms.saturating_sub(state.above_request_floor_ms() - 1).min(WINDOW_MS),
+        request_window_ms: clock_ms.saturating_sub(state.highest_request_floor_ms()).min(WINDOW_MS),
         request_table_used: state.request_table_used(),
         request_capacity: settings.get(Setting::RequestCapacity),
         key_window_ms: of_keys(Setting::KeyWindow),

@@ -72,8 +72,8 @@ pub(crate) struct Times {
 impl Times {
     /// The timestamp for a new request id. Not log time: an id from the future would become the floor one day, and
     /// lock out every right clock.
-    pub(crate) fn for_request_id(self, state: &State) -> u64 {
-        match self.locked_out_until(state) {
+    pub(crate) fn for_request_id(self, state: &State, principal: &str) -> u64 {
+        match self.locked_out_until(state, principal) {
             // At version 12 such an id would be forgotten at once, and stand in the way of the rescue by an upgrade.
             Some(first_ms) if state.version() >= FLOOR_IS_FORGOTTEN_SINCE => first_ms,
             _ => self.day,
@@ -81,8 +81,8 @@ impl Times {
     }
 
     /// If ids made at the time of day are refused as expired: the first timestamp that is not.
-    pub(crate) fn locked_out_until(self, state: &State) -> Option<u64> {
-        Some(state.request_floor_at(self.log).time_ms() + 1).filter(|first_ms| *first_ms > self.day)
+    pub(crate) fn locked_out_until(self, state: &State, principal: &str) -> Option<u64> {
+        Some(state.first_request_ms_of(principal, self.log)).filter(|first_ms| *first_ms > self.day)
     }
 }
 

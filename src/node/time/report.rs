@@ -40,7 +40,7 @@ impl TimeReport {
                     span_text(ago_ms)
                 ),
             });
-            problems.extend(self.times.locked_out_until(state).map(|first_ms| {
+            problems.extend(self.times.locked_out_until(state, "").map(|first_ms| {
                 if state.version() < FLOOR_IS_FORGOTTEN_SINCE {
                     "new request ids are refused as expired until you run: quorate cluster upgrade".to_owned()
                 } else {

@@ -22,11 +22,15 @@ const FORGIVEN_AFTER: Duration = Duration::from_secs(60);
 /// Of principals, and of addresses.
 const MAX_TRACKED: usize = 65_536;
 
+/// How many of something each principal has open.
+type Counts = Arc<Mutex<BTreeMap<String, usize>>>;
+
 pub(super) struct Limits {
     settings: AuthSettings,
     /// When the bucket of each principal is full again.
     full_at: Mutex<BTreeMap<String, Instant>>,
-    watches: Arc<Mutex<BTreeMap<String, usize>>>,
+    watches: Counts,
+    plans: Counts,
     /// The last delay of each address, and when it was given.
     failures: Mutex<BTreeMap<Option<IpAddr>, (Duration, Instant)>>,
 }
@@ -37,7 +41,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Limits {
     pub(super) fn new(settings: AuthSettings) -> Self {
-        Self { settings, full_at: Mutex::default(), watches: Arc::default(), failures: Mutex::default() }
+        Self {
+            settings,
+            full_at: Mutex::default(),
+            watches: Arc::default(),
+            plans: Arc::default(),
+            failures: Mutex::default(),
+        }
     }
 
     pub(super) fn count_call(&self, principal: &str) -> Result<(), Error> {
@@ -58,15 +68,21 @@ impl Limits {
         Ok(())
     }
 
-    pub(super) fn open_watch(&self, principal: &str) -> Result<OpenWatch, Error> {
-        let (most, mut watches) = (self.settings.max_watches, lock(&self.watches));
-        let open = watches.entry(principal.to_owned()).or_default();
-        if *open >= most {
+    pub(super) fn open_watch(&self, principal: &str) -> Result<Slot, Error> {
+        let most = self.settings.max_watches;
+        Slot::take(&self.watches, principal, most).ok_or_else(|| {
             let problem = format!("{principal} has {most} watches on this node (auth.max_watches); end some");
-            return Err(Error::new(ErrorKind::Overloaded, problem));
-        }
-        *open += 1;
-        Ok(OpenWatch { principal: principal.to_owned(), watches: Arc::clone(&self.watches) })
+            Error::new(ErrorKind::Overloaded, problem)
+        })
+    }
+
+    pub(super) fn open_plan(&self, principal: &str) -> Result<Slot, Error> {
+        Slot::take(&self.plans, principal, 1).ok_or_else(|| {
+            Error::new(
+                ErrorKind::Overloaded,
+                format!("this node is checking another large plan of {principal}"),
+            )
+        })
     }
 
     /// How long the answer to a failed sign-in waits.
@@ -83,17 +99,28 @@ impl Limits {
 }
 
 /// Counts against its principal until it is dropped.
-pub(super) struct OpenWatch {
+pub(in crate::service) struct Slot {
     principal: String,
-    watches: Arc<Mutex<BTreeMap<String, usize>>>,
+    counts: Counts,
 }
 
-impl Drop for OpenWatch {
+impl Slot {
+    fn take(counts: &Counts, principal: &str, most: usize) -> Option<Self> {
+        let mut all = lock(counts);
+        let open = all.entry(principal.to_owned()).or_default();
+        (*open < most).then(|| {
+            *open += 1;
+            Self { principal: principal.to_owned(), counts: Arc::clone(counts) }
+        })
+    }
+}
+
+impl Drop for Slot {
     fn drop(&mut self) {
-        let mut watches = lock(&self.watches);
-        match watches.get_mut(&self.principal) {
+        let mut counts = lock(&self.counts);
+        match counts.get_mut(&self.principal) {
             Some(open @ 2..) => *open -= 1,
-            _ => drop(watches.remove(&self.principal)),
+            _ => drop(counts.remove(&self.principal)),
         }
     }
 }

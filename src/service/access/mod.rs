@@ -3,7 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `session` | from a token or a certificate to a principal with its rights |
-//! | `limits` | calls and watches per principal; slowing failed sign-ins |
+//! | `limits` | calls, watches and plans per principal; slowing failed sign-ins |
 //! | `need` | the permission of each operation |
 //! | `sight`, `redact` | what a tenant is told of outcomes; of events, holds, quotas and bookings |
 //! | `watch` | ending a watch with its permission |
@@ -29,6 +29,7 @@ pub(crate) use self::session::Presented;
 pub(crate) use self::session::Session;
 use self::session::Sessions;
 pub(super) use self::sight::Sight;
+use super::Caller;
 use super::Failure;
 use super::Service;
 use crate::auth::oidc::Provider;
@@ -77,6 +78,12 @@ impl Service {
     /// Whether callers are asked who they are.
     pub(crate) fn has_auth(&self) -> bool {
         self.node.access_generation() > 0 || self.gate.first_token.is_some()
+    }
+
+    /// A tenant has one large plan checked at a time, so that it cannot take the permits of all.
+    pub(super) fn open_plan(&self, caller: &Caller) -> Result<Option<limits::Slot>, Failure> {
+        let tenant = caller.session.account().filter(|_| caller.sight.confined().is_some());
+        Ok(tenant.map(|principal| self.gate.limits.open_plan(principal)).transpose()?)
     }
 
     /// A refusal at the edge; nothing is recorded.

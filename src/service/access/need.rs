@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Sight;
+use crate::codec::access::TOP;
 use crate::codec::command;
 use crate::ledger::Rejection;
 use crate::ledger::access::Permission;
@@ -102,14 +103,15 @@ impl Need {
         let narrowed = rights.narrowed(Permissions::of(wanted));
         let roots: Vec<_> = narrowed.roots().collect();
         match (scope, self, &roots[..]) {
-            (Some(scope), ..) if !scope.is_empty() => {
+            (Some(scope), ..) if !scope.is_empty() && scope != TOP => {
                 let path = command::path("scope", scope).map_err(Rejection::Malformed)?;
                 if !narrowed.sees(path.as_str()) {
                     rights.require(wanted[0], Some(&path))?;
                 }
             }
-            (Some(scope), Self::Subtree(_), [only]) => *scope = only.to_string(),
+            (Some(scope), Self::Subtree(_), [only]) if scope.is_empty() => *scope = only.to_string(),
             (_, Self::Filtered(_), [_, ..]) => {}
+            (Some(scope), ..) if scope == TOP => rights.require(wanted[0], None)?,
             (.., []) => {
                 let name = wanted[0].name();
                 return Err(permission_denied(format!(
@@ -158,7 +160,7 @@ impl Service {
     ) -> Result<Option<Caller>, Failure> {
         let renewed = self.renewed(&caller.session)?.map(|session| caller.renewed(session));
         let session = &renewed.as_ref().unwrap_or(caller).session;
-        if session.is_in_doubt && matches!(need, Need::AnyGrant) {
+        if session.is_in_doubt && matches!(need, Need::AnyGrant | Need::TopNow(_)) {
             // As "anonymous" it could take effect, and then again as a retry under its principal's own id.
             return Err(super::session::untried("it reaches no leader"));
         }

@@ -157,7 +157,11 @@ impl Service {
         drop(self.catch_up().await);
         let (rights, path) = (&caller.session.rights, scope.as_ref().map_or("", Path::as_str));
         let allowed = match permission {
-            Permission::Scopes | Permission::Quotas => rights.may_change(permission, path),
+            // Making, moving or deleting a scope changes the one above.
+            Permission::Scopes => {
+                rights.at(path.rsplit_once('/').map_or("", |(parent, _)| parent)).has(permission)
+            }
+            Permission::Quotas => rights.may_change(permission, path),
             Permission::Export | Permission::Resources | Permission::Cluster | Permission::Backups => {
                 rights.top().has(permission)
             }

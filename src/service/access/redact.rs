@@ -4,6 +4,7 @@ use super::Sight;
 use crate::codec::event::names_scope;
 use crate::codec::rejection;
 use crate::proto::v1;
+use crate::proto::v1::access_changed::Change;
 use crate::proto::v1::event::Body;
 
 impl Sight {
@@ -50,12 +51,15 @@ impl Sight {
         if self.confined().is_none() {
             return true;
         }
+        if let Some(then) = self.as_of(event.revision) {
+            return then.event(event);
+        }
         let asked =
             v1::Event { command: event.command.take(), batch: event.batch.take(), ..Default::default() };
         let sees_any = |event: &v1::Event| names_scope(event, |path| self.sees(path));
         // The first event of a plan has all of it, so a command that names other scopes too makes no event a tenant's.
         let is_own_command = !names_scope(&asked, |path| !path.is_empty() && !self.sees(path));
-        if !(sees_any(event) || is_own_command && sees_any(&asked)) {
+        if !(sees_any(event) || is_own_command && sees_any(&asked) || self.sees_changed_key(event)) {
             return false;
         }
         if is_own_command {
@@ -72,6 +76,19 @@ impl Sight {
         // What still names another's scope is left out whole.
         event.body.as_mut().is_none_or(|body| self.body(body, &seen))
             && !names_scope(event, |path| !self.knows(path))
+    }
+
+    /// The rotation and the revocation of a key name no scope, but a tenant's key does.
+    fn sees_changed_key(&self, event: &v1::Event) -> bool {
+        let Some(Body::AccessChanged(v1::AccessChanged { change: Some(change) })) = &event.body else {
+            return false;
+        };
+        let name = match change {
+            Change::RotateApiKey(rotated) => &rotated.name,
+            Change::RevokeApiKey(revoked) => &revoked.name,
+            _ => return false,
+        };
+        name.split_once('@').is_some_and(|(_, scope)| self.sees(scope))
     }
 
     /// The match has no wildcard, so a new kind of event does not build until it is named here.

@@ -24,6 +24,7 @@ use crate::ledger::access::TokenHash;
 use crate::net::Origin;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
 
@@ -315,6 +316,11 @@ impl Service {
     fn is_current(&self, session: &Session) -> bool {
         session.generation == self.node.access_generation()
             && session.expires_ms.is_none_or(|end| self.now_ms() < end)
+    }
+
+    /// For a call during which this replica has caught up with a leader.
+    pub(in crate::service) fn without_doubt(&self, caller: &Caller) -> Result<Caller, Failure> {
+        Ok(caller.renewed(self.session_of(caller.session.proof.clone())?))
     }
 
     /// The same caller as of now; `None` if nothing has changed.

@@ -7,6 +7,8 @@ use rust_decimal::Decimal;
 use crate::ledger::Grant;
 use crate::ledger::Path;
 use crate::ledger::Rejection;
+use crate::ledger::Revision;
+use crate::ledger::State;
 use crate::ledger::access::Rights;
 use crate::ledger::outcome::Details;
 use crate::ledger::outcome::Verdict;
@@ -32,6 +34,20 @@ impl Sight {
 
     pub(in crate::service) fn sees(&self, path: &str) -> bool {
         self.confined().is_none_or(|rights| rights.sees(path))
+    }
+
+    /// What it sees of an earlier revision, if that is less: not what others had at its paths.
+    pub(in crate::service) fn as_of(&self, revision: Revision) -> Option<Self> {
+        Some(Self::of(Arc::new(self.confined()?.as_of(revision)?)))
+    }
+
+    /// Refuses an earlier state that has another scope at one of its paths.
+    pub(in crate::service) fn check_past(&self, past: &State) -> Result<(), Rejection> {
+        let Some(then) = self.as_of(past.revision()) else { return Ok(()) };
+        let later = self.confined().into_iter().flat_map(|rights| rights.arrived_after(past.revision()));
+        let mut others = later.filter(|path| past.scope_at(path).is_some());
+        let seen = others.find(|path| self.sees(path.as_str()) && !then.sees(path.as_str()));
+        seen.map_or(Ok(()), |path| Err(Rejection::UnknownScopes(vec![path.clone()])))
     }
 
     /// Whether it may learn the name: it sees the scope, or one below.

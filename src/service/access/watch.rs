@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::Need;
 use super::Sight;
-use super::limits::OpenWatch;
+use super::limits::Slot;
 use crate::ledger::access::Permission;
 use crate::ledger::access::Permissions;
 use crate::node::Read;
@@ -33,7 +33,7 @@ pub(in crate::service) struct Guard {
     need: Need,
     scope: String,
     omit_commands: bool,
-    _place: Option<OpenWatch>,
+    _slot: Option<Slot>,
 }
 
 impl Service {
@@ -46,10 +46,10 @@ impl Service {
     ) -> Result<Guard, Failure> {
         let mut scope = request.filter.as_ref().map(|filter| filter.scope.clone()).unwrap_or_default();
         let caller = self.authorize(caller, need, Some(&mut scope)).await?.unwrap_or_else(|| caller.clone());
-        let place =
+        let slot =
             caller.session.account().map(|principal| self.gate.limits.open_watch(principal)).transpose()?;
         let omit_commands = caller.sight.confined().is_some() && std::mem::take(&mut request.omit_commands);
-        Ok(Guard { service: self.clone(), caller, need, scope, omit_commands, _place: place })
+        Ok(Guard { service: self.clone(), caller, need, scope, omit_commands, _slot: slot })
     }
 }
 

@@ -18,6 +18,8 @@ use tonic::transport::Channel;
 use super::*;
 use crate::harness::Node;
 use crate::harness::PATIENCE;
+use futures_util::Stream;
+use futures_util::StreamExt as _;
 
 static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
     let mut pool = DescriptorPool::decode(v1::DESCRIPTORS).unwrap();
@@ -163,14 +165,25 @@ impl Api {
         self.with(text(&made["token"]))
     }
 
-    pub async fn stream(&self, name: &str, mut request: Value) -> Result<Responses, Answer> {
+    pub async fn stream(&self, name: &str, request: Value) -> Result<Responses, Answer> {
+        self.stream_and(name, request, futures_util::stream::empty()).await
+    }
+
+    /// With more to come after the request.
+    pub async fn stream_and(
+        &self,
+        name: &str,
+        mut request: Value,
+        more: impl Stream<Item = Bytes> + Send + 'static,
+    ) -> Result<Responses, Answer> {
         let rpc =
             RPCS.iter().find(|rpc| rpc.name() == name).unwrap_or_else(|| panic!("there is no RPC {name}"));
         spell_out_limits(&mut request);
         let message = DynamicMessage::deserialize(rpc.input(), &request)
             .unwrap_or_else(|error| panic!("{name}: {error} in {request}"));
-        let mut call =
-            tonic::Request::new(futures_util::stream::iter([Bytes::from(message.encode_to_vec())]));
+        let mut call = tonic::Request::new(
+            futures_util::stream::iter([Bytes::from(message.encode_to_vec())]).chain(more),
+        );
         call.set_timeout(PATIENCE);
         if let Some(token) = &self.token {
             call.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());

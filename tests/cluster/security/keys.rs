@@ -103,7 +103,11 @@ async fn whoever_has_the_disk_of_a_node_replaces_a_lost_key() {
     let follower = site.init().await;
     let [node, other] = [follower, (follower + 1) % 3].map(|at| &site.cluster.nodes[at]);
     let recover = format!("auth recover --data-dir {}", node.data_dir.display());
+    let bait = site.directory.path().join("bait");
+    fs::write(&bait, "not the node's").unwrap();
+    std::os::unix::fs::symlink(&bait, node.data_dir.join("recovery-token")).unwrap();
     let recovery = token_in(&offline(&site.directory, &recover).await);
+    assert_eq!(fs::read_to_string(&bait).unwrap(), "not the node's");
     let rotate = |address| format!("--endpoints {address} --token {recovery} auth key rotate admin");
     site.failure(&rotate(other.client_address()), "unknown").await;
     let token = token_in(&site.answer(&rotate(node.client_address())).await);
@@ -153,4 +157,19 @@ async fn contexts_keep_tokens_in_a_file_that_only_its_owner_can_read() {
 
     fs::set_permissions(site.file("admin.toml"), Permissions::from_mode(0o640)).unwrap();
     assert_eq!(site.failure(&format!("--endpoints {address} auth whoami"), "chmod 600").await.code, Some(2));
+}
+
+/// Run as anonymous there, the command would take effect again when it is retried at another node.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_missed_the_start_of_authentication_takes_no_token_for_anonymous() {
+    let mut cluster = Cluster::form(Settings { sections: HTTP, ..Settings::default() }).await;
+    let behind = cluster.follower().await;
+    cluster.nodes[behind].kill();
+    let made = Api::of(&cluster.nodes[(behind + 1) % 3]).ok("InitAuth", json!({"keep_open": true})).await;
+    cluster.nodes.iter_mut().filter(|node| node.is_up()).for_each(crate::harness::Node::kill);
+    cluster.start_node(behind);
+    cluster.nodes[behind].told().await;
+    let admin = Api::of(&cluster.nodes[behind]).with(text(&made["token"]));
+    let answer = admin.call("CreateScope", json!({"path": "acme"})).await;
+    assert!(answer.body.to_string().contains("cannot tell who the caller is"), "{answer:?}");
 }

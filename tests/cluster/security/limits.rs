@@ -1,5 +1,9 @@
 //! What one principal may take of a node, and what a stranger leaves behind.
 
+use futures_util::StreamExt as _;
+use futures_util::stream;
+use futures_util::stream::FuturesUnordered;
+
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -61,4 +65,19 @@ async fn failed_sign_ins_are_counted_and_their_tokens_are_repeated_nowhere() {
     assert_eq!((failures("missing"), failures("invalid")), (2, 6));
     let everything = said + &scrape + &cluster.nodes[0].log();
     assert!(!everything.contains("5ec2e7"), "{everything}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tenant_whose_plans_never_end_blocks_no_other() {
+    let (_cluster, admin) = closed(HTTP).await;
+    admin.batch(json!([{"create_scope": {"path": "one"}}, {"create_scope": {"path": "two"}}])).await;
+    let (one, two) = (admin.key("one", "manager", "one").await, admin.key("two", "manager", "two").await);
+    let plan = |path: &str| json!({"plan": {"scopes": [{"path": path}]}});
+    let endless = [(); 4].map(|()| one.stream_and("PreparePlan", plan("one/a"), stream::pending()));
+    let mut endless: FuturesUnordered<_> = endless.into_iter().collect();
+    for _ in 0..3 {
+        let refused = endless.next().await.unwrap().err().unwrap();
+        assert!(refused.body.to_string().contains("another large plan of one"), "{refused:?}");
+    }
+    two.ok("PreparePlan", plan("two/a")).await;
 }

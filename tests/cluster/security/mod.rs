@@ -5,6 +5,7 @@
 //! | `api` | any RPC and any route by its descriptor, in JSON |
 //! | `matrix`, `matrix.txt` | every operation, by every kind of caller |
 //! | `tenants` | a tenant's answers do not depend on its neighbour |
+//! | `past` | what a tenant reads of the past |
 //! | `limits` | limits per principal; failed sign-ins |
 //! | `provisioned` | a cluster made by `cluster new` |
 //! | `keys` | the life of a token on such a cluster; contexts |
@@ -16,6 +17,7 @@ mod keys;
 mod limits;
 mod matrix;
 mod migration;
+mod past;
 mod provisioned;
 mod tenants;
 mod tls;

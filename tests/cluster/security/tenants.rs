@@ -15,12 +15,9 @@ const STEPS: usize = 120;
 const TEAMS: [&str; 4] = ["ml", "ml/gpu", "web", "Web"];
 const JOBS: [&str; 3] = ["train", "serve", "test"];
 
-/// Revisions, times, the numbers of holds, bookings and scopes, and what is made of those or of chance. Also versions
-/// and sequences: those of a new quota begin at a high-water mark that the whole ledger shares.
+/// Revisions, times, the numbers of holds, bookings and scopes, and what is made of those or of chance.
 fn may_differ(field: &str) -> bool {
-    const FIELDS: [&str; 17] = [
-        "version",
-        "sequence",
+    const FIELDS: [&str; 15] = [
         "hold_id",
         "hold_ids",
         "booking_id",
@@ -51,8 +48,8 @@ fn mask_words(sentence: &str) -> String {
         let is_masked =
             is_due && word.contains(char::is_numeric) || word.len() > 10 && word.starts_with("20");
         let noun = word.trim_start_matches('(').trim_end_matches('s');
-        is_due = is_masked && word.ends_with(',')
-            || ["hold", "booking", "revision", "version", "id", "in"].contains(&noun);
+        is_due =
+            is_masked && word.ends_with(',') || ["hold", "booking", "revision", "id", "in"].contains(&noun);
         if is_masked { "#" } else { word }
     };
     sentence.split(' ').map(word).collect::<Vec<_>>().join(" ")
@@ -401,6 +398,10 @@ async fn a_limit_above_blocks_without_its_figures_or_holders() {
         };
         assert_eq!((text(&blocking["scope"]), text(&blocking["rule"])), ("org", "RULE_HIDDEN"));
     }
+    let view = first.ask("GetConsumerView", json!({"scope": "org/first"})).await.body;
+    let is_hidden =
+        |quota: &Value| (text(&quota["resource"]) == "memory_gb") == (quota["hidden_limit"] == true);
+    assert!(view["quotas"].as_array().unwrap().iter().all(is_hidden), "{view}");
     let booking = json!({"lines": memory("org/first", 80), "start_ms": 4_u64 << 40, "end_ms": (4_u64 << 40) + 3_600_000});
     first.ask("CreateBooking", booking).await;
     first.ask("CheckAllocation", request.clone()).await;

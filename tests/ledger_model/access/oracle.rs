@@ -177,7 +177,11 @@ impl Oracle {
         let administers = |key: &str| has("grants", self.home_of(key));
         match wish {
             Wish::Create(path) | Wish::Delete(path) => has("scopes", parent(path)),
-            Wish::Move(from, to) => has("scopes", parent(from)) && has("scopes", parent(to)),
+            Wish::Move(from, to) => {
+                has("scopes", parent(from))
+                    && has("scopes", parent(to))
+                    && PERMISSIONS.iter().all(|it| !has(it, to) || has(it, from))
+            }
             Wish::Label(path) => changes("scopes", path),
             Wish::Quota(path, _) => changes("quotas", path),
             Wish::Reserve { scopes, force, .. } => {
@@ -196,6 +200,13 @@ impl Oracle {
             Wish::RotateKey(key, ..) | Wish::RevokeKey(key) => {
                 let mut grants = self.grants.iter().filter(|(principal, ..)| principal == key);
                 administers(key) && grants.all(|(_, role, scope)| gives(self.role(role), scope))
+            }
+            Wish::Revoke(grant)
+                if grant.principal == caller.principal
+                    && grant.principal.contains(':')
+                    && grant.scope != TOP =>
+            {
+                true
             }
             Wish::Grant(Grant { principal, role, scope })
             | Wish::Revoke(Grant { principal, role, scope }) => {

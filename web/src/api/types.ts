@@ -454,6 +454,7 @@ export interface ConsumerQuota {
   limit?: Amount;
   used: Amount;
   available?: Amount;
+  hidden_limit: boolean;
 }
 
 export interface SignIn {

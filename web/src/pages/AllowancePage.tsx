@@ -29,15 +29,15 @@ function Allowance({ scope }: { scope: string }) {
             <Empty>No quota applies here.</Empty>
           ) : (
             <Table columns={["Resource", ">Taken", ">Available", ">Limit"]}>
-              {quotas.map(({ resource, unit, used, available, limit }) => (
+              {quotas.map(({ resource, unit, used, available, limit, hidden_limit }) => (
                 <tr key={resource}>
                   <th scope="row">
                     <code>{resource}</code>
                   </th>
                   <td class="number">{amount(used)}</td>
-                  <td class="number">{amount(available ?? "unlimited")}</td>
+                  <td class="number">{bound(available, hidden_limit)}</td>
                   <td class="number">
-                    {amount(limit ?? "unlimited")} <span class="muted">{limit && unit}</span>
+                    {bound(limit, hidden_limit)} <span class="muted">{limit && unit}</span>
                   </td>
                 </tr>
               ))}
@@ -47,4 +47,10 @@ function Allowance({ scope }: { scope: string }) {
       </Loaded>
     </Card>
   );
+}
+
+/** A limit above the caller's subtree may leave less than what is shown. */
+function bound(shown: string | undefined, hasHiddenLimit: boolean): string {
+  if (shown === undefined) return hasHiddenLimit ? "hidden" : "unlimited";
+  return hasHiddenLimit ? `at most ${amount(shown)}` : amount(shown);
 }

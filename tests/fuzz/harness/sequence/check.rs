@@ -128,7 +128,7 @@ impl Follower {
                 _ => None,
             });
             let sequence = before.as_ref().map_or(0, |account| account.sequence);
-            assert_eq!(touched.sequence, self.by_events.floors().next_sequence(sequence));
+            assert_eq!(touched.sequence, self.by_events.floors_at(touched.scope).next_sequence(sequence));
             check_touched(event, touched, before.as_ref());
             if takes_more(&self.by_events, event, touched) {
                 assert!(matches!(event.cause, Cause::Request { .. }), "time takes something: {event:?}");

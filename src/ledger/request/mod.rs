@@ -14,12 +14,20 @@
 //!
 //! At 13 each new id therefore shields the greater ones for a window: ids from the future, made while a clock
 //! was wrong, do not become the floor as long as the requests come from right clocks.
+//!
+//! What a full table evicts from a principal's share raises a floor of that principal alone.
+
+mod shares;
 
 use std::fmt;
 use std::sync::Arc;
 
+use self::shares::Shares;
 use super::LogTime;
 use super::Revision;
+use super::access::Owner;
+use super::access::Remembered;
+use super::access::owner_of;
 use super::command::Command;
 use super::outcome::Verdict;
 use super::rising::Rising;
@@ -54,6 +62,9 @@ const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
 /// How exactly the time of a decision is known.
 const MINUTE_MS: u64 = 60 * 1000;
 
+/// The UUID version of the ids under which the requests of principals are remembered.
+const OWNED: u128 = 8;
+
 /// First 16 bytes of the SHA-256 of the command.
 pub type Fingerprint = [u8; 16];
 
@@ -69,6 +80,23 @@ impl RequestId {
             return Err("is not a UUID of version 7");
         }
         Ok(id)
+    }
+
+    /// From the bytes of a row: a client's UUID, or the id of a principal's request.
+    pub(crate) fn from_stored(bytes: [u8; 16]) -> Result<Self, &'static str> {
+        Some(Self::floor_from_bytes(bytes))
+            .filter(|id| id.is_owned())
+            .map_or_else(|| Self::from_bytes(bytes), Ok)
+    }
+
+    /// The id under which a principal's request is remembered. It is a UUIDv8, which no client can send.
+    pub(super) fn owned_at(time_ms: u64, hashed: u128) -> Self {
+        Self(Self::made_at(time_ms, hashed).0 ^ (7 ^ OWNED) << 76)
+    }
+
+    #[inline]
+    pub(super) fn is_owned(self) -> bool {
+        self.0 >> 76 & 0xF == OWNED
     }
 
     /// The greatest id with a time before `time_ms`; the floor that lets `time_ms` itself pass.
@@ -154,6 +182,11 @@ pub struct Decided {
 }
 
 impl Decided {
+    #[inline]
+    fn owner(&self, id: RequestId) -> Option<Owner> {
+        Remembered { id, fingerprint: self.fingerprint }.owner()
+    }
+
     fn weight(&self) -> usize {
         weight(&self.verdict)
     }
@@ -175,6 +208,7 @@ pub(super) struct RequestTable {
     decided: Rising<RequestId, Decided, 32>,
     weight: usize,
     floor: RequestId,
+    shares: Shares,
 }
 
 impl RequestTable {
@@ -202,12 +236,15 @@ impl RequestTable {
     /// Remembers a decision without forgetting others: for restoring.
     pub(super) fn load(&mut self, id: RequestId, decided: Decided) {
         self.weight += decided.weight();
+        if let Some(owner) = decided.owner(id) {
+            self.shares.add(owner, id, decided.weight());
+        }
         let before = self.decided.insert(id, decided);
         assert!(before.is_none(), "a request is decided once");
     }
 
     /// Remembers a decision and forgets what is too old or too much; the forgotten ids are handed
-    /// to `forgotten`.
+    /// to `forgotten`, with the principal whose own floor each is to raise.
     fn insert(
         &mut self,
         id: RequestId,
@@ -215,7 +252,7 @@ impl RequestTable {
         now: LogTime,
         first_recent: Revision,
         capacity: usize,
-        mut forgotten: impl FnMut(RequestId),
+        mut forgotten: impl FnMut(RequestId, Option<Owner>),
     ) {
         let capacity = capacity.max(self.weight.saturating_sub(SHRINK_PER_REQUEST));
         self.load(id, decided);
@@ -225,14 +262,31 @@ impl RequestTable {
         };
         while let Some((oldest, decided)) = self.decided.first() {
             let is_old = oldest <= old && decided.revision < first_recent;
-            if is_old || self.weight > capacity {
+            let is_full = self.weight > capacity;
+            if !is_old
+                && is_full
+                && let Some((owner, evicted)) = self.shares.next_evicted(self.weight)
+            {
+                self.remove(evicted);
+                forgotten(evicted, Some(owner));
+                continue;
+            }
+            if is_old || is_full {
                 self.floor = self.floor.max(oldest);
             } else if !is_early(oldest) {
                 break;
             }
-            self.weight -= decided.weight();
-            self.decided.remove(oldest);
-            forgotten(oldest);
+            self.remove(oldest);
+            forgotten(oldest, None);
+        }
+    }
+
+    #[inline]
+    fn remove(&mut self, id: RequestId) {
+        let decided = self.decided.remove(id).expect("it was found just now");
+        self.weight -= decided.weight();
+        if let Some(owner) = decided.owner(id) {
+            self.shares.remove(owner, id, decided.weight());
         }
     }
 }
@@ -254,6 +308,23 @@ impl State {
         }
     }
 
+    /// The same for the requests of a principal, or of none.
+    #[inline]
+    pub(super) fn request_floor_of(&self, owner: Option<Owner>, now: LogTime) -> RequestId {
+        let own = owner.and_then(|owner| self.globals.request_floors.get(&owner));
+        self.request_floor_at(now).max(own.copied().unwrap_or_default())
+    }
+
+    /// The first millisecond of which a principal's ids are accepted; "" is none.
+    pub(crate) fn first_request_ms_of(&self, principal: &str, now: LogTime) -> u64 {
+        self.request_floor_of((!principal.is_empty()).then(|| owner_of(principal)), now).time_ms() + 1
+    }
+
+    /// The time of the highest floor that any principal has.
+    pub(crate) fn highest_request_floor_ms(&self) -> u64 {
+        self.globals.request_floors.values().copied().fold(self.requests.floor, RequestId::max).time_ms()
+    }
+
     /// The first millisecond of which no id is at or below the floor.
     pub(crate) fn above_request_floor_ms(&self) -> u64 {
         self.requests.floor.time_ms() + 1
@@ -265,7 +336,7 @@ impl State {
     }
 
     /// Remembers what was decided about a request whose last event was just folded.
-    pub(super) fn remember(&mut self, id: RequestId, fingerprint: Fingerprint, verdict: Verdict) {
+    pub(super) fn remember(&mut self, Remembered { id, fingerprint }: Remembered, verdict: Verdict) {
         assert!(self.undo.is_none(), "a request is remembered when nothing is taken back any more");
         let decided = Decided { fingerprint, revision: self.revision, verdict };
         self.requests.floor = self.request_floor_at(self.time);
@@ -273,9 +344,15 @@ impl State {
         let first_recent = self.globals.recent_minutes.values().next().copied().unwrap_or(Revision::MAX);
         let capacity = usize::try_from(self.settings().get(Setting::RequestCapacity)).expect("it is bounded");
         self.forget_expired_keys();
-        let changed = &mut self.changed;
+        let (changed, floors) = (&mut self.changed, &mut self.globals.request_floors);
         changed.note(RowKey::Request(id));
-        self.requests.insert(id, decided, self.time, first_recent, capacity, |id| changed.note_forgotten(id));
+        self.requests.insert(id, decided, self.time, first_recent, capacity, |id, owner| {
+            changed.note_forgotten(id);
+            if let Some(owner) = owner {
+                changed.note(RowKey::Globals);
+                floors.entry(owner).and_modify(|floor| *floor = id.max(*floor)).or_insert(id);
+            }
+        });
     }
 
     /// Notes the event just folded if it is the first of its minute: revisions then tell the age of decisions.
@@ -287,6 +364,7 @@ impl State {
             return;
         }
         self.mark(RowKey::Globals);
+        self.globals.request_floors.retain(|_, floor| *floor > self.requests.floor);
         let minutes = &mut self.globals.recent_minutes;
         // Only an upgrade finds none. All that is remembered then counts as recent: ids from the future get a window's
         // time to be shielded.
@@ -326,7 +404,9 @@ mod tests {
         let kept = CAPACITY / 64;
         for revision in 1..=kept as u64 + 10 {
             let decided = Decided { fingerprint: [0; 16], revision, verdict: verdict.clone() };
-            table.insert(RequestId(u128::from(revision) << 80), decided, 0, 0, CAPACITY, |_| forgotten += 1);
+            table.insert(RequestId(u128::from(revision) << 80), decided, 0, 0, CAPACITY, |_, _| {
+                forgotten += 1;
+            });
         }
         assert_eq!((table.decided.len(), forgotten), (kept, 10));
         assert_eq!(table.weight, kept * 64);
