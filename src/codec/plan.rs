@@ -25,8 +25,14 @@ use crate::ledger::command::PlannedQuota;
 use crate::ledger::command::PlannedScope;
 use crate::proto::v1;
 
-/// A plan from its message; fields are named from "plan" on.
+/// A plan from its message; fields are named from "plan" on. A [`Plan`] has no room for grants, so they are refused.
 pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
+    if !message.grants.is_empty() {
+        return Err(Malformed::new(
+            "plan.grants",
+            "can only be decoded with the command that applies the plan",
+        ));
+    }
     decode_up_to(message, MAX_BATCH)
 }
 

@@ -98,22 +98,24 @@ impl Service {
         let (sender, mut receiver) = mpsc::channel(2);
         let service = self.clone();
         tokio::spawn(async move {
-            let _held = (permit, slot);
+            let _permit = permit;
             let checked = tokio::select! {
                 biased;
                 () = sender.closed() => return,
                 checked = Box::pin(service.check_plan(&caller, request, time, part_bytes)) => checked,
             };
             drop(service);
-            match checked {
-                Ok(responses) => {
-                    for response in responses {
-                        if !matches!(timeout(PATIENCE, sender.send(Ok(response))).await, Ok(Ok(()))) {
-                            return;
-                        }
-                    }
+            let responses: Box<dyn Iterator<Item = Response> + Send> = match checked {
+                Ok(responses) => Box::new(responses.map(Ok)),
+                Err(failure) => Box::new(std::iter::once(Err(failure))),
+            };
+            let (mut responses, mut slot) = (responses.peekable(), slot);
+            while let Some(response) = responses.next() {
+                // Whoever has the last response may send the next plan at once.
+                slot.take_if(|_| responses.peek().is_none());
+                if !matches!(timeout(PATIENCE, sender.send(response)).await, Ok(Ok(()))) {
+                    return;
                 }
-                Err(failure) => drop(sender.send(Err(failure)).await),
             }
         });
         Ok(stream::poll_fn(move |cx| receiver.poll_recv(cx)))
