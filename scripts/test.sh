@@ -77,6 +77,11 @@ lint_scripts() {
     done
 }
 
+lint_python() {
+    "$QUORATE_TOOLS/ruff" check --no-cache .
+    "$QUORATE_TOOLS/python" -m mypy --strict --cache-dir "$CARGO_TARGET_DIR/mypy" scripts
+}
+
 # Alone, so that it gets the features of a client only; a dependency that compiles C or C++ fails.
 client_only() { CC=false CXX=false cargo clippy --locked --package quorate-released-client -- -D warnings; }
 
@@ -95,7 +100,7 @@ rolling_upgrade() {
 
 step "set-up" prepare
 step "shell scripts" lint_scripts
-step "python" "$QUORATE_TOOLS/ruff" check --no-cache .
+step "python" lint_python
 step "dashboard: lints and build" scripts/web.sh check
 step "format" cargo fmt --all --check
 step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings

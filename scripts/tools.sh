@@ -19,7 +19,7 @@ install_python() {
     # Another checkout may be running tests with other requirements.
     venv=$PREFIX/venv-$(sha256sum <"$REQUIREMENTS" | cut -c 1-16)
     if ! cmp -s "$REQUIREMENTS" "$venv/installed" || [[ ! -x $venv/bin/python ]]; then
-        echo "Installing for the tests: grpcio, PyYAML, schemathesis, oidc-provider-mock and ruff"
+        echo "Installing for the tests: grpcio, PyYAML, schemathesis, oidc-provider-mock, ruff and mypy"
         python3 -m venv --clear "$venv" || die "the tests need Python 3 with venv (Debian: python3-venv)"
         "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: \
             --requirement "$REQUIREMENTS" || die "pip could not install $REQUIREMENTS"

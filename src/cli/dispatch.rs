@@ -48,6 +48,7 @@ pub(super) async fn carry_out(
     match &command {
         Command::Completions(arguments) => return completions(arguments, output),
         Command::Man(arguments) => return arguments.run(definition(), output),
+        Command::Insight(command) => return command.run(output),
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
@@ -122,6 +123,7 @@ pub(super) async fn carry_out(
         | Command::Completions(_)
         | Command::Man(_)
         | Command::Verify(_)
+        | Command::Insight(_)
         | Command::Replay(_)
         | Command::Keyed(..)
         | Command::WithCredentials(..)
@@ -184,6 +186,7 @@ impl Command {
             | Self::Hold(_)
             | Self::Cost(_)
             | Self::Verify(_)
+            | Self::Insight(_)
             | Self::Replay(_)
             | Self::Usage(_)
             | Self::History(_)

@@ -24,6 +24,7 @@ mod events;
 mod failure;
 mod flags;
 mod hold;
+mod insight;
 mod key;
 mod man;
 mod output;
@@ -214,6 +215,9 @@ pub enum Command {
     /// Show the events of a quota, a hold or a job
     #[command(subcommand)]
     History(usage::HistoryCommand),
+    /// Forecast a series, and find its anomalies
+    #[command(subcommand)]
+    Insight(insight::InsightCommand),
     /// Show and renew what a node makes of the events
     #[command(subcommand)]
     Projection(usage::ProjectionCommand),

@@ -34,6 +34,7 @@ mod harness;
 mod history;
 mod hostile;
 mod http;
+mod insight;
 mod installs;
 mod keys;
 mod kills;

@@ -1,0 +1,242 @@
+//! Forecasts and anomalies of a series in a file.
+
+use std::fs::File;
+use std::io;
+use std::io::BufRead;
+use std::io::BufReader;
+use std::path::PathBuf;
+
+use clap::Args;
+use clap::Subcommand;
+use clap::ValueEnum;
+use serde_json::json;
+
+use super::Failure;
+use super::output::Output;
+use super::output::fields;
+use super::output::table;
+use super::times::span;
+use super::times::utc;
+use crate::describe::span_text;
+
+use crate::insight::anomalies;
+use crate::insight::forecast;
+use crate::insight::series;
+use crate::insight::series::Series;
+use crate::insight::statistics::rounded;
+use crate::insight::table as csv;
+use crate::text_file;
+
+const MOST_MIB: usize = 64;
+
+/// A forecast learns from so many of the last steps: five weeks of minutes.
+const MOST_STEPS: usize = 50_400;
+
+#[derive(Debug, Subcommand)]
+pub enum InsightCommand {
+    /// Predict the next values of a series, with 90% intervals
+    Forecast(ForecastArgs),
+    /// Find the values of a series that are unlike their past
+    Anomalies(AnomaliesArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct ForecastArgs {
+    #[command(flatten)]
+    source: Source,
+    /// How many steps ahead
+    #[arg(long, value_name = "N", default_value_t = 48, value_parser = clap::value_parser!(u16).range(1..=10_080))]
+    horizon: u16,
+    /// Average the values over this time, like 1h [default: the usual time between rows]
+    #[arg(long, value_name = "DURATION", value_parser = span)]
+    step: Option<u64>,
+    /// Also say when the values reach this one
+    #[arg(long, value_name = "NUMBER", value_parser = finite, allow_negative_numbers = true)]
+    limit: Option<f64>,
+}
+
+#[derive(Debug, Args)]
+pub struct AnomaliesArgs {
+    #[command(flatten)]
+    source: Source,
+    /// The least score that is shown, between 0 and 1
+    #[arg(long, value_name = "SCORE", default_value_t = anomalies::THRESHOLD, value_parser = score)]
+    threshold: f64,
+}
+
+#[derive(Debug, Args)]
+struct Source {
+    /// A file with a time and a value in each row; - is standard input
+    #[arg(long, value_name = "FILE")]
+    csv: PathBuf,
+    /// Its heading, or its number from 1 [default: the first with a time]
+    #[arg(long, value_name = "COLUMN")]
+    time_column: Option<String>,
+    /// Its heading, or its number from 1 [default: the only one with numbers, or "value"]
+    #[arg(long, value_name = "COLUMN")]
+    value_column: Option<String>,
+    /// Of dates like 01/02/2026, where the file leaves it open
+    #[arg(long, value_name = "ORDER")]
+    date_order: Option<DateOrder>,
+    /// Of numbers like 1,500, where the file leaves it open
+    #[arg(long, value_name = "MARK")]
+    decimal_mark: Option<DecimalMark>,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum DateOrder {
+    Dmy,
+    Mdy,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum DecimalMark {
+    Point,
+    Comma,
+}
+
+fn finite(text: &str) -> Result<f64, String> {
+    text.parse()
+        .ok()
+        .filter(|number: &f64| number.is_finite())
+        .ok_or_else(|| "write a number like 1500".to_owned())
+}
+
+fn score(text: &str) -> Result<f64, String> {
+    let score = text.parse().ok().filter(|score| 0.0 < *score && *score < 1.0);
+    score.ok_or_else(|| "write a number between 0 and 1, like 0.8".to_owned())
+}
+
+impl Source {
+    fn failure(&self, problem: impl Into<String>) -> Failure {
+        Failure::file(&self.csv, &io::Error::other(problem.into()))
+    }
+
+    fn text(&self) -> io::Result<String> {
+        let source: Box<dyn BufRead> = match self.csv.as_os_str() == "-" {
+            true => Box::new(io::stdin().lock()),
+            false => Box::new(BufReader::new(File::open(&self.csv)?)),
+        };
+        let bytes = text_file::read_bytes(text_file::Decoder::new(source)?, MOST_MIB)?;
+        text_file::windows_1252(&bytes).map_or_else(|| text_file::utf8(bytes), Ok)
+    }
+
+    fn read(&self) -> Result<csv::Table, Failure> {
+        let options = csv::Options {
+            time_column: self.time_column.clone(),
+            value_column: self.value_column.clone(),
+            date_order: self.date_order.map(|order| match order {
+                DateOrder::Dmy => csv::DateOrder::DayFirst,
+                DateOrder::Mdy => csv::DateOrder::MonthFirst,
+            }),
+            decimal_mark: self.decimal_mark.map(|mark| match mark {
+                DecimalMark::Point => '.',
+                DecimalMark::Comma => ',',
+            }),
+        };
+        let text = self.text().map_err(|error| Failure::file(&self.csv, &error))?;
+        csv::read(&text, &options).map_err(|problem| self.failure(problem))
+    }
+}
+
+/// RFC 3339 in UTC; a time beyond the year 9999 is its last moment.
+fn rfc_3339(ms: u64) -> String {
+    let time = i64::try_from(ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    time.unwrap_or(jiff::Timestamp::MAX).to_string()
+}
+
+fn warn(output: &Output, warnings: &[String]) {
+    warnings.iter().for_each(|warning| output.note(&format!("warning: {warning}")));
+}
+
+impl InsightCommand {
+    pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        match self {
+            Self::Forecast(arguments) => arguments.run(output),
+            Self::Anomalies(arguments) => arguments.run(output),
+        }
+    }
+}
+
+impl ForecastArgs {
+    fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        let csv::Table { samples, mut warnings } = self.source.read()?;
+        let step_ms = self.step.or_else(|| series::usual_step_ms(&samples)).unwrap_or(1).max(1);
+        let series = Series::resample(&samples, step_ms, MOST_STEPS);
+        let (steps, least) = (series.values.len() - series.interpolated, forecast::LEAST_VALUES);
+        let made =
+            forecast::forecast(&series, self.horizon.into()).filter(|_| steps >= least).ok_or_else(|| {
+                self.source.failure(format!(
+                    "the history is too short: a forecast takes {least} steps, and it has {steps}"
+                ))
+            })?;
+        warnings.extend(
+            (series.interpolated > 0)
+                .then(|| format!("steps without a value are interpolated: {}", series.interpolated)),
+        );
+        warnings.extend(made.warnings.iter().cloned());
+        let reaches = self.limit.map(|limit| made.reaches(limit));
+        if output.is_json() {
+            let point = |point: &forecast::Point| json!({"time": rfc_3339(point.time_ms), "value": point.value, "low": point.low, "high": point.high});
+            let answer = json!({
+                "method": made.method,
+                "step_ms": step_ms,
+                "coverage": forecast::COVERAGE,
+                "back_test": {"mean_absolute_error": made.error, "seasonal_naive_error": made.naive_error},
+                "reaches_limit": reaches.map(|[earliest, likely]| json!({"earliest": earliest.map(rfc_3339), "likely": likely.map(rfc_3339)})),
+                "points": made.points.iter().map(point).collect::<Vec<_>>(),
+                "warnings": warnings,
+            });
+            return Ok(output.line(&answer.to_string())?);
+        }
+        let mut about = vec![
+            ("method", made.method.clone()),
+            ("step", span_text(step_ms)),
+            (
+                "back-test",
+                format!(
+                    "mean absolute error {}; seasonal naive has {}",
+                    rounded(made.error),
+                    rounded(made.naive_error)
+                ),
+            ),
+        ];
+        about.extend(reaches.map(|reaches| {
+            let [earliest, likely] =
+                reaches.map(|time| time.map_or_else(|| "not within the horizon".to_owned(), utc));
+            ("reaches the limit", format!("likely {likely}; at the earliest {earliest}"))
+        }));
+        let row = |point: &forecast::Point| {
+            let numbers = [point.value, point.low, point.high].map(|number| rounded(number).to_string());
+            [utc(point.time_ms)].into_iter().chain(numbers).collect()
+        };
+        let points = table(&["time", "#value", "#low", "#high"], made.points.iter().map(row));
+        output.line(&format!("{}\n{points}", fields(&about)))?;
+        warn(output, &warnings);
+        Ok(())
+    }
+}
+
+impl AnomaliesArgs {
+    fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        let csv::Table { samples, mut warnings } = self.source.read()?;
+        warnings.extend(anomalies::too_short(&samples));
+        let found = anomalies::find(&samples, self.threshold);
+        if output.is_json() {
+            let anomaly = |anomalies::Anomaly { sample, score, reason }: &anomalies::Anomaly| json!({"time": rfc_3339(sample.time_ms), "value": sample.value, "score": score, "reason": reason});
+            let all: Vec<_> = found.iter().map(anomaly).collect();
+            return Ok(output.line(
+                &json!({"threshold": self.threshold, "anomalies": all, "warnings": warnings}).to_string(),
+            )?);
+        }
+        let row = |found: &anomalies::Anomaly| {
+            vec![utc(found.sample.time_ms), format!("{:.2}", found.score), found.reason.clone()]
+        };
+        output.line(&match found.is_empty() {
+            true => format!("no anomaly among {} values", samples.len()),
+            false => table(&["time", "#score", "reason"], found.iter().map(row)),
+        })?;
+        warn(output, &warnings);
+        Ok(())
+    }
+}

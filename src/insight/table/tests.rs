@@ -1,0 +1,109 @@
+use super::*;
+
+/// 2024-02-13T14:30:00Z.
+const AT: u64 = 1_707_834_600_000;
+
+fn samples(text: &str, options: &Options) -> Vec<(u64, f64)> {
+    let table = read(text, options).unwrap_or_else(|problem| panic!("{text}: {problem}"));
+    table.samples.iter().map(|sample| (sample.time_ms, sample.value)).collect()
+}
+
+fn plain(text: &str) -> Vec<(u64, f64)> {
+    samples(text, &Options::default())
+}
+
+#[test]
+fn a_time_is_read_however_it_is_written() {
+    for time in [
+        "2024-02-13T14:30:00Z",
+        "2024-02-13 14:30",
+        "2024-02-13T23:30:00.000+09:00",
+        "2024-02-13 09:30:00 -0500 EST",
+        "2024/02/13 14:30:00 UTC",
+        "13.02.2024 14:30",
+        "13/02/24 14:30",
+        "2/13/2024 2:30 PM",
+        "13-Feb-2024 14:30:00",
+        "Feb 13, 2024, 2:30 p.m.",
+        "Tue, 13 Feb 2024 14:30:00 GMT",
+        "2024年2月13日 14:30",
+        "1707834600",
+        "1707834600.000",
+        "1707834600000",
+        "1707834600000000000",
+        "45335.6041666667",
+        "20240213143000",
+    ] {
+        assert_eq!(plain(&format!("time;value\n{time};1\n")), [(AT, 1.0)], "{time}");
+    }
+}
+
+#[test]
+fn a_number_is_read_however_it_is_written() {
+    for number in [
+        "-1234.5",
+        "-1234,5",
+        "-1,234.5",
+        "−1.234,5",
+        "-1 234,5",
+        "-1'234.5",
+        "-1.2345e3",
+        "($1,234.50)",
+        "-1234.5 GB",
+    ] {
+        assert_eq!(plain(&format!("time;value\n1707834600;{number}\n")), [(AT, -1234.5)], "{number}");
+    }
+}
+
+#[test]
+fn the_series_is_found_in_any_layout() {
+    for text in [
+        "2024-02-13 14:30,1\n2024-02-13 15:30,2\n",
+        "sep=;\nReport of 2024-02-14\n\nTime;CPU\n2024-02-13 15:30;2\n;\n2024-02-13 14:30;1\nTotal;3\n",
+        "value\thost\ttime\n1\tnode-7\t2024-02-13 14:30\n2\tnode-7\t2024-02-13 15:30\n",
+        "id,date,time,value\n1,2024-02-13,14:30,1\n2,2024-02-13,15:30,2\n",
+        "\"Time\", \"cpu\"\n1707831000000,\n1707834600000, \"1\"\n\"Time\", \"cpu\"\n1707838200000,2\n1707841800000,NaN\n",
+    ] {
+        assert_eq!(plain(text), [(AT, 1.0), (AT + 3_600_000, 2.0)], "{text}");
+    }
+    let table = read("t,v\n2024-02-13,1\n2024-02-14,\n2024-02-13,2\nTotal,3\n", &Options::default())
+        .expect("it is read");
+    let [footer, missing, repeated] = &table.warnings[..] else { panic!("{table:?}") };
+    assert!(footer.contains("line 5") && missing.contains("line 3") && repeated.contains("time of another"));
+}
+
+#[test]
+fn what_is_ambiguous_is_settled_by_its_column_or_by_an_option() {
+    assert_eq!(plain("01/02/2024;1,500\n13/02/2024;2,25\n")[0], (1_706_745_600_000, 1.5));
+    let options = Options {
+        value_column: Some("b".to_owned()),
+        date_order: Some(DateOrder::MonthFirst),
+        decimal_mark: Some('.'),
+        ..Options::default()
+    };
+    assert_eq!(samples("t;a;b\n01/02/2024;7;1,500\n", &options), [(1_704_153_600_000, 1500.0)]);
+}
+
+#[test]
+fn a_problem_names_its_line_and_the_remedy() {
+    for (text, said) in [
+        ("", "no row has a time and a number"),
+        ("t,v\n2024-02-13 14:30 CST,1\n", "with an offset"),
+        (
+            "t,v\n01/02/2024,1\n",
+            "line 2: \"01/02/2024\" may have the day or the month first; give --date-order",
+        ),
+        ("t;v\n2024-02-13;1.500\n", "line 2: \"1.500\" may have thousands or decimals; give --decimal-mark"),
+        ("t,a,b\n2024-02-13,1,2\n", "\"a\", \"b\"; choose one with --value-column"),
+        ("t,value\n2024-02-13,1\n2024-02-14,1,5\n", "line 3: it has 3 cells"),
+        ("t,v\n2024-02-13,1\n\n2024-02-30,1\n", "line 4: \"2024-02-30\" is no time"),
+        ("t,v\n13/02/2024,1\n02/14/2024,1\n", "line 3: \"02/14/2024\" is no date in the order"),
+        ("t,v\n2024-02-13,#DIV/0!\n2024-02-14,1\n", "line 2: \"#DIV/0!\" is no number"),
+        ("t,v\n2024-02-13,1\n2024-02-14,many\n", "line 3: \"many\" is no number"),
+        ("t,v\n2024-02-13,1\n2024-02-14,1e999\n", "line 3: \"1e999\" is no number up to"),
+        ("t,v\n2024-02-13,900 MiB\n2024-02-14,1.1 GiB\n", "line 3: \"1.1 GiB\" has another unit"),
+    ] {
+        let problem = read(text, &Options::default()).expect_err(text);
+        assert!(problem.contains(said), "{text}: {problem}");
+    }
+}

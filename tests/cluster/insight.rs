@@ -1,0 +1,62 @@
+//! `insight` on a file, with no node.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::harness::Directory;
+use crate::harness::run;
+
+/// Ten days of hours from 2026-01-01, as a German spreadsheet saves them: high by day, and one spike.
+fn history() -> String {
+    let row = |hour: usize| {
+        let value = if hour == 200 {
+            900
+        } else if hour % 24 >= 8 {
+            80
+        } else {
+            20
+        };
+        format!("{:02}.01.2026 {:02}:00;{value},5\r\n", 1 + hour / 24, hour % 24)
+    };
+    "\u{feff}Zeit;Last\r\n".to_owned() + &(0..240).map(row).collect::<String>()
+}
+
+#[tokio::test]
+async fn a_file_is_forecast_and_its_anomalies_are_found() {
+    let directory = Directory::new();
+    let file = directory.path().join("usage.csv");
+    fs::write(&file, history()).unwrap();
+    let answer = async |words: &str| {
+        let words: Vec<_> = ["insight"]
+            .into_iter()
+            .chain(words.split(' '))
+            .chain(["--csv", file.to_str().unwrap()])
+            .collect();
+        run(&directory, &words).await
+    };
+    let json = async |words| serde_json::from_str::<Value>(&answer(words).await.stdout).unwrap();
+
+    let forecast = json("forecast --horizon 9 --limit 50 --output json").await;
+    let [first, .., last] = &forecast["points"].as_array().unwrap()[..] else { panic!("{forecast}") };
+    assert_eq!((&first["time"], &first["value"]), (&"2026-01-11T00:00:00Z".into(), &20.5.into()));
+    assert_eq!((&last["time"], &last["value"]), (&forecast["reaches_limit"]["likely"], &80.5.into()));
+    assert!(last["low"].as_f64().unwrap() <= 80.5 && 80.5 <= last["high"].as_f64().unwrap(), "{last}");
+    let shown = answer("forecast").await;
+    assert!(
+        shown.stdout.contains("back-test") && shown.stderr.contains("too short to learn a weekly"),
+        "{shown:?}"
+    );
+
+    let found = json("anomalies --output json").await;
+    let [spike] = &found["anomalies"].as_array().unwrap()[..] else { panic!("{found}") };
+    assert_eq!(spike["time"], "2026-01-09T08:00:00Z");
+    assert_eq!(spike["reason"], "the value is 900.5, above the highest before it (80.5)");
+
+    let short = answer("forecast --step 2d").await;
+    assert!(
+        short.code == Some(1) && short.stderr.contains("usage.csv: the history is too short"),
+        "{short:?}"
+    );
+    assert_eq!(answer("anomalies --threshold 1").await.code, Some(2));
+}
