@@ -136,9 +136,9 @@ scenario("a person with several subtrees picks one", FIRST_VISIT, async (page, n
 scenario("a consumer has the consumer view, until it is granted more", FIRST_VISIT, async (page, node) => {
   await enterAs(page, node, "consumer", "acme/ml");
   assert.deepEqual(await menu(page), ["Allowance"]);
-  await sees(card(page, "acme/ml"), /vcpus\s*5\s*15\s*20/);
+  await sees(card(page, "acme/ml"), /vcpus\s*5\s*at most 15\s*at most 20/);
   await field(page, "Scope").fill("acme/ml/vision");
-  await sees(card(page, "acme/ml/vision"), /vcpus\s*5\s*5\s*10/);
+  await sees(card(page, "acme/ml/vision"), /vcpus\s*5\s*at most 5\s*at most 10/);
   await grant(node, "kim", "viewer", "acme/ml");
   await page.reload();
   await sees(card(page, "Fullest quotas"), "acme/ml/vision");
