@@ -85,26 +85,28 @@ scenario(
   },
 );
 
-scenario(
-  "a change in flight cannot be cancelled, and its outcome is told after leaving",
-  { expected: /ERR_FAILED/ },
-  async (page, node) => {
-    await acme(node);
-    await page.goto(quotaPage("acme/ml"));
-    await page.route(`**/api/v1${quotaPath("acme/ml")}`, async (route) => {
-      if (!route.request().headers()["idempotency-key"]) return route.fallback();
-      await gone(page.getByRole("dialog"));
-      await route.abort();
-    });
-    await button(page, "Change limit").click();
-    await field(page, "Limit").fill("30");
-    await button(page, "Apply").click();
-    await button(page, "Sending…").waitFor();
-    assert(await button(page, "Cancel").isDisabled());
-    await page.evaluate(() => (location.hash = "#/cluster"));
-    await page.getByText("the outcome is unknown").waitFor();
-  },
-);
+scenario("a change in flight cannot be cancelled, and its outcome is told after leaving", {}, async (page, node) => {
+  await acme(node);
+  await page.goto(quotaPage("acme/ml"));
+  // The request fails as the dialog leaves the page, before the next paint.
+  await page.evaluate(() => {
+    const send = fetch;
+    window.fetch = (url, init) => {
+      if (!new Headers(init?.headers).has("idempotency-key")) return send(url, init);
+      return new Promise((_, fail) => {
+        const observer = new MutationObserver(() => document.querySelector("dialog") ?? fail(new TypeError()));
+        observer.observe(document.body, { childList: true, subtree: true });
+      });
+    };
+  });
+  await button(page, "Change limit").click();
+  await field(page, "Limit").fill("30");
+  await button(page, "Apply").click();
+  await button(page, "Sending…").waitFor();
+  assert(await button(page, "Cancel").isDisabled());
+  await page.evaluate(() => (location.hash = "#/cluster"));
+  await page.getByText("the outcome is unknown").waitFor();
+});
 
 scenario("a quota is locked and unlocked", {}, async (page, node) => {
   await acme(node);

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Change, dryRun } from "../api/http";
 import { principal } from "../auth/rights";
 import { closeDialog, Dialog } from "../components/Dialog";
@@ -38,7 +38,8 @@ export function ChangeDialog<T>(props: Props<T>) {
   const name = useStore(actor);
   const [behalf, setBehalf] = useState("");
   const open = useRef(true);
-  useEffect(() => () => void (open.current = false), []);
+  // A layout effect: the cleanup of `useEffect` waits for the next paint, and an outcome could arrive before it.
+  useLayoutEffect(() => () => void (open.current = false), []);
   // Following a link closes the dialog, and the outcome must still be told.
   const { sending, unresolved, submit } = useSend((outcome) => {
     if (outcome.state === "done" && open.current) closeDialog();
