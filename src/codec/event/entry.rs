@@ -148,7 +148,7 @@ fn request(event: &Stored<'_>, asked: Asked<'_>) -> Result<Request, Corrupt> {
     Ok(Request {
         id: RequestId::from_bytes(id.into_bytes()).map_err(|problem| Corrupt::new(WHAT, problem))?,
         fingerprint,
-        actor: identity.sign(text(event.actor)?),
+        actor: identity.try_sign(text(event.actor)?).map_err(|problem| at(event, problem))?,
         reason: Arc::from(text(event.reason)?),
         command,
     })

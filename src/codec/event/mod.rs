@@ -153,8 +153,8 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
         let id = RequestId::from_bytes(id.into_bytes()).map_err(|problem| Corrupt::new(WHAT, problem))?;
         let groups = message.groups.iter().map(String::as_str).collect();
         let identity = Identity { principal: &message.principal, credential: &message.credential, groups };
-        let (fingerprint, actor) =
-            (array(&message.fingerprint, WHAT, "fingerprint")?, identity.sign(&message.actor));
+        let fingerprint = array(&message.fingerprint, WHAT, "fingerprint")?;
+        let actor = identity.try_sign(&message.actor).map_err(|problem| Corrupt::new(WHAT, problem))?;
         if message.key.is_empty() {
             Cause::Request { id, fingerprint, actor }
         } else {

@@ -133,6 +133,15 @@ impl<'a> Identity<'a> {
         signed.into()
     }
 
+    /// As [`Identity::sign`], for what was stored: a separator in one part would pass for the next part.
+    pub(crate) fn try_sign(&self, actor: &str) -> Result<Arc<str>, &'static str> {
+        match [actor, self.principal, self.credential].iter().chain(&self.groups).any(|part| is_signed(part))
+        {
+            true => Err("its actor or its identity has a control character"),
+            false => Ok(self.sign(actor)),
+        }
+    }
+
     pub(super) fn is_key(&self) -> bool {
         is_key(self.principal)
     }
