@@ -5,6 +5,7 @@
 
 use super::Revision;
 use super::floors;
+use super::rows::BadRows;
 use super::rows::RowKey;
 use super::scope::ScopeId;
 use super::state::State;
@@ -33,6 +34,19 @@ impl State {
             true => self.path_histories.remove(&at),
             false => self.path_histories.insert(at, history),
         };
+    }
+
+    /// An empty row would vanish, and the state would then differ from the rows that are stored.
+    pub(super) fn load_path_history(
+        &mut self,
+        at: Option<ScopeId>,
+        history: PathHistory,
+    ) -> Result<(), BadRows> {
+        if history == PathHistory::default() {
+            return Err(BadRows(format!("{:?} is empty", RowKey::PathHistory(at))));
+        }
+        self.set_path_history(at, history);
+        Ok(())
     }
 
     fn change_path_history(&mut self, at: Option<ScopeId>, history: PathHistory) {
@@ -77,5 +91,19 @@ impl State {
 
     pub(super) fn drop_path_history(&mut self, scope: ScopeId) {
         self.change_path_history(Some(scope), PathHistory::default());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::rows::Row;
+
+    #[test]
+    fn an_empty_row_is_refused() {
+        let state = State::default();
+        let load = |history| State::from_rows(state.rows().chain([Row::PathHistory(None, history)]));
+        assert!(load(PathHistory { is_vacated: true, ..PathHistory::default() }).is_ok());
+        assert!(load(PathHistory::default()).is_err());
     }
 }

@@ -177,7 +177,7 @@ impl Replica {
         };
         replica.adopt_version(version)?;
         replica.publish_epochs(&replica.current());
-        replica.publish_access(&replica.current().state, true);
+        replica.publish_access(&replica.current_mut(), true);
         Ok(Arc::new(replica))
     }
 
@@ -427,7 +427,7 @@ impl Replica {
             }
         }
         self.adopt_version(current.state.version())?;
-        self.publish_access(&current.state, false);
+        self.publish_access(&current, false);
         if current.position.last_applied.replace(id).is_none() || started.is_some() {
             self.publish_epochs(&current);
         }
@@ -471,9 +471,11 @@ impl Replica {
         let recovered = recover(&*self.store)?;
         self.adopt_version(recovered.state.version())?;
         self.publish_epochs(&recovered);
-        self.publish_access(&recovered.state, true);
         let progress = progress_of(&recovered);
-        *self.current_mut() = recovered;
+        let mut current = self.current_mut();
+        *current = recovered;
+        self.publish_access(&current, true);
+        drop(current);
         self.generation.fetch_add(1, Ordering::SeqCst);
         let taken = self.store.snapshot()?;
         self.is_broken.store(false, Ordering::SeqCst);

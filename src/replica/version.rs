@@ -1,13 +1,14 @@
 //! What follows the cluster version outside the ledger: the format of the data directory, and the peer handshake.
 
 use std::sync::Arc;
+use std::sync::RwLockWriteGuard;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering;
 
 use super::Replica;
 use super::epoch::SharedEpochs;
-use crate::ledger::State;
+use super::recovery::AppliedState;
 use crate::ledger::version::NEWEST;
 use crate::ledger::version::OLDEST;
 use crate::ledger::version::Version;
@@ -22,7 +23,7 @@ const _: () =
 pub(crate) struct SharedVersion {
     version: Arc<AtomicU32>,
     pub epochs: SharedEpochs,
-    /// [`State::access_generation`] as it was last seen, and how often it has changed.
+    /// `State::access_generation` as it was last seen, and how often it has changed.
     access: Arc<[AtomicU64; 2]>,
 }
 
@@ -50,9 +51,10 @@ impl Replica {
         self.version.access[1].load(Ordering::Acquire)
     }
 
-    /// The generations of a state that was loaded say nothing of those before.
-    pub(super) fn publish_access(&self, state: &State, is_loaded: bool) {
-        let ([seen, changes], now) = (&*self.version.access, state.access_generation());
+    /// The generations of a state that was loaded say nothing of those before. It takes the write lock, so that no
+    /// reader caches the rights of the old state under the new generation.
+    pub(super) fn publish_access(&self, current: &RwLockWriteGuard<'_, AppliedState>, is_loaded: bool) {
+        let ([seen, changes], now) = (&*self.version.access, current.state.access_generation());
         if seen.swap(now, Ordering::Relaxed) != now || is_loaded && now > 0 {
             changes.fetch_add(1, Ordering::Release);
         }

@@ -2,7 +2,6 @@
 //! streams of commands.
 
 use std::pin::pin;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
@@ -305,42 +304,63 @@ impl Service {
         caller: Caller,
         commands: S,
     ) -> Result<impl Stream<Item = Result<Bytes, E>> + use<E, S>, Failure> {
-        let caller = self.authorize(&caller, super::Operation::Submit.need(), None).await?.unwrap_or(caller);
-        let (service, gate, mut session) = (self.clone(), self.clone(), Arc::clone(&caller.session));
-        let mut reader = self.reader(&caller);
-        let commands = commands.map(move |message| {
-            let message = message?;
-            // The ledger knows nothing of when a provider's token expires.
-            if let Some(renewed) = gate.renewed(&session)? {
-                session = renewed;
-            }
-            Ok((reader.read(&message).map_err(Failure::Undecodable)?, message.len()))
+        let mut caller =
+            self.authorize(&caller, super::Operation::Submit.need(), None).await?.unwrap_or(caller);
+        let (service, reading) = (self.clone(), self.clone());
+        let commands = commands.map(|message| {
+            message.map(|message| {
+                let bytes = message.len();
+                (message, bytes)
+            })
         });
-        let decide = move |commands: Vec<(Sent, usize)>| {
+        let parts = chunks(commands).map(move |messages| {
+            let part = reading.read_part(&mut caller, messages);
+            (Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() }, part)
+        });
+        let decide = move |caller: Caller, commands: Vec<Sent>| {
             let service = service.clone();
-            let mut caller = Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() };
-            if let Ok(Some(session)) = service.renewed(&caller.session) {
-                (caller.sight, caller.session) = (session.sight.clone(), session);
-            }
             let mut each = Each::with_capacity(commands.len());
-            commands
-                .into_iter()
-                .for_each(|(command, _)| each.add(&service, &caller, command, |_| String::new()));
+            commands.into_iter().for_each(|command| each.add(&service, &caller, command, |_| String::new()));
             async move {
                 service.convert_waiting(&caller, &mut each, |_| String::new()).await;
                 let (decided, warnings) = service.decide_each(&caller, each.requests).await;
                 service.results(&caller, each.asked, decided, warnings)
             }
         };
-        Ok(until_open(chunks(commands), decide))
+        Ok(until_open(parts, decide))
+    }
+
+    /// Decodes a part of a stream up to its first error, signed by the caller as of now: its token may have ended, or
+    /// its principal and groups changed, since the stream began.
+    fn read_part<E: From<Failure>>(
+        &self,
+        caller: &mut Caller,
+        messages: Vec<Result<(Bytes, usize), E>>,
+    ) -> Vec<Result<Sent, E>> {
+        match self.renewed(&caller.session) {
+            Ok(Some(session)) => *caller = caller.renewed(session),
+            Ok(None) => {}
+            Err(failure) => return vec![Err(failure.into())],
+        }
+        let mut reader = self.reader(caller);
+        let mut part: Vec<Result<Sent, E>> = Vec::with_capacity(messages.len());
+        for message in messages {
+            part.push(message.and_then(|(bytes, _)| {
+                reader.read(&bytes).map_err(|error| Failure::Undecodable(error).into())
+            }));
+            if part.last().is_some_and(Result::is_err) {
+                break;
+            }
+        }
+        part
     }
 }
 
 /// The results of parts of a stream, one part after the other. The stream ends after what cannot be
 /// read, and after a command without an outcome: those that come later may depend on it.
-fn until_open<T, E: From<Failure>, F>(
-    parts: impl Stream<Item = Vec<Result<T, E>>>,
-    decide: impl Fn(Vec<T>) -> F,
+fn until_open<C, T, E: From<Failure>, F>(
+    parts: impl Stream<Item = (C, Vec<Result<T, E>>)>,
+    decide: impl Fn(C, Vec<T>) -> F,
 ) -> impl Stream<Item = Result<Bytes, E>>
 where
     F: Future<Output = Results>,
@@ -348,7 +368,7 @@ where
     let parts = Some(Box::pin(parts));
     let results = stream::unfold((parts, decide), |(parts, decide)| async move {
         let mut parts = parts?;
-        let part = parts.next().await?;
+        let (caller, part) = parts.next().await?;
         let mut commands = Vec::with_capacity(part.len());
         let mut broken = None;
         for command in part {
@@ -357,7 +377,7 @@ where
                 Err(error) => broken = Some(error),
             }
         }
-        let results = decide(commands).await;
+        let results = decide(caller, commands).await;
         if results.has_open() {
             broken.get_or_insert_with(|| Failure::Interrupted.into());
         }
@@ -567,9 +587,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_stream_ends_where_there_is_no_outcome() {
-        let parts = stream::iter([vec![Ok(1), Ok(2)], vec![Ok(3), Ok(4)], vec![Ok(5)]]);
+        let parts =
+            stream::iter([vec![Ok(1), Ok(2)], vec![Ok(3), Ok(4)], vec![Ok(5)]].map(|part| ((), part)));
         let tried = std::sync::Mutex::new(Vec::new());
-        let decide = |tags: Vec<u64>| {
+        let decide = |(), tags: Vec<u64>| {
             tried.lock().expect("not poisoned").extend(tags.clone());
             let code = |tag| if tag == 4 { tonic::Code::Unavailable } else { tonic::Code::Ok };
             let result = move |tag| v1::BatchResult { tag, code: code(tag).into(), ..Default::default() };

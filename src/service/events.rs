@@ -94,7 +94,7 @@ impl Service {
         let guard = self.guard_watch(caller, need, &mut request).await?;
         let (epoch_id, wanted) = (request.epoch_id, wanted(request)?);
         let start = wanted.start;
-        let watcher = self.node.watch(wanted, caller.deadline).await;
+        let watcher = self.node.watch_at_least(wanted, guard.oldest_snapshot(), caller.deadline).await;
         // Only now: this node has reached the position, or knows that the cluster has not.
         if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
             self.check_position(from, epoch_id)?;

@@ -125,6 +125,10 @@ impl Service {
         loop {
             {
                 let state = self.node.view(read, caller.deadline).await?;
+                caller
+                    .sight
+                    .check_past(&state)
+                    .map_err(|unknown| Failure::not_found(unknown, state.revision()))?;
                 let now = time.max(state.time());
                 let mut scopes = page::scopes_after(&state, path, after)?;
                 let last =

@@ -269,10 +269,7 @@ pub(in crate::ledger) fn decide(cx: Context<'_>, change: &AccessChange) -> Decid
             }
             check_token(cx, key).map(|()| true)?
         }
-        AccessChange::RotateKey(key) => {
-            state.principal(key.name.as_str()).ok_or_else(|| unknown_key(&key.name))?;
-            check_token(cx, key).map(|()| true)?
-        }
+        AccessChange::RotateKey(key) => check_rotation(cx, key).map(|()| true)?,
         AccessChange::RevokeKey(name) => {
             state.principal(name.as_str()).ok_or_else(|| unknown_key(name))?;
             keep_an_administrator(cx, name).map(|()| true)?
@@ -314,6 +311,17 @@ pub(in crate::ledger) fn decide(cx: Context<'_>, change: &AccessChange) -> Decid
         return Ok(decide::unchanged(change.name(), 0));
     }
     Ok(Decision { body: Body::AccessChanged(Box::new(change.clone())), touched: Vec::new() })
+}
+
+/// A token that inherited a past expiry would never work.
+fn check_rotation(cx: Context<'_>, key: &NewKey) -> Allowed {
+    let old = cx.state.principal(key.name.as_str()).and_then(|principal| principal.key.as_ref());
+    let old = old.ok_or_else(|| unknown_key(&key.name))?;
+    if key.expires_at.is_none() && old.expires_at.is_some_and(|end| end <= cx.now) {
+        let violation = format!("the API key {} has expired; give it a new expiry with --expires", key.name);
+        return Err(refusal("API_KEY_EXPIRED", violation));
+    }
+    check_token(cx, key)
 }
 
 fn check_token(cx: Context<'_>, key: &NewKey) -> Allowed {

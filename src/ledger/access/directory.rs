@@ -12,6 +12,7 @@ use crate::ledger::Name;
 use crate::ledger::Path;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::rows::RowKey;
 
 /// The SHA-256 of a token.
 pub type TokenHash = [u8; 32];
@@ -52,6 +53,7 @@ pub(in crate::ledger) struct Directory {
     principals: BTreeMap<PrincipalId, Principal>,
     by_name: BTreeMap<PrincipalName, PrincipalId>,
     by_hash: BTreeMap<TokenHash, PrincipalId>,
+    by_home: BTreeSet<(Option<ScopeId>, PrincipalId)>,
     /// Changes whenever somebody's rights may. It has no row, and serves caches only.
     pub(super) generation: u64,
     /// Of the last request, at a generation and a time.
@@ -73,11 +75,13 @@ impl Directory {
             self.by_name.remove(&before.name);
             if let Some(key) = before.key {
                 self.by_hash.remove(&key.hash);
+                self.by_home.remove(&(key.home, id));
             }
         }
         if let Some(principal) = principal {
             self.by_name.insert(principal.name.clone(), id);
             self.by_hash.extend(principal.key.as_ref().map(|key| (key.hash, id)));
+            self.by_home.extend(principal.key.as_ref().map(|key| (key.home, id)));
             self.principals.insert(id, principal);
         }
     }
@@ -115,9 +119,21 @@ impl State {
         })
     }
 
-    /// Where a key is administered; `None` is the top. Once its scope is gone, its first grant takes that place.
+    /// Where a key is administered; `None` is the top.
     pub fn home_of<'a>(&'a self, principal: &'a Principal) -> Option<&'a Path> {
-        self.path_of(principal.key.as_ref()?.home?).or_else(|| self.grants_of(principal).next()?.0)
+        self.path_of(principal.key.as_ref()?.home?)
+    }
+
+    /// Hands the keys of a scope that is being deleted to its parent, whose administrators had them already.
+    pub(in crate::ledger) fn rehome_keys(&mut self, scope: ScopeId) {
+        let parent = self.scope(scope).parent;
+        let homed = self.directory.by_home.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
+        let principals: Vec<Principal> = homed.map(|(_, id)| self.directory.principals[id].clone()).collect();
+        for mut principal in principals {
+            principal.key.as_mut().expect("only a key has a home").home = parent;
+            self.mark(RowKey::Principal(principal.id));
+            self.directory.set(principal.id, Some(principal));
+        }
     }
 
     /// `None` when the scope is gone.

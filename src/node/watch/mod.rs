@@ -135,10 +135,11 @@ impl Watches {
         self.tail.lock().expect("nothing panics while it holds the tail")
     }
 
-    /// Begins to watch.
+    /// Begins to watch. An initial snapshot is at least of revision `oldest`.
     pub(super) async fn watch(
         self: &Arc<Self>,
         wanted: Wanted,
+        oldest: Revision,
         deadline: Instant,
     ) -> Result<Watcher, NoEvents> {
         let seen = match wanted.start {
@@ -147,7 +148,7 @@ impl Watches {
                 self.newest()
             }
             Start::Snapshot => {
-                let opening = InitialSnapshot::new(self.opening_state(deadline).await?);
+                let opening = InitialSnapshot::new(self.opening_state(oldest, deadline).await?);
                 return Ok(Watcher::opened(Arc::clone(self), opening, wanted));
             }
             Start::Revision(from) => {
@@ -161,11 +162,11 @@ impl Watches {
 
     /// A state to begin with. It need not be the newest, since every event after it follows: many who
     /// begin at once share one.
-    async fn opening_state(&self, deadline: Instant) -> Result<Arc<Shown>, Error> {
+    async fn opening_state(&self, oldest: Revision, deadline: Instant) -> Result<Arc<Shown>, Error> {
         let Ok(mut given) = timeout_at(deadline, self.given.lock()).await else {
             return Err(Error::unavailable("other watches are waiting for the state; try again later"));
         };
-        match given.choose(Instant::now(), self.context.compacted_at()) {
+        match given.choose(Instant::now(), oldest.max(self.context.compacted_at())) {
             Choice::This(state) => return Ok(state),
             Choice::New => {}
             Choice::Later => {

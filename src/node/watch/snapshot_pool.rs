@@ -64,12 +64,12 @@ pub(super) enum Choice {
     This(Arc<Shown>),
     /// Another one, which is to be made.
     New,
-    /// None: there is no room for another one, and the events behind those that are read were let go of.
+    /// None: there is no room for another one, and those that are read are too old.
     Later,
 }
 
 impl SnapshotPool {
-    /// Chooses at a time; events up to `horizon` were let go of.
+    /// Chooses at a time; a state before revision `horizon` is of no use.
     pub(super) fn choose(&mut self, now: Instant, horizon: Revision) -> Choice {
         self.0.retain(|(_, state)| state.strong_count() > 0);
         if self.0.len() >= MOST {

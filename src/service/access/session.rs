@@ -28,7 +28,7 @@ use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
 
-/// For so long a signature or a recovery file is not looked at again.
+/// For so long a signature is not looked at again.
 const CACHED_FOR: Duration = Duration::from_secs(1);
 const MAX_CACHED: usize = 16_384;
 /// How long a refusal waits to learn whether this node only lags.
@@ -77,6 +77,8 @@ pub(crate) struct Session {
     pub(in crate::service) sight: Sight,
     /// It has credentials, and this replica may only lag behind the start of authentication.
     pub(super) is_in_doubt: bool,
+    /// Its token ends when a file is deleted, which raises no generation.
+    is_recovery: bool,
 }
 
 impl Session {
@@ -94,6 +96,7 @@ impl Session {
             rights,
             sight,
             is_in_doubt: false,
+            is_recovery: false,
         }
     }
 
@@ -306,6 +309,7 @@ impl Service {
                     let unknown = || unauthenticated("the token is unknown, or was revoked or rotated");
                     session.expires_ms = Some(until.ok_or_else(unknown)?);
                     session.principal = format!("recovery:node-{}", self.node.id());
+                    session.is_recovery = true;
                 }
             }
         }
@@ -315,6 +319,7 @@ impl Service {
     #[inline]
     fn is_current(&self, session: &Session) -> bool {
         session.generation == self.node.access_generation()
+            && !session.is_recovery
             && session.expires_ms.is_none_or(|end| self.now_ms() < end)
     }
 

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::Need;
 use super::Sight;
 use super::limits::Slot;
+use crate::ledger::Revision;
 use crate::ledger::access::Permission;
 use crate::ledger::access::Permissions;
 use crate::node::Read;
@@ -54,6 +55,11 @@ impl Service {
 }
 
 impl Guard {
+    /// Watches share initial snapshots, and an older one may have another's scope at a path of this caller.
+    pub(in crate::service) fn oldest_snapshot(&self) -> Revision {
+        self.caller.session.rights.last_arrival()
+    }
+
     pub(in crate::service) fn over(self, messages: Watched) -> Watched {
         Box::pin(stream::try_unfold((self, messages), async |(mut guard, mut messages)| {
             Ok(guard.next(&mut messages).await?.map(|message| (message, (guard, messages))))
@@ -109,6 +115,8 @@ impl Guard {
             }
             Some(Item::Snapshot(part)) if !rights.top().has(Permission::View) => {
                 let viewed = Sight::of(rights.narrowed(Permissions::of(&[Permission::View])).into());
+                // A subtree may have come to its path while the parts were sent.
+                let viewed = viewed.as_of(message.revision).unwrap_or(viewed);
                 *part = viewed.snapshot(std::mem::take(part));
             }
             _ => {}

@@ -159,6 +159,10 @@ impl Api {
         Self { token: Some(token.to_owned()), ..self.clone() }
     }
 
+    pub fn over(self, channel: Channel) -> Self {
+        Self { channel, ..self }
+    }
+
     /// Makes a key, and returns its holder.
     pub async fn key(&self, name: &str, role: &str, scope: &str) -> Self {
         let made = self.ok("CreateApiKey", json!({"name": name, "role": role, "scope": scope})).await;

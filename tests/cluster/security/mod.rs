@@ -6,6 +6,7 @@
 //! | `matrix`, `matrix.txt` | every operation, by every kind of caller |
 //! | `tenants` | a tenant's answers do not depend on its neighbour |
 //! | `past` | what a tenant reads of the past |
+//! | `streams` | watches and streams of commands while identities change |
 //! | `limits` | limits per principal; failed sign-ins |
 //! | `provisioned` | a cluster made by `cluster new` |
 //! | `keys` | the life of a token on such a cluster; contexts |
@@ -19,6 +20,7 @@ mod matrix;
 mod migration;
 mod past;
 mod provisioned;
+mod streams;
 mod tenants;
 mod tls;
 

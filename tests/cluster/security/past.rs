@@ -33,6 +33,8 @@ async fn whoever_gets_a_path_does_not_get_its_past() {
             ("ListEvents", json!({"page_size": 1_000}), "7777"),
             ("ListEvents", json!({"page_size": 1_000}), "secret"),
             ("GetQuota", json!({"scope": path, "resource": "memory_gb", "read": then}), "7777"),
+            ("GetOverview", json!({"scope": path, "read": then}), "7777"),
+            ("ListUtilization", json!({"scope": path, "read": then}), "7777"),
             ("GetDenials", json!({"scope": path}), "memory_gb"),
         ];
         for (rpc, request, earlier) in reads {

@@ -83,7 +83,6 @@ impl<'a> Run<'a> {
             let create =
                 command::CreateScope::new(Path::parse(text).unwrap(), None, Labels::default(), None, policy);
             commands.push(Command::CreateScope(create.unwrap()));
-            run.oracle.follow(&Wish::Create(text), 0);
         }
         commands.extend(["a", "z"].map(|root| Wish::Quota(root, 25).command()));
         let key =
@@ -241,6 +240,7 @@ fn the_ledger_allows_what_a_naive_list_of_grants_allows() {
             run.end_entry();
         }
         run.replay.finish().unwrap();
+        assert_eq!(run.replay.state().changed_count(), 0, "a replay grows with its events");
         assert!(
             run.replay.state().rows().eq(run.state.rows()),
             "deciding the events again gives another state"

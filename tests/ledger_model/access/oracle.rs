@@ -42,7 +42,7 @@ pub enum Expected {
 
 struct Key {
     token: u64,
-    /// Where it is administered; "" once that scope is gone.
+    /// Where it is administered.
     home: String,
     expires_at: Option<u64>,
 }
@@ -61,8 +61,6 @@ pub struct Oracle {
     pub grants: BTreeSet<(String, String, String)>,
     roles: BTreeMap<&'static str, Vec<&'static str>>,
     holds: BTreeMap<u64, Hold>,
-    /// The oldest first.
-    scopes: Vec<String>,
 }
 
 fn is_within(path: &str, top: &str) -> bool {
@@ -97,17 +95,8 @@ impl Oracle {
         }
     }
 
-    /// The oldest scope with a grant of the key stands in for a home that is gone.
     fn home_of(&self, name: &str) -> &str {
-        let is_granted = |path: &&str| self.grants.iter().any(|grant| grant.0 == name && grant.2 == *path);
-        match self.keys.get(name) {
-            Some(key) if !key.home.is_empty() => &key.home,
-            _ => [TOP]
-                .into_iter()
-                .chain(self.scopes.iter().map(String::as_str))
-                .find(is_granted)
-                .unwrap_or(TOP),
-        }
+        self.keys.get(name).map_or(TOP, |key| key.home.as_str())
     }
 
     /// The roles of a caller, with their scopes.
@@ -227,16 +216,14 @@ impl Oracle {
         let stored =
             |grant: &Grant| (grant.principal.to_owned(), grant.role.to_owned(), grant.scope.to_owned());
         match wish {
-            Wish::Label(_) | Wish::Quota(..) | Wish::Compact => {}
-            Wish::Create(path) => self.scopes.push((*path).into()),
+            Wish::Create(_) | Wish::Label(_) | Wish::Quota(..) | Wish::Compact => {}
             Wish::Delete(gone) => {
-                self.scopes.retain(|path| !is_within(path, gone));
                 self.grants.retain(|(.., scope)| !is_within(scope, gone));
                 self.holds.values_mut().for_each(|hold| hold.known_at.retain(|path| !is_within(path, gone)));
                 self.keys
                     .values_mut()
                     .filter(|key| is_within(&key.home, gone))
-                    .for_each(|key| key.home.clear());
+                    .for_each(|key| key.home = parent(gone).into());
             }
             Wish::Move(from, to) => {
                 let moved = |path: &mut String| {
@@ -247,7 +234,6 @@ impl Oracle {
                 let mut grants = Vec::from_iter(std::mem::take(&mut self.grants));
                 grants.iter_mut().for_each(|(.., scope)| moved(scope));
                 self.grants.extend(grants);
-                self.scopes.iter_mut().for_each(moved);
                 self.keys.values_mut().for_each(|key| moved(&mut key.home));
                 self.holds
                     .values_mut()
