@@ -16,7 +16,7 @@ use super::statistics::rounded;
 pub(crate) const THRESHOLD: f64 = 0.5;
 
 /// A range is of so much of the past.
-const MEMORY_MS: u64 = 28 * DAY_MS;
+pub(crate) const MEMORY_MS: u64 = 28 * DAY_MS;
 /// No signal is judged before it has a past of a day, and of so many values.
 const WARM_UP: usize = 24;
 /// An anomaly is reported at its start. What follows within this time belongs to it.

@@ -1,6 +1,6 @@
 //! Robust statistics of finite numbers. Each gives 0 for none.
 
-pub(super) fn mean(values: &[f64]) -> f64 {
+pub(crate) fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len().max(1) as f64
 }
 

@@ -1,9 +1,10 @@
-//! `insight` on a file, with no node.
+//! `insight` on a file, with no node, and on the quotas of a cluster.
 
 use std::fs;
 
 use serde_json::Value;
 
+use crate::harness::Cluster;
 use crate::harness::Directory;
 use crate::harness::run;
 
@@ -59,4 +60,53 @@ async fn a_file_is_forecast_and_its_anomalies_are_found() {
         "{short:?}"
     );
     assert_eq!(answer("anomalies --threshold 1").await.code, Some(2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_recommends_plans_that_apply_takes() {
+    let (cluster, directory) = (Cluster::of_three().await, Directory::new());
+    let address = cluster.nodes[cluster.follower().await].client_address();
+    let answer = async |words: &str| {
+        let words: Vec<_> = ["--endpoints", address.as_str()].into_iter().chain(words.split(' ')).collect();
+        run(&directory, &words).await
+    };
+    let done = async |words: &str| {
+        let finished = answer(words).await;
+        assert_eq!(finished.code, Some(0), "{words}: {finished:?}");
+        finished.stdout
+    };
+    let apply = async |name: &str, plan: &str| {
+        let file = directory.path().join(name);
+        fs::write(&file, plan).unwrap();
+        done(&format!("apply -f {}", file.display())).await
+    };
+    apply(
+        "first.yaml",
+        "scopes:\n- path: acme\n  quotas:\n  - resource: instances\n    policy: {limit: 8, soft: 6}\n",
+    )
+    .await;
+    done("reserve acme:instances=8").await;
+
+    assert!(done("insight forecast").await.contains("now"));
+    assert!(answer("insight forecast acme instances").await.stderr.contains("the history is too short"));
+    assert_eq!(done("insight anomalies acme --since 2d").await, "no anomaly\n");
+    assert!(answer("insight trends acme").await.stderr.contains("too short for a trend"));
+    for wrong in [
+        "forecast acme --limit 3",
+        "forecast acme --csv x",
+        "anomalies --csv x --from 1d",
+        "recommend --plan 2",
+    ] {
+        assert_eq!(answer(&format!("insight {wrong}")).await.code, Some(2), "{wrong}");
+    }
+
+    assert!(
+        done("insight recommend").await.starts_with("1. raise the limit of instances at acme from 8 to 10")
+    );
+    let json: Value = serde_json::from_str(&done("insight recommend acme --output json").await).unwrap();
+    assert!(apply("raise.json", &json["recommendations"][0]["plan"].to_string()).await.contains("1 change"));
+    assert_eq!(done("insight recommend acme").await, "nothing to recommend\n");
+
+    apply("tier.yaml", &done("template recommend acme --plan").await).await;
+    assert!(done("template recommend acme").await.contains("keep acme on developer"));
 }

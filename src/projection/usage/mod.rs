@@ -10,7 +10,9 @@
 //! |---|---|
 //! | 0; scope, 4 bytes; resource, 4 bytes | `UsageHead`: what was last taken, and the last periods; not before something was taken |
 //! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; place in the segment, 1 | `UsagePeriod`, with the later ones of the segment that were written with it |
+//! | 0xFE; period, 1 byte | how many segments are kept, and the oldest that is whole; not while the retention has always been the default |
 
+mod retention;
 mod series;
 mod slopes;
 
@@ -19,8 +21,11 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
+use self::retention::Kept;
+pub(crate) use self::retention::Retention;
 pub use self::series::Bucket;
 pub use self::series::series;
+pub(crate) use self::series::series_of_all;
 use self::slopes::Slopes;
 use super::About;
 use super::Account;
@@ -58,11 +63,11 @@ const LATER: u32 = 7;
 /// Periods of one length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Period {
-    /// 60 of them lie together; they are kept for two days.
+    /// 60 of them lie together; by default they are kept for two days.
     Minute = 1,
-    /// 24 of them lie together; they are kept for 90 days.
+    /// 24 of them lie together; by default they are kept for 90 days.
     Hour = 2,
-    /// 32 of them lie together; they are kept for ever.
+    /// 32 of them lie together; by default they are kept for ever.
     Day = 3,
 }
 
@@ -91,23 +96,9 @@ impl Period {
         self as usize - 1
     }
 
-    /// How many segments are kept.
-    fn kept(self) -> Option<u64> {
-        match self {
-            Self::Minute => Some(48),
-            Self::Hour => Some(90),
-            Self::Day => None,
-        }
-    }
-
-    /// The oldest segment that is kept at a time.
-    fn oldest(self, now: LogTime) -> u64 {
-        self.kept().map_or(0, |kept| self.segment(now).saturating_sub(kept))
-    }
-
-    /// When the first period begins that is known at a time.
+    /// When the first period begins that is known at a time, under the default retention.
     pub fn first(self, now: LogTime) -> LogTime {
-        self.first_of(self.oldest(now)) * self.length()
+        Kept::by_default(self).first(now)
     }
 
     /// The segment with a time.
@@ -285,6 +276,7 @@ pub struct Usage {
     now: LogTime,
     /// The oldest segments that are kept.
     dropped: BTreeMap<Period, u64>,
+    retention: Retention,
 }
 
 /// Goes on with what happened in some minutes, and gives the periods that are over with that.
@@ -335,6 +327,10 @@ fn place_in(period: Period, number: u64) -> u8 {
 }
 
 impl Usage {
+    pub(crate) fn keeping(retention: Retention) -> Self {
+        Self { retention, ..Self::default() }
+    }
+
     fn end_slopes(&mut self) {
         self.slopes.end(|account, note| self.backlog.note(account, self.now, note));
     }
@@ -346,7 +342,7 @@ impl Projection for Usage {
     }
 
     fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
-        *self = Self { backlog: Backlog::load(views)?, ..Self::default() };
+        *self = Self { backlog: Backlog::load(views)?, ..Self::keeping(self.retention) };
         Ok(())
     }
 
@@ -375,6 +371,7 @@ impl Projection for Usage {
 
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
         self.end_slopes();
+        let oldest = self.retention.enforce(views, batch, self.now)?;
         self.backlog.write(views, batch, |batch, accounts| {
             let keys: Vec<_> = accounts.iter().map(|(account, _)| head_key(*account)).collect();
             let written = views.get_all(keys.iter().map(<[u8; 9]>::as_slice))?;
@@ -382,14 +379,14 @@ impl Projection for Usage {
                 let written = written.as_deref().map(decode_head).transpose()?;
                 let Some((head, open, over)) = minutes.after(written) else { continue };
                 for (period, over) in Period::ALL.into_iter().zip(over) {
-                    put_over(batch, account, (period, period.oldest(self.now)), &over);
+                    put_over(batch, account, (period, oldest[period.position()]), &over);
                 }
                 batch.put_fields(&head_key(account), |fields| write_head(fields, &head, &open));
             }
             Ok(())
         })?;
         for period in Period::ALL {
-            let oldest = period.oldest(self.now);
+            let oldest = oldest[period.position()];
             // Once for each that is dropped: removing a range costs reads that come later.
             if self.dropped.insert(period, oldest) != Some(oldest) && oldest > 0 {
                 let from = segment_key(period, 0, (0, 0));

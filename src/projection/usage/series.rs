@@ -4,6 +4,7 @@ use rust_decimal::Decimal;
 
 use super::ABOUT;
 use super::Head;
+use super::Kept;
 use super::Minutes;
 use super::Over;
 use super::Period;
@@ -39,15 +40,41 @@ pub fn series(
     store: &dyn StateStore,
     account: (ScopeId, ResourceId),
     period: Period,
-    (from, to): (LogTime, LogTime),
+    span: (LogTime, LogTime),
     now: LogTime,
 ) -> Result<Vec<Bucket>, ProjectionError> {
     let views = Views::new(store, ABOUT);
     let account = (account.0.0, account.1.0);
-    let (head, mut kept) = latest(&views, account, period)?;
+    buckets(&views, account, backlog::unsettled(&views, account)?, period, span, now)
+}
+
+/// The [`series`] of each of several different accounts. Neighbours share one pass over their backlog.
+pub(crate) fn series_of_all(
+    store: &dyn StateStore,
+    accounts: &[(ScopeId, ResourceId)],
+    period: Period,
+    span: (LogTime, LogTime),
+    now: LogTime,
+) -> Result<Vec<Vec<Bucket>>, ProjectionError> {
+    let views = Views::new(store, ABOUT);
+    let accounts: Vec<Account> = accounts.iter().map(|(scope, resource)| (scope.0, resource.0)).collect();
+    let unsettled = backlog::unsettled_of_all::<Minutes>(&views, &accounts)?;
+    let all = accounts.into_iter().zip(unsettled);
+    all.map(|(account, minutes)| buckets(&views, account, minutes, period, span, now)).collect()
+}
+
+fn buckets(
+    views: &Views<'_>,
+    account: Account,
+    unsettled: Minutes,
+    period: Period,
+    (from, to): (LogTime, LogTime),
+    now: LogTime,
+) -> Result<Vec<Bucket>, ProjectionError> {
+    let (head, mut kept) = latest(views, account, unsettled, period)?;
     let length = period.length();
     // What is no longer kept is not shown.
-    let first = from.max(period.first(now)) / length;
+    let first = from.max(Kept::read(views, period)?.first(now)) / length;
     let end = to.min(now.saturating_add(1)).div_ceil(length);
     if first >= end {
         return Ok(Vec::new());
@@ -56,13 +83,13 @@ pub fn series(
     // There may be segments between these and those that are read.
     let beyond = kept.split_off(&period.first_of(last_segment + 1));
     for segment in first_segment..=last_segment {
-        kept.extend(read_segment(&views, period, segment, account)?);
+        kept.extend(read_segment(views, period, segment, account)?);
     }
     // What was taken before the first period: what the first one that is kept began with, or what has
     // been taken since.
     let mut taken = match kept.range(first..).next() {
         Some((_, next)) => next.opening,
-        None => opening_after(&views, period, last_segment, account, head, &beyond)?,
+        None => opening_after(views, period, last_segment, account, head, &beyond)?,
     };
     let mut buckets = Vec::new();
     for number in first..end {
@@ -107,10 +134,11 @@ fn opening_after(
 fn latest(
     views: &Views<'_>,
     account: Account,
+    unsettled: Minutes,
     period: Period,
 ) -> Result<(Option<Head>, Periods), ProjectionError> {
     let written = read_head(views, account)?;
-    let unsettled = backlog::unsettled::<Minutes>(views, account)?.after(written);
+    let unsettled = unsettled.after(written);
     let Some((head, open, over)) = unsettled.or(written.map(|(head, open)| (head, open, Over::default())))
     else {
         return Ok((None, Periods::new()));

@@ -1,4 +1,7 @@
-//! Forecasts and anomalies of a series in a file.
+//! The verbs of insight, and those on a series in a file. `quotas` and `recommend` ask a cluster.
+
+mod quotas;
+pub(super) mod recommend;
 
 use std::fs::File;
 use std::io;
@@ -6,11 +9,15 @@ use std::io::BufRead;
 use std::io::BufReader;
 use std::path::PathBuf;
 
+use clap::ArgGroup;
 use clap::Args;
 use clap::Subcommand;
 use clap::ValueEnum;
 use serde_json::json;
 
+use self::quotas::Span;
+use self::quotas::Target;
+use super::Context;
 use super::Failure;
 use super::output::Output;
 use super::output::fields;
@@ -34,52 +41,65 @@ const MOST_STEPS: usize = 50_400;
 
 #[derive(Debug, Subcommand)]
 pub enum InsightCommand {
-    /// Predict the next values of a series, with 90% intervals
-    Forecast(ForecastArgs),
-    /// Find the values of a series that are unlike their past
-    Anomalies(AnomaliesArgs),
+    /// Predict the usage of quotas and when they run out, or a series in a file
+    Forecast(Box<ForecastArgs>),
+    /// Find the usage of quotas, or the values in a file, that are unlike their past
+    Anomalies(Box<AnomaliesArgs>),
+    /// Show whether the usage of quotas rises or falls
+    Trends(quotas::TrendsArgs),
+    /// Suggest tiers, limits and holds to release, with evidence and plans
+    Recommend(recommend::RecommendArgs),
+    /// Decide the recorded requests again under the limits of a plan
+    WhatIf(super::what_if::WhatIf),
 }
 
 #[derive(Debug, Args)]
 pub struct ForecastArgs {
     #[command(flatten)]
-    source: Source,
-    /// How many steps ahead
+    target: Target,
+    #[command(flatten)]
+    source: Option<Source>,
+    /// How many steps ahead; a step of a quota is an hour
     #[arg(long, value_name = "N", default_value_t = 48, value_parser = clap::value_parser!(u16).range(1..=10_080))]
     horizon: u16,
     /// Average the values over this time, like 1h [default: the usual time between rows]
-    #[arg(long, value_name = "DURATION", value_parser = span)]
+    #[arg(long, value_name = "DURATION", value_parser = span, requires = "csv", conflicts_with = "scope")]
     step: Option<u64>,
     /// Also say when the values reach this one
-    #[arg(long, value_name = "NUMBER", value_parser = finite, allow_negative_numbers = true)]
+    #[arg(long, value_name = "NUMBER", value_parser = finite, allow_negative_numbers = true, requires = "csv", conflicts_with = "scope")]
     limit: Option<f64>,
 }
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("times").args(["from", "until"]).multiple(true).conflicts_with_all(["csv", "threshold"]))]
 pub struct AnomaliesArgs {
     #[command(flatten)]
-    source: Source,
+    target: Target,
+    #[command(flatten)]
+    source: Option<Source>,
     /// The least score that is shown, between 0 and 1
-    #[arg(long, value_name = "SCORE", default_value_t = anomalies::THRESHOLD, value_parser = score)]
+    #[arg(long, value_name = "SCORE", default_value_t = anomalies::THRESHOLD, value_parser = score, requires = "csv", conflicts_with = "scope")]
     threshold: f64,
+    #[command(flatten)]
+    span: Span,
 }
 
 #[derive(Debug, Args)]
 struct Source {
-    /// A file with a time and a value in each row; - is standard input
-    #[arg(long, value_name = "FILE")]
+    /// In place of a cluster, a file with a time and a value in each row; - is standard input
+    #[arg(long, value_name = "FILE", required = false, conflicts_with = "scope")]
     csv: PathBuf,
     /// Its heading, or its number from 1 [default: the first with a time]
-    #[arg(long, value_name = "COLUMN")]
+    #[arg(long, value_name = "COLUMN", requires = "csv", conflicts_with = "scope")]
     time_column: Option<String>,
     /// Its heading, or its number from 1 [default: the only one with numbers, or "value"]
-    #[arg(long, value_name = "COLUMN")]
+    #[arg(long, value_name = "COLUMN", requires = "csv", conflicts_with = "scope")]
     value_column: Option<String>,
     /// Of dates like 01/02/2026, where the file leaves it open
-    #[arg(long, value_name = "ORDER")]
+    #[arg(long, value_name = "ORDER", requires = "csv", conflicts_with = "scope")]
     date_order: Option<DateOrder>,
     /// Of numbers like 1,500, where the file leaves it open
-    #[arg(long, value_name = "MARK")]
+    #[arg(long, value_name = "MARK", requires = "csv", conflicts_with = "scope")]
     decimal_mark: Option<DecimalMark>,
 }
 
@@ -150,23 +170,35 @@ fn warn(output: &Output, warnings: &[String]) {
 }
 
 impl InsightCommand {
-    pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
+    /// `None` if it needs a cluster.
+    pub(super) fn run_on_file(&self, output: &mut Output) -> Option<Result<(), Failure>> {
         match self {
-            Self::Forecast(arguments) => arguments.run(output),
-            Self::Anomalies(arguments) => arguments.run(output),
+            Self::Forecast(arguments) => Some(arguments.run(arguments.source.as_ref()?, output)),
+            Self::Anomalies(arguments) => Some(arguments.run(arguments.source.as_ref()?, output)),
+            Self::Trends(_) | Self::Recommend(_) | Self::WhatIf(_) => None,
+        }
+    }
+
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        match self {
+            Self::Forecast(arguments) => arguments.target.forecast(arguments.horizon, context).await,
+            Self::Anomalies(arguments) => arguments.target.anomalies(arguments.span, context).await,
+            Self::Trends(arguments) => arguments.run(context).await,
+            Self::Recommend(arguments) => arguments.run(context).await,
+            Self::WhatIf(arguments) => Box::pin(arguments.run(context)).await,
         }
     }
 }
 
 impl ForecastArgs {
-    fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let csv::Table { samples, mut warnings } = self.source.read()?;
+    fn run(&self, source: &Source, output: &mut Output) -> Result<(), Failure> {
+        let csv::Table { samples, mut warnings } = source.read()?;
         let step_ms = self.step.or_else(|| series::usual_step_ms(&samples)).unwrap_or(1).max(1);
         let series = Series::resample(&samples, step_ms, MOST_STEPS);
         let (steps, least) = (series.values.len() - series.interpolated, forecast::LEAST_VALUES);
         let made =
             forecast::forecast(&series, self.horizon.into()).filter(|_| steps >= least).ok_or_else(|| {
-                self.source.failure(format!(
+                source.failure(format!(
                     "the history is too short: a forecast takes {least} steps, and it has {steps}"
                 ))
             })?;
@@ -218,8 +250,8 @@ impl ForecastArgs {
 }
 
 impl AnomaliesArgs {
-    fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let csv::Table { samples, mut warnings } = self.source.read()?;
+    fn run(&self, source: &Source, output: &mut Output) -> Result<(), Failure> {
+        let csv::Table { samples, mut warnings } = source.read()?;
         warnings.extend(anomalies::too_short(&samples));
         let found = anomalies::find(&samples, self.threshold);
         if output.is_json() {

@@ -1,0 +1,60 @@
+//! How far a limit could move, and what an amount is worth: for advice, which changes nothing.
+
+use rust_decimal::Decimal;
+
+use super::place::Limits;
+use crate::ledger::Amount;
+use crate::ledger::LogTime;
+use crate::ledger::ResourceId;
+use crate::ledger::Scope;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+use crate::ledger::amount::number_of;
+use crate::ledger::price::COST;
+use crate::ledger::tree::ChildPolicy;
+
+impl State {
+    /// The least effective limit that the limits below allow. With bookings it is the present one.
+    pub(crate) fn leeway_down(&self, scope: &Scope, resource: ResourceId) -> Decimal {
+        let mut units = Limits { state: self, resource, replaced: &[] }.least_for_below(scope);
+        if self.timelines.contains_key(&(scope.id, resource)) {
+            let limit = scope.quota(resource).and_then(|quota| quota.policy.effective());
+            units = units.max(limit.map_or(i128::MAX, Amount::units));
+        }
+        number_of(units, self.resource(resource).decimals).unwrap_or(Decimal::MAX)
+    }
+
+    /// The greatest effective limit that the nesting rule allows, with the scope that bounds it.
+    pub(crate) fn leeway_up(&self, scope: ScopeId, resource: ResourceId) -> Option<(&Scope, Decimal)> {
+        let (above, limit) = self
+            .path_up(scope)
+            .skip(1)
+            .find_map(|above| Some((above, above.quota(resource)?.policy.effective()?)))?;
+        let others = match self.rules(scope).child_policy {
+            ChildPolicy::Unchecked => return None,
+            ChildPolicy::EachWithinParent => 0,
+            ChildPolicy::SumWithinParent => {
+                self.promised_below(above.id, resource) - self.promise(scope, resource)
+            }
+        };
+        Some((above, limit.clamped(limit.units() - others).number()))
+    }
+
+    /// In `cost_usd`; of capacity, for an hour. `None` without a price.
+    pub(crate) fn worth(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        amount: Amount,
+        now: LogTime,
+    ) -> Option<Decimal> {
+        let is_cost = |id: ResourceId| self.resource(id).name.as_str() == COST;
+        if is_cost(resource) {
+            return Some(amount.number());
+        }
+        let costs = self.flows(scope, resource, amount, now).into_iter().filter(|flow| is_cost(flow.budget));
+        costs
+            .filter_map(|flow| number_of(flow.units, self.resource(flow.budget).decimals))
+            .reduce(Decimal::saturating_add)
+    }
+}

@@ -1,0 +1,145 @@
+//! The analytics of a subtree. Each history is read once, so the work grows as the number of quotas does.
+
+use std::ops::Range;
+
+use rust_decimal::Decimal;
+
+use super::MOST_FINDINGS;
+use super::bounded;
+use super::float;
+use super::history::History;
+use super::history::Hour;
+use super::history::within;
+use super::patterns::Anomalies;
+use super::patterns::Trends;
+use super::recommend::per_month;
+use super::survey::MOST_QUOTAS;
+use super::survey::Selection;
+use super::survey::Subject;
+use super::survey::Survey;
+use super::survey::period_ms;
+use crate::codec::command;
+use crate::codec::number;
+use crate::insight::anomalies::MEMORY_MS;
+use crate::insight::series::HOUR_MS;
+use crate::insight::statistics::mean;
+use crate::insight::statistics::rounded;
+use crate::ledger::LogTime;
+use crate::ledger::Path;
+use crate::ledger::price::COST;
+use crate::projection::costs;
+use crate::projection::costs::Grouping;
+use crate::proto::v1;
+use crate::service::Caller;
+use crate::service::Failure;
+use crate::service::Service;
+use crate::service::cost;
+use crate::service::page;
+
+fn usage(subject: &Subject, hours: &[Hour], denials: u64, now: LogTime) -> v1::QuotaAnalytics {
+    let (mut sum, mut length) = (0.0, 0.0_f64);
+    for hour in hours {
+        let passed = (now - hour.start + 1).min(HOUR_MS) as f64 / HOUR_MS as f64;
+        sum += if subject.is_budget() { hour.value } else { hour.average * passed };
+        length += passed;
+    }
+    // The first seconds of a budget are no pace.
+    let average = sum / length.max(if subject.is_budget() { 1.0 } else { f64::MIN_POSITIVE });
+    let standing = subject.standing;
+    let load = match subject.policy.as_ref().and_then(|policy| period_ms(policy, now)) {
+        Some(period) => average * period as f64 / HOUR_MS as f64,
+        None if subject.is_budget() => float(standing.taken().number()),
+        None => average,
+    };
+    v1::QuotaAnalytics {
+        scope: subject.path.to_string(),
+        resource: subject.resource.name.to_string(),
+        unit: subject.resource.unit.clone(),
+        measure: subject.measure(),
+        limit: standing.limit.map(|limit| limit.to_string()),
+        taken: standing.taken().to_string(),
+        average: rounded(average),
+        peak: hours.iter().map(|hour| hour.value).fold(0.0, f64::max),
+        spent: subject.is_budget().then_some(sum),
+        efficiency: standing
+            .limit
+            .filter(|limit| !limit.is_zero())
+            .map(|limit| rounded(100.0 * load / float(limit.number()))),
+        denials,
+    }
+}
+
+impl Service {
+    /// By priced resource, the largest first; `None` if money is not counted.
+    async fn cost_by_resource(
+        &self,
+        survey: &Survey,
+        path: &Path,
+        span: Range<LogTime>,
+    ) -> Result<Option<Vec<(String, Decimal)>>, Failure> {
+        let is_counted = page::resource(&self.node.state(), COST).is_ok();
+        if !is_counted {
+            return Ok(None);
+        }
+        let read =
+            |store: &_| costs::Report::open(store, path)?.sums(&Grouping::Resource, (span.start, span.end));
+        let (sums, _) = self.read_views(costs::ABOUT, survey.wanted, read).await?;
+        Ok(Some(cost::ranked(&self.node.state(), sums)))
+    }
+
+    pub(in crate::service) async fn get_analytics(
+        &self,
+        caller: &Caller,
+        request: v1::GetAnalyticsRequest,
+    ) -> Result<v1::GetAnalyticsResponse, Failure> {
+        let (path, sight) = (command::path("scope", &request.scope)?, &caller.sight);
+        let mut survey = self.survey(caller, request.read, &request.scope, Selection::Advice).await?;
+        let Range { start, end } = survey.span(request.start_ms, request.end_ms)?;
+        let now = survey.now;
+        // Up to now includes the running minute.
+        let span = start..if end == now { LogTime::MAX } else { end };
+        let mut adviser = self.adviser(sight, &survey, start).await?;
+        let past_denials = match end < now {
+            true => Some(self.denials_by_quota(sight, &survey, start..end).await?),
+            false => None,
+        };
+        let (mut quotas, mut trends, mut anomalies) = (Vec::new(), Trends::default(), Anomalies::default());
+        let mut first_spend = start;
+        let visit = |subject: &Subject, history: &History| {
+            adviser.add(subject, history);
+            if subject.path == path && subject.resource.name.as_str() == COST {
+                first_spend = history.first_use.unwrap_or(start).clamp(start, end);
+            }
+            if subject.policy.is_some() {
+                let denied = past_denials.as_ref().unwrap_or(&adviser.denials).of(subject);
+                quotas.push(usage(subject, within(&history.hours, &span), denied.count, now));
+                trends.add(subject, history, &span);
+                anomalies.add(subject, history, &span);
+            }
+        };
+        let revision = self.each_history(&mut survey, (start, MEMORY_MS), visit).await?;
+        let recommendations = self.advise(sight, &mut survey, &adviser).await?;
+        let costs = self.cost_by_resource(&survey, &path, span).await?;
+        let cost = costs.as_deref().map(cost::sum);
+        let rows =
+            costs.into_iter().flatten().map(|(group, cost)| v1::CostRow { group, cost: number::write(cost) });
+        let efficiencies: Vec<f64> = quotas.iter().filter_map(|quota| quota.efficiency).collect();
+        let mut warnings = survey.warnings;
+        Ok(v1::GetAnalyticsResponse {
+            scope: path.to_string(),
+            start_ms: start,
+            end_ms: end,
+            usage: bounded(quotas, MOST_QUOTAS, "quotas", &mut warnings),
+            efficiency: (!efficiencies.is_empty()).then(|| rounded(mean(&efficiencies))),
+            cost: cost.map(number::write),
+            cost_by_resource: bounded(rows.collect(), MOST_FINDINGS, "costs", &mut warnings),
+            projected_monthly_cost: cost
+                .map(|cost| number::write(per_month(cost, (end - first_spend).max(HOUR_MS)))),
+            trends: trends.finish(&mut warnings),
+            anomalies: anomalies.finish(&mut warnings),
+            recommendations,
+            warnings,
+            revision,
+        })
+    }
+}

@@ -1,0 +1,160 @@
+//! The cheapest tier that fits a scope. A tier is a template with a limit on `cost_usd`, which is its price.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use super::float;
+use super::recommend::Advice;
+use super::recommend::Demand;
+use super::recommend::Place;
+use super::recommend::WEEK_HOURS;
+use super::recommend::per_month;
+use super::survey::Survey;
+use super::survey::period_ms;
+use crate::codec::number;
+use crate::ledger::Amount;
+use crate::ledger::Limit;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+use crate::ledger::calendar::Every;
+use crate::ledger::price::COST;
+use crate::ledger::template::Template;
+use crate::proto::v1;
+use crate::service::page;
+
+/// So many of the cheapest are tried.
+const MOST_TIERS: usize = 64;
+
+struct Tier {
+    template: Arc<Template>,
+    /// For a month.
+    price: Decimal,
+}
+
+/// The use of one scope against each tier.
+struct Fit {
+    /// The evidence that a tier fits, or the reason why not.
+    verdicts: Vec<Result<Vec<String>, String>>,
+    /// Of its longest history.
+    hours: usize,
+}
+
+pub(super) struct Tiers {
+    /// The cheapest first.
+    all: Vec<Tier>,
+    fits: BTreeMap<ScopeId, Fit>,
+}
+
+impl Tiers {
+    pub(super) fn of(state: &State, survey: &Survey) -> Self {
+        let tier = |template: &Arc<Template>| {
+            let (_, policy) =
+                template.quotas.iter().find(|(id, _)| state.resource(*id).name.as_str() == COST)?;
+            let limit = policy.effective()?.number();
+            let period =
+                period_ms(policy, survey.now).filter(|_| policy.timing().period != Some(Every::Month));
+            Some(Tier {
+                template: Arc::clone(template),
+                price: period.map_or(limit, |length| per_month(limit, length)),
+            })
+        };
+        let mut all: Vec<_> = state.templates().take(page::MOST_LOOKED_AT).filter_map(tier).collect();
+        all.sort_by_key(|tier| tier.price);
+        all.truncate(MOST_TIERS);
+        let unused = || Fit { verdicts: vec![Ok(Vec::new()); all.len()], hours: 0 };
+        let fits = survey.tiered.iter().map(|(id, _)| (*id, unused())).collect();
+        Self { all, fits }
+    }
+
+    pub(super) fn add(&mut self, demand: &Demand<'_>) {
+        let (scope, resource) = demand.subject.account;
+        let Some(fit) = self.fits.get_mut(&scope) else { return };
+        fit.hours = fit.hours.max(demand.hours.len());
+        let is_used = demand.hours.iter().any(|value| *value > 0.0);
+        let offered_from = self.all.iter().position(|tier| tier.template.policy(resource).is_some());
+        for (at, (tier, verdict)) in self.all.iter().zip(&mut fit.verdicts).enumerate() {
+            let Ok(evidence) = verdict else { continue };
+            let Some(policy) = tier.template.policy(resource) else {
+                if is_used && Some(at) < offered_from {
+                    *verdict = Err(format!("only dearer tiers have {}", demand.subject.resource.name));
+                }
+                continue;
+            };
+            let Some(limit) = policy.effective() else { continue };
+            let (need, reason) = demand.under(policy);
+            let reason = format!("{reason}; the tier allows {limit}");
+            if need > float(limit.number()) {
+                *verdict = Err(reason);
+            } else if need > 0.0 {
+                evidence.push(reason);
+            }
+        }
+    }
+
+    fn present(&self, place: &Place<'_>) -> Option<usize> {
+        let applied = place.scope.template.as_ref()?;
+        self.all.iter().position(|tier| tier.template.name == applied.template)
+    }
+
+    /// Another tier for a scope that has outgrown its own, or has needed less for a week.
+    pub(super) fn change(&self, place: &Place<'_>) -> Option<Advice> {
+        let (fit, present) = (&self.fits[&place.scope.id], self.present(place)?);
+        self.cheapest(place).ok().filter(|(_, saving)| {
+            fit.verdicts[present].is_err() || (fit.hours >= WEEK_HOURS && *saving > Some(Decimal::ZERO))
+        })
+    }
+
+    /// Fails with the reason against each tier.
+    pub(super) fn cheapest(&self, place: &Place<'_>) -> Result<Advice, Vec<String>> {
+        let (fit, present, path) = (&self.fits[&place.scope.id], self.present(place), &place.scope.path);
+        let mut refusals = Vec::new();
+        for (at, (tier, verdict)) in self.all.iter().zip(&fit.verdicts).enumerate() {
+            let name = &tier.template.name;
+            let mut evidence =
+                match verdict.clone().and_then(|facts| nests(place, &tier.template).map(|()| facts)) {
+                    Ok(evidence) => evidence,
+                    Err(reason) => {
+                        refusals.push(format!("{name} does not fit: {reason}"));
+                        continue;
+                    }
+                };
+            evidence.push(format!("{name} costs up to {} a month", number::write(tier.price)));
+            evidence.extend(refusals.pop());
+            evidence
+                .extend((fit.hours < WEEK_HOURS).then(|| "the history is shorter than a week".to_owned()));
+            evidence.extend(place.caveat());
+            let verb = if present == Some(at) { "keep" } else { "put" };
+            let advice = v1::Recommendation {
+                kind: v1::RecommendationKind::Tier.into(),
+                scope: path.to_string(),
+                summary: format!("{verb} {path} on {name}, the cheapest tier that fits"),
+                evidence,
+                plan: Some(
+                    place.plan_of(v1::PlannedScope { template: name.to_string(), ..Default::default() }),
+                ),
+                template: name.to_string(),
+                ..Default::default()
+            };
+            return Ok((advice, present.map(|present| self.all[present].price - tier.price)));
+        }
+        refusals.push(format!("no tier fits; a tier is a template with a limit on {COST}"));
+        Err(refusals)
+    }
+}
+
+/// Checks a template against the limits above and below a scope.
+fn nests(place: &Place<'_>, template: &Template) -> Result<(), String> {
+    for (resource, policy) in template.quotas.iter().filter(|(_, policy)| policy.limit != Limit::Inherit) {
+        let name = &place.state.resource(*resource).name;
+        let limit = policy.effective().map_or(Decimal::MAX, Amount::number);
+        if let Some((above, most)) = place.ceiling(*resource).filter(|(_, most)| limit > *most) {
+            return Err(format!("{name}: {} allows at most {}", above.path, number::write(most)));
+        }
+        if limit < place.state.leeway_down(place.scope, *resource) {
+            return Err(format!("{name}: the limits below the scope, or its bookings, need more"));
+        }
+    }
+    Ok(())
+}
