@@ -2,7 +2,7 @@
 # Installs the programs of others that the tests run, into QUORATE_TOOLS (see scripts/env.sh):
 #
 #   python, ruff           a virtual environment with scripts/tools-requirements.txt
-#   grpcurl, weed          from conda-forge, with micromamba; without it, those on the PATH
+#   grpcurl, weed, mailpit from conda-forge, with micromamba; without it, those on the PATH
 #   prometheus, promtool   those on the PATH; without them, from Debian's package
 #
 # With --deny it installs cargo-deny instead, as it does grpcurl.
@@ -82,5 +82,6 @@ fi
 install_python
 install_program grpcurl grpcurl 1.9.3
 install_program weed seaweedfs 4.18
+install_program mailpit mailpit 1.30.1
 unpack_program prometheus prometheus
 unpack_program promtool prometheus
