@@ -89,6 +89,34 @@ pub(super) fn amount(text: &str) -> Result<String, String> {
     amount_of(text)
 }
 
+/// The two sides of `MIN..MAX`, as they are written.
+pub(super) fn range_sides(text: &str) -> Result<(&str, &str), String> {
+    match text.split_once("..").map(|(min, max)| (min.trim(), max.trim())) {
+        Some((min, max)) if !min.is_empty() && !max.is_empty() && !text.contains("...") => Ok((min, max)),
+        _ => Err("write MIN..MAX, for example 8..64".to_owned()),
+    }
+}
+
+/// `MIN..MAX`: two amounts.
+pub(super) fn range(text: &str) -> Result<(String, String), String> {
+    let (min, max) = range_sides(text)?;
+    Ok((amount_of(min)?, amount_of(max)?))
+}
+
+/// `80` or `80%`.
+pub(super) fn percent(text: &str) -> Result<u32, String> {
+    let digits = text.strip_suffix('%').unwrap_or(text).trim_end();
+    digits.parse().map_err(|_| "write a whole percentage, such as 80 or 80%".to_owned())
+}
+
+/// A percentage above 0, which a node would take for the default.
+pub(super) fn threshold(text: &str) -> Result<u32, String> {
+    match percent(text)? {
+        0 => Err("give at least 1%".to_owned()),
+        percent => Ok(percent),
+    }
+}
+
 /// An amount, or `none` for saying nothing: "" in the protocol.
 pub(super) fn amount_or_none(text: &str) -> Result<String, String> {
     match text.to_ascii_lowercase().as_str() {

@@ -2,6 +2,7 @@
 //!
 //! Knows nothing of what follows from an event.
 
+use super::automation;
 use super::event_text_time;
 use super::output::one_line;
 use super::output::text_or_dash;
@@ -34,6 +35,7 @@ pub(super) fn happened(event: &v1::Event) -> String {
             .or_else(|| quota_event(event, body))
             .or_else(|| hold_event(event, body))
             .or_else(|| event_text_time::happened(event, body))
+            .or_else(|| automation::text::happened(event, body))
             .unwrap_or_else(|| other_event(event, body)),
         None => "something that this program does not know: it is older than the server".to_owned(),
     };
@@ -574,6 +576,18 @@ mod tests {
             Body::BudgetExhausted(v1::BudgetExhausted::default()),
             Body::BookingCreated(v1::BookingCreated::default()),
             Body::BookingEnded(v1::BookingEnded::default()),
+            Body::RulePut(Default::default()),
+            Body::RuleDeleted(Default::default()),
+            Body::RuleApplied(Default::default()),
+            Body::ScanAdvanced(Default::default()),
+            Body::LimitScaled(Default::default()),
+            Body::AlertPut(Default::default()),
+            Body::AlertDeleted(Default::default()),
+            Body::AlertSilenced(Default::default()),
+            Body::AlertFired(Default::default()),
+            Body::AlertResolved(Default::default()),
+            Body::AlertChecked(Default::default()),
+            Body::ChannelAdvanced(Default::default()),
             Body::AccessChanged(v1::AccessChanged {
                 change: Some(v1::access_changed::Change::GrantRole(Default::default())),
             }),

@@ -36,6 +36,8 @@ pub(super) struct Listing<T> {
 }
 
 impl Extent {
+    pub(super) const ALL: Self = Self { limit: None };
+
     /// At most so many.
     pub(super) fn up_to(limit: u64) -> Self {
         Self { limit: Some(limit) }

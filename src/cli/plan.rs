@@ -8,6 +8,7 @@ use prost::Message as _;
 use super::Context;
 use super::Failure;
 use super::arguments;
+use super::automation::text::is_bookkeeping;
 use super::claim::Claim;
 use super::document;
 use super::document::LoadedPlan;
@@ -24,7 +25,7 @@ use crate::client::v1;
 use crate::client::v1::rejection::Reason;
 
 const PLAN_HELP: &str = "\
-A plan names resources, templates, scopes with their quotas, and grants; what it does not name stays as it is:
+A plan names resources, templates, scopes with their quotas, grants and rules; what it does not name stays as it is:
 
   scopes:
     - path: acme
@@ -195,11 +196,12 @@ async fn apply_at_once(
 impl DiffArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let LoadedPlan { plan, places, .. } = Box::pin(self.files.load(&context.client)).await?;
-        let response = Box::pin(context.client.diff_plan(&plan, self.prune))
+        let mut response = Box::pin(context.client.diff_plan(&plan, self.prune))
             .await
             .map_err(|error| places.locate(error))?;
         let differs = response.changed > 0;
         if context.output.is_json() {
+            response.would_write.retain(|event| !is_bookkeeping(event));
             rollout::write_json(context.output, response)?;
         } else {
             context.output.show(&response, difference)?;

@@ -6,6 +6,7 @@ use clap::Args;
 use clap::ValueEnum;
 
 use super::arguments;
+use super::automation::text::autoscale_text;
 use super::policy_time::TimeArgs;
 use super::policy_time::period_text;
 use super::policy_time::rate_text;
@@ -164,6 +165,7 @@ pub(super) fn policy_text(policy: &v1::Policy) -> String {
     words.extend(period_text(policy).map(|text| format!("period {text}")));
     words.extend(rate_text(policy).map(|text| format!("rate {text}")));
     words.extend(policy.count_denials.then(|| "denials counted".to_owned()));
+    words.extend(autoscale_text(policy).map(|text| format!("autoscale {text}")));
     words.join(", ")
 }
 
@@ -193,6 +195,7 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&crate::proto::Field
             "rollover" => text(&policy.rollover),
             "rate" => text(&policy.rate),
             "rate_burst" => text(&policy.rate_burst),
+            "autoscale" => autoscale_text(policy),
             "carry_overage" => Some(policy.carry_overage.to_string()),
             "count_denials" => Some(policy.count_denials.to_string()),
             _ => Some("something that this program does not know".to_owned()),
@@ -291,8 +294,8 @@ pub(super) mod tests {
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::cli::output::descriptor::<v1::Policy>().expect("described");
         let mut names: Vec<_> = descriptor.fields().map(|field| field.name().to_owned()).collect();
-        // `tz` covers it.
-        names.retain(|name| name != "tz_rule");
+        // `tz` covers the first, and `AutoscaleArgs` the second.
+        names.retain(|name| name != "tz_rule" && name != "autoscale");
         names.sort();
         fields.sort();
         assert_eq!(fields, names);

@@ -5,6 +5,8 @@
 use clap::Args;
 
 use super::Context;
+use super::Failure;
+use super::automation::text::is_bookkeeping;
 use super::event_text::happened;
 use super::output::one_line;
 use super::output::replayed;
@@ -94,19 +96,51 @@ pub(super) async fn was_unchanged(context: &Context<'_>, preview: Preview, revis
     matches!(body, Some(Body::Unchanged(_)))
 }
 
+pub(super) async fn show_change(
+    context: &mut Context<'_>,
+    preview: Preview,
+    done: &str,
+    response: &v1::ChangeResponse,
+) -> Result<(), Failure> {
+    let unchanged = was_unchanged(context, preview, response.revision).await;
+    Ok(context
+        .output
+        .show(response, |response| preview.sentence(done, &Told { unchanged, ..response.into() }))?)
+}
+
 /// Each event as a line of its own, and how many more there are.
 pub(super) fn changes(events: &[v1::Event], omitted: u32) -> String {
-    let mut lines: String =
-        events.iter().map(|event| format!("  {}\n", one_line(&happened(event)))).collect();
+    let shown = events.iter().filter(|event| !is_bookkeeping(event));
+    let mut lines: String = shown.map(|event| format!("  {}\n", one_line(&happened(event)))).collect();
     if omitted > 0 {
         lines.push_str(&format!("  and {omitted} more, too much for one answer\n"));
+    } else if ends_mid_scan(events) {
+        lines.push_str("  and what follows for the remaining scopes, which later steps reach\n");
     }
     lines
+}
+
+fn ends_mid_scan(events: &[v1::Event]) -> bool {
+    let is_done = events.iter().rev().find_map(|event| match &event.body {
+        Some(Body::ScanAdvanced(scan)) => Some(scan.done),
+        _ => None,
+    });
+    is_done == Some(false)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_scan_is_no_change_but_an_unfinished_one_is_mentioned() {
+        let scan = |done| v1::Event {
+            body: Some(Body::ScanAdvanced(v1::ScanAdvanced { done, ..Default::default() })),
+            ..Default::default()
+        };
+        assert_eq!(changes(&[scan(false), scan(true)], 0), "");
+        assert!(changes(&[scan(false)], 0).contains("later steps"));
+    }
 
     #[test]
     fn what_was_so_already_is_not_told_as_a_change() {

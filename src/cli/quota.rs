@@ -8,6 +8,7 @@ use clap::Subcommand;
 use super::Context;
 use super::Failure;
 use super::arguments;
+use super::automation::autoscale::AutoscaleArgs;
 use super::booking::ids_text;
 use super::policy::PolicyArgs;
 use super::policy::limit_text;
@@ -70,23 +71,29 @@ Examples:
   quorate quota set acme gpu 20 --soft 16 --grace 4h --burst 30 --max-burst 1h
   quorate quota set acme api_calls 50000 --period day --tz Asia/Tokyo
   quorate quota set acme api_calls unlimited --rate 100/1s --rate-burst 200
+  quorate quota set acme gpu --autoscale 8..64 --autoscale-step 4
   quorate quota set acme gpu --patch --enforcement warn    # the rest stays as it is
   quorate quota set acme gpu --patch --burst none --max-burst none
   quorate quota set acme gpu 40 --at 2026-12-01T00:00:00Z --preview
 
 Without --patch the policy is replaced: what is not said is not kept. An amount is in the unit
-of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.";
+of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
+
+Flags of autoscaling without LIMIT imply --patch. A limit outside the new bounds then moves to the nearer
+one, and a new quota starts at MIN.";
 
 #[derive(Debug, Args)]
 #[command(after_help = SET_EXAMPLES)]
 pub struct SetArgs {
     #[command(flatten)]
     quota: QuotaName,
-    /// An amount, 'unlimited', or 'inherit' for no ceiling of its own; may be left out with --patch
-    #[arg(value_parser = arguments::limit, required_unless_present_any = ["patch", "policy_time"])]
+    /// An amount, 'unlimited', or 'inherit' for no ceiling of its own; may be left out with --patch or --autoscale
+    #[arg(value_parser = arguments::limit, required_unless_present_any = ["patch", "policy_time", "policy_autoscale"])]
     limit: Option<v1::Limit>,
     #[command(flatten)]
     policy: PolicyArgs,
+    #[command(flatten)]
+    autoscale: AutoscaleArgs,
     /// Change only what is said here
     #[arg(long)]
     patch: bool,
@@ -231,13 +238,16 @@ impl QuotaCommand {
 
 impl SetArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { quota: QuotaName { scope, resource }, limit, policy, patch, at, force, guard } = self;
+        let Self { quota: QuotaName { scope, resource }, limit, policy, autoscale, patch, at, force, guard } =
+            self;
+        let patch = patch || (limit.is_none() && autoscale.is_given());
         if limit.is_none() && !patch {
             return Err(Failure::Usage(format!(
                 "LIMIT is missing: write `quota set {scope} {resource} unlimited …` for no limit, or add --patch to keep the rest of an existing quota"
             )));
         }
-        let (policy, fields) = policy.policy(limit);
+        let (policy, mut fields) = policy.policy(limit);
+        fields.extend(autoscale.is_given().then(|| "autoscale".to_owned()));
         if patch && fields.is_empty() {
             return Err(Failure::Usage("--patch changes what is said, and nothing is: add an option".into()));
         }
@@ -259,7 +269,7 @@ impl SetArgs {
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = context.send(message, Client::set_quota).await?;
+        let response = Box::pin(autoscale.set_quota(context, message)).await?;
         if at.is_some() {
             done = format!("{done} from {}", context.time_text(at, effective_at_ms, response.replayed));
         }

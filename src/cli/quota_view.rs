@@ -7,6 +7,7 @@ use clap::Args;
 use super::Context;
 use super::Failure;
 use super::arguments;
+use super::automation::text::autoscale_text;
 use super::output::fields;
 use super::output::or_dash;
 use super::output::table;
@@ -99,6 +100,7 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
     ];
     let mut said = |name: &'static str, text: Option<String>| rows.extend(text.map(|text| (name, text)));
     said("accruing", counters.accruing.clone());
+    said("autoscale", autoscale_text(policy));
     said("period", period_text(policy));
     if let Some(period) = &quota.period {
         said("turns", (period.end_ms > 0).then(|| utc_and_distance(period.end_ms, now_ms)));
@@ -247,6 +249,10 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     }
     let enforcement = quota.policy.as_ref().and_then(|policy| policy::enforcement_text(policy.enforcement()));
     notes.extend(enforcement.map(str::to_owned));
+    if let Some(autoscale) = quota.policy.as_ref().and_then(|policy| policy.autoscale.as_ref()) {
+        let shadow = if autoscale.shadow { " in shadow" } else { "" };
+        notes.push(format!("autoscale {}..{}{shadow}", autoscale.min, autoscale.max));
+    }
     let period = quota.period.as_ref().filter(|period| period.end_ms > 0);
     notes.extend(period.map(|period| format!("period turns {}", distance(period.end_ms, now_ms))));
     notes.extend(quota.bucket.as_ref().map(|bucket| format!("{} tokens", bucket.tokens)));

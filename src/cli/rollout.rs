@@ -10,6 +10,7 @@ use indicatif::ProgressStyle;
 
 use super::Context;
 use super::Failure;
+use super::automation::text::is_bookkeeping;
 use super::output::Output;
 use super::output::json_value;
 use super::preview::changes;
@@ -86,6 +87,13 @@ pub(super) fn summary(events: &[v1::Event]) -> String {
             Some(Body::QuotaDeleted(_)) => ("quotas to delete", 1),
             Some(Body::TemplateApplied(_)) => ("scopes to apply a template to", 1),
             Some(Body::TransferReturned(_)) => ("loans to end", 1),
+            Some(Body::RulePut(_)) => ("rules to put", 1),
+            Some(Body::RuleDeleted(_)) => ("rules to delete", 1),
+            Some(Body::RuleApplied(_)) => ("scopes that rules reach", 1),
+            Some(Body::LimitScaled(_)) => ("limits to scale", 1),
+            Some(Body::AlertDeleted(_)) => ("alerts to delete", 1),
+            Some(Body::AlertFired(_) | Body::AlertResolved(_)) => ("alerts that fire or resolve", 1),
+            _ if is_bookkeeping(event) => continue,
             _ => ("resources and templates", 1),
         };
         *counts.entry(kind).or_default() += count;

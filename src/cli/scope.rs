@@ -9,6 +9,7 @@ use clap::ValueEnum;
 use super::Context;
 use super::Failure;
 use super::arguments;
+use super::automation::default_rule::DefaultRuleArgs;
 use super::event_text::child_policy_text;
 use super::output::name_warnings;
 use super::output::table;
@@ -27,7 +28,7 @@ use crate::client::v1;
 pub enum ScopeCommand {
     /// Make a scope below an existing one, or the root of a new tree
     Create(CreateScopeArgs),
-    /// Change the labels of a scope, or at a root what holds for its tree
+    /// Change the labels of a scope, the default template of its children, or at a root what holds for its tree
     Update(UpdateScopeArgs),
     /// Move a scope with everything below it, within its tree; or rename a root
     Move(MoveScopeArgs),
@@ -95,6 +96,8 @@ pub struct UpdateScopeArgs {
     /// Take all its labels away
     #[arg(long, conflicts_with = "labels")]
     no_labels: bool,
+    #[command(flatten)]
+    default_rule: DefaultRuleArgs,
     #[command(flatten)]
     tree: TreeArgs,
     #[command(flatten)]
@@ -226,9 +229,12 @@ impl CreateScopeArgs {
 
 impl UpdateScopeArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { path, labels, no_labels, tree, preview } = self;
-        if labels.is_empty() && !no_labels && tree.schema.is_empty() && tree.child_policy.is_none() {
-            let problem = "nothing is to be changed: give --label, --no-labels, --schema or --child-policy";
+        let Self { path, labels, no_labels, default_rule, tree, preview } = self;
+        let changes_scope =
+            !labels.is_empty() || no_labels || !tree.schema.is_empty() || tree.child_policy.is_some();
+        if !changes_scope && !default_rule.is_given() {
+            let problem = "nothing is to be changed: give --label, --no-labels, --schema, --child-policy, \
+                           --default-template or --no-default-template";
             return Err(Failure::Usage(problem.to_owned()));
         }
         let done = format!("updated: scope {path}");
@@ -244,6 +250,10 @@ impl UpdateScopeArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
+        if default_rule.is_given() {
+            let (scope, update) = (message.path.clone(), changes_scope.then_some(message));
+            return Box::pin(default_rule.run(context, scope, update, preview)).await;
+        }
         let response = context.send(message, Client::update_scope).await?;
         show(context, preview, &done, &response).await
     }

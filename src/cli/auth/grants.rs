@@ -10,8 +10,7 @@ use crate::cli::output::table;
 use crate::cli::pages::Extent;
 use crate::cli::pages::Page;
 use crate::cli::preview::Preview;
-use crate::cli::preview::Told;
-use crate::cli::preview::was_unchanged;
+use crate::cli::preview::show_change;
 use crate::client::Client;
 use crate::client::v1;
 use crate::client::v1::access_changed::Change;
@@ -67,18 +66,6 @@ pub(super) enum RoleCommand {
         #[command(flatten)]
         preview: Preview,
     },
-}
-
-pub(super) async fn show_change(
-    context: &mut Context<'_>,
-    preview: Preview,
-    done: &str,
-    response: &v1::ChangeResponse,
-) -> Result<(), Failure> {
-    let unchanged = was_unchanged(context, preview, response.revision).await;
-    Ok(context
-        .output
-        .show(response, |response| preview.sentence(done, &Told { unchanged, ..response.into() }))?)
 }
 
 pub(super) fn summary(grants: &[v1::RoleGrant]) -> String {

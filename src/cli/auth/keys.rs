@@ -6,7 +6,6 @@ use clap::Args;
 use clap::Subcommand;
 use serde_json::json;
 
-use super::grants::show_change;
 use crate::auth::recovery;
 use crate::auth::token;
 use crate::cli::Context;
@@ -17,6 +16,7 @@ use crate::cli::output::table;
 use crate::cli::pages::Extent;
 use crate::cli::pages::Page;
 use crate::cli::preview::Preview;
+use crate::cli::preview::show_change;
 use crate::cli::times::Moment;
 use crate::cli::times::span;
 use crate::cli::times::utc;

@@ -185,3 +185,29 @@ fn a_plan_too_large_to_indent_is_read_back() {
     assert_eq!(text.lines().count(), large.scopes.len() + 4);
     assert!(plan(&text) == large);
 }
+
+#[test]
+fn rules_and_autoscaling_are_read_as_they_were_written() {
+    let given = plan(
+        "rules: [{scope: a, name: n, template: t, pattern: '**', selector: '!old,env in (a,b)', auto_create: 3}]\n\
+         scopes: [{path: a, quotas: [{resource: r, policy: {limit: 1, autoscale: 0.5..2Gi}}, {resource: s, policy: \
+         {limit: 1, autoscale: {min: 1, max: 9, up_percent: 70%, for: 1m, step: 10%, cooldown: 1h, shadow: yes}}}]}]",
+    );
+    let [short, long] =
+        [0, 1].map(|at: usize| given.scopes[0].quotas[at].policy.clone().unwrap().autoscale.unwrap());
+    assert_eq!((short.min.as_str(), short.max.as_str()), ("0.5", "2Gi"));
+    assert_eq!((long.up_percent, long.for_ms, given.rules[0].auto_create), (70, 60_000, 3));
+    assert_eq!(plan(&yaml(&given).unwrap()), given);
+    assert_eq!(plan(&json(&given).unwrap()), given);
+}
+
+#[test]
+fn documents_may_repeat_a_rule_but_not_contradict_it() {
+    let both = |second: &str| {
+        let first = "rules: [{scope: a, name: n, template: t}]";
+        plan_from_document(&format!("{first}\n---\nrules: [{{name: n, {second}}}]"))
+    };
+    assert_eq!(both("scope: a/, template: t").unwrap().rules.len(), 1);
+    assert_eq!(both("scope: b, template: u").unwrap().rules.len(), 2);
+    assert_refused(both("scope: a, template: u"), &["line 3: the rule n of a conflicts with line 1"]);
+}

@@ -6,6 +6,7 @@ use std::collections::HashSet;
 
 use tonic::Code;
 
+use super::merge::canonical;
 use super::plan_files::LoadedPlan;
 use super::plan_files::Rows;
 use super::plan_files::note;
@@ -24,8 +25,10 @@ const MOST_LEVELS: usize = 16;
 
 /// The number of `ResourcePolicy.policy`.
 const POLICY: u32 = 2;
+/// The number of `Policy.autoscale`.
+const AUTOSCALE: u32 = 21;
 
-pub(super) async fn resources(client: &Client) -> Result<Vec<v1::Resource>, ClientError> {
+pub(in crate::cli) async fn resources(client: &Client) -> Result<Vec<v1::Resource>, ClientError> {
     let (mut resources, mut token) = (Vec::new(), String::new());
     loop {
         let page = client.list_resources(PAGE, &token).await?;
@@ -67,6 +70,11 @@ pub(super) async fn complete(
         }
     }
     add_ancestors(loaded, rows, &existing);
+    // A cell that says `none` has left empty settings.
+    let scopes = loaded.plan.scopes.iter_mut().filter(|scope| rows.scopes.contains(&canonical(&scope.path)));
+    for policy in scopes.flat_map(|scope| &mut scope.quotas).filter_map(|quota| quota.policy.as_mut()) {
+        policy.autoscale.take_if(|autoscale| *autoscale == v1::Autoscale::default());
+    }
     Ok(())
 }
 
@@ -131,10 +139,13 @@ async fn keep_settings(
             let (Some((scope, index, mark)), Some(present)) = (row, quota.policy) else { continue };
             let policy = places.map.field(Some(mark), POLICY).next();
             let given: Vec<u32> = places.map.children(policy).map(|(_, field)| field).collect();
+            let within = places.map.field(policy, AUTOSCALE).flat_map(|mark| places.map.children(Some(mark)));
+            let of_autoscale: Vec<u32> = within.map(|(_, field)| field).collect();
             if inherit_settings(
                 plan.scopes[scope].quotas[index].policy.get_or_insert_default(),
                 present,
                 &given,
+                &of_autoscale,
             ) {
                 kept.push(format!("{}:{}", excerpt(&quota.scope), excerpt(&quota.resource)));
             }
@@ -147,12 +158,12 @@ async fn keep_settings(
 }
 
 /// Takes from `present` the fields whose numbers are not given. Returns whether one of them was set.
-fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u32]) -> bool {
-    fn keep<T>(field: &mut T, present: T, is_given: bool) {
-        if !is_given {
-            *field = present;
-        }
-    }
+fn inherit_settings(
+    policy: &mut v1::Policy,
+    mut present: v1::Policy,
+    given: &[u32],
+    of_autoscale: &[u32],
+) -> bool {
     if present.enforcement() == v1::Enforcement::Enforce {
         present.set_enforcement(v1::Enforcement::Unspecified);
     }
@@ -181,6 +192,7 @@ fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u
         rate_burst,
         carry_overage,
         count_denials,
+        autoscale,
         tz_rule: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
@@ -203,7 +215,32 @@ fn inherit_settings(policy: &mut v1::Policy, mut present: v1::Policy, given: &[u
     keep(&mut policy.rate, rate, has(18));
     keep(&mut policy.rate_burst, rate_burst, has(19) || policy.rate.is_empty());
     keep(&mut policy.count_denials, count_denials, has(20));
+    match (&mut policy.autoscale, autoscale) {
+        (Some(settings), Some(present)) => inherit_autoscale(settings, present, of_autoscale),
+        (settings, present) => keep(settings, present, has(AUTOSCALE)),
+    }
     *policy != before
+}
+
+fn inherit_autoscale(settings: &mut v1::Autoscale, present: v1::Autoscale, given: &[u32]) {
+    let v1::Autoscale { min, max, up_percent, down_percent, for_ms, step, cooldown_ms, shadow } = present;
+    // The other settings go with the bounds.
+    let is_off = given.contains(&1) && settings.min.is_empty();
+    let has = |number| is_off || given.contains(&number);
+    keep(&mut settings.min, min, has(1));
+    keep(&mut settings.max, max, has(2));
+    keep(&mut settings.up_percent, up_percent, has(3));
+    keep(&mut settings.down_percent, down_percent, has(4));
+    keep(&mut settings.for_ms, for_ms, has(5));
+    keep(&mut settings.step, step, has(6));
+    keep(&mut settings.cooldown_ms, cooldown_ms, has(7));
+    keep(&mut settings.shadow, shadow, has(8));
+}
+
+fn keep<T>(field: &mut T, present: T, is_given: bool) {
+    if !is_given {
+        *field = present;
+    }
 }
 
 /// An existing ancestor above all that the files name is left out: it would be a root of the plan, and `--prune`

@@ -42,6 +42,11 @@ pub(in crate::cli) struct Places {
     /// By the index of the scope and the resource; with its index in the scope.
     quotas: HashMap<(usize, Box<str>), (Origin, usize)>,
     grants: Vec<Mark>,
+    /// By `SCOPE//NAME`, which no path contains.
+    rules: IndexMap<Box<str>, Origin>,
+    /// The first rule that names each scope, and each template.
+    rule_scopes: HashMap<String, Mark>,
+    rule_templates: HashMap<String, Mark>,
     /// The first quota on each resource.
     resource_uses: HashMap<String, Mark>,
     /// The first scope with each template.
@@ -91,6 +96,9 @@ pub(super) fn merge(encoder: Encoder) -> Result<(v1::Plan, Places), Conflict> {
         for grant in part.grants {
             plan.grants.push(grant);
             places.grants.push(mark);
+        }
+        for rule in part.rules {
+            places.add_rule(&mut plan.rules, rule, origin)?;
         }
     }
     Ok((plan, places))
@@ -142,6 +150,20 @@ impl Places {
             false => format!("{what} conflicts with {place}: make them agree, or keep one"),
         };
         self.conflict(second.mark, text)
+    }
+
+    fn add_rule(
+        &mut self,
+        rules: &mut Vec<v1::AssignmentRule>,
+        mut rule: v1::AssignmentRule,
+        origin: Origin,
+    ) -> Result<(), Conflict> {
+        rule.scope = canonical(&rule.scope);
+        note_use(&mut self.rule_scopes, &rule.scope, origin.mark);
+        note_use(&mut self.rule_templates, &rule.template, origin.mark);
+        let key = format!("{}//{}", rule.scope, composed(&rule.name));
+        let what = format!("the rule {} of {}", excerpt(&rule.name), excerpt(&rule.scope));
+        add(rules, &mut self.rules, rule, &key, origin).map_err(|first| self.repeated(&what, first, origin))
     }
 
     fn add_scope(
@@ -233,6 +255,7 @@ impl Places {
         };
         match (list, first_step(rest)) {
             ("grants", _) => self.within::<v1::RoleGrant>(*self.grants.get(index)?, rest),
+            ("rules", _) => self.within::<v1::AssignmentRule>(self.rules.get_index(index)?.1.mark, rest),
             ("resources", _) => self.within::<v1::Resource>(self.resources.get_index(index)?.1.mark, rest),
             ("templates", _) => {
                 self.within::<v1::PlannedTemplate>(self.templates.get_index(index)?.1.mark, rest)
@@ -272,16 +295,22 @@ impl Places {
         match rejection.reason.as_ref()? {
             Reason::Malformed(malformed) => self.of_field(&malformed.field),
             Reason::UnknownScopes(unknown) => {
-                let below = format!("{}/", unknown.scopes.first()?);
-                self.of_scope(self.scopes.keys().find(|path| path.starts_with(&below))?, "path")
+                let scope = unknown.scopes.first()?;
+                let below = format!("{scope}/");
+                match self.scopes.keys().find(|path| path.starts_with(&below)) {
+                    Some(path) => self.of_scope(path, "path"),
+                    None => self.within::<v1::AssignmentRule>(*self.rule_scopes.get(scope)?, "scope"),
+                }
             }
             Reason::UnknownResources(unknown) => self.within::<v1::ResourcePolicy>(
                 *self.resource_uses.get(unknown.resources.first()?)?,
                 "resource",
             ),
-            Reason::UnknownTemplate(unknown) => {
-                self.within::<v1::PlannedScope>(*self.template_uses.get(&unknown.template)?, "template")
-            }
+            Reason::UnknownTemplate(unknown) => match self.template_uses.get(&unknown.template) {
+                Some(mark) => self.within::<v1::PlannedScope>(*mark, "template"),
+                None => self
+                    .within::<v1::AssignmentRule>(*self.rule_templates.get(&unknown.template)?, "template"),
+            },
             Reason::Exists(exists) => named(&self.resources, &exists.name),
             Reason::TemplateVersionMismatch(mismatch) => named(&self.templates, &mismatch.template),
             Reason::SchemaConflict(conflict) => self.of_scope(&conflict.scope, ""),

@@ -55,6 +55,7 @@ use prost_reflect::MessageDescriptor;
 #[cfg(test)]
 pub(super) use self::commands::COMMAND_BYTES;
 pub(super) use self::commands::Commands;
+pub(super) use self::ledger_view::resources;
 pub(super) use self::plan_files::LoadedPlan;
 pub(super) use self::plan_files::PlanFiles;
 use self::problem::Problem;

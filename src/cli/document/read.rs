@@ -205,6 +205,19 @@ impl Encoder {
                     _ => to.message(number, |to| pairs(1, node, to)),
                 }
             }
+            (Kind::Message(message), Value::Text(_)) if words::is_autoscale(message) => {
+                let (min, max) =
+                    arguments::range(text_of(node)?).map_err(|problem| node.at.problem(problem))?;
+                let bytes = v1::Autoscale { min, max, ..Default::default() }.encode_to_vec();
+                to.message(number, |to| to.0.extend_from_slice(&bytes));
+                Ok(())
+            }
+            (Kind::Uint32, _) if field.name().ends_with("_percent") => {
+                let percent =
+                    arguments::percent(text_of(node)?).map_err(|problem| node.at.problem(problem))?;
+                write_number(to, number, percent.into());
+                Ok(())
+            }
             (Kind::Message(message), value)
                 if matches!(value, Value::Mapping(_))
                     || !(words::is_limit(message) || words::is_field_mask(message)) =>

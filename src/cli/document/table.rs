@@ -7,10 +7,11 @@ use super::problem::Position;
 use super::problem::Problem;
 use super::problem::excerpt;
 use super::tree::Node;
+use crate::cli::arguments;
 use crate::text_file::closest;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 21] = [
+const COLUMNS: [&str; 28] = [
     "scope",
     "resource",
     "limit",
@@ -32,6 +33,13 @@ const COLUMNS: [&str; 21] = [
     "rate_burst",
     "carry_overage",
     "count_denials",
+    "autoscale",
+    "autoscale_up",
+    "autoscale_down",
+    "autoscale_for",
+    "autoscale_step",
+    "autoscale_cooldown",
+    "autoscale_shadow",
 ];
 const REQUIRED: usize = 3;
 const SYNONYMS: [(&str, &str); 8] = [
@@ -57,7 +65,8 @@ const DURATIONS: [(&str, &str); 4] = [
 const SEPARATORS: [u8; 3] = *b",;\t";
 
 /// A file that begins with one of these keys is YAML, whatever its comments look like.
-const YAML_KEYS: [&str; 7] = ["scopes", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
+const YAML_KEYS: [&str; 8] =
+    ["scopes", "rules", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
 
 /// The header is looked for in so many lines.
 const TITLE_LINES: usize = 50;
@@ -239,6 +248,7 @@ impl Layout {
     fn row(&self, at: Position, cells: &[String], commas: &mut DecimalCommas) -> Result<Row, Problem> {
         self.check_width(at, cells)?;
         let mut row = Row { at, scope: String::new(), resource: String::new(), policy: Vec::new() };
+        let mut autoscale = Vec::new();
         for &(index, name) in &self.known {
             let cell = cells.get(index).map_or("", String::as_str);
             let is_none = cell.eq_ignore_ascii_case("none");
@@ -252,6 +262,12 @@ impl Layout {
                 _ if cell.is_empty() => {}
                 ("scope", _) => cell.clone_into(&mut row.scope),
                 ("resource", _) => cell.clone_into(&mut row.resource),
+                _ if name.starts_with("autoscale") => {
+                    let fields =
+                        autoscale_fields(at, name, cell, commas).map_err(|problem| problem.under(name))?;
+                    autoscale
+                        .extend(fields.into_iter().map(|(field, text)| (field, Node::from_text(at, &text))));
+                }
                 _ if is_none && CLEARABLE.contains(&name) => {
                     row.policy.push((name, Node::from_text(at, "")));
                 }
@@ -265,8 +281,31 @@ impl Layout {
                 _ => row.policy.push((name, Node::from_text(at, cell))),
             }
         }
+        if !autoscale.is_empty() {
+            row.policy.push(("autoscale", Node::from_entries(at, autoscale)));
+        }
         Ok(row)
     }
+}
+
+/// The fields of `Autoscale` that a cell gives. Empty bounds turn it off.
+fn autoscale_fields(
+    at: Position,
+    column: &'static str,
+    cell: &str,
+    commas: &mut DecimalCommas,
+) -> Result<Vec<(&'static str, String)>, Problem> {
+    Ok(match column.strip_prefix("autoscale_") {
+        None if cell.eq_ignore_ascii_case("none") => vec![("min", String::new()), ("max", String::new())],
+        None => {
+            let (min, max) = arguments::range_sides(cell).map_err(|problem| at.problem(problem))?;
+            vec![("min", commas.amount(at, min)?), ("max", commas.amount(at, max)?)]
+        }
+        Some("up") => vec![("up_percent", cell.to_owned())],
+        Some("down") => vec![("down_percent", cell.to_owned())],
+        Some("step") => vec![("step", commas.amount(at, cell)?)],
+        Some(field) => vec![(field, cell.to_owned())],
+    })
 }
 
 fn header(

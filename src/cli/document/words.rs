@@ -16,13 +16,19 @@ use crate::values::quantity::Quantity;
 const MS: &str = "_ms";
 
 /// Fields that are lengths of time, without that end. Others that have it are points in time.
-const SPANS: [&str; 6] = ["lapse_after", "grace", "max_burst", "default_ttl", "max_ttl", "ttl"];
+const SPANS: [&str; 9] =
+    ["lapse_after", "grace", "max_burst", "default_ttl", "max_ttl", "ttl", "for", "cooldown", "within"];
 
 /// Fields that are amounts or ratios: in YAML and JSON they may stand without quotes.
-const AMOUNTS: [&str; 5] = ["soft", "burst", "overcommit", "rollover", "rate_burst"];
+const AMOUNTS: [&str; 8] = ["soft", "burst", "overcommit", "rollover", "rate_burst", "min", "max", "step"];
 
 pub(super) fn is_limit(message: &MessageDescriptor) -> bool {
     message.full_name() == "quorate.v1.Limit"
+}
+
+/// Whether `MIN..MAX` may stand for the message.
+pub(super) fn is_autoscale(message: &MessageDescriptor) -> bool {
+    message.full_name() == "quorate.v1.Autoscale"
 }
 
 pub(super) fn is_labels(message: &MessageDescriptor) -> bool {

@@ -68,11 +68,12 @@ fn each_item(
     ) -> io::Result<()> {
         items.iter().enumerate().try_for_each(|(index, item)| take(name, index, &Written(&dynamic(item)?)))
     }
-    let v1::Plan { resources, templates, scopes, grants } = plan;
+    let v1::Plan { resources, templates, scopes, grants, rules } = plan;
     list("resources", resources, &mut take)?;
     list("templates", templates, &mut take)?;
     list("scopes", scopes, &mut take)?;
-    list("grants", grants, &mut take)
+    list("grants", grants, &mut take)?;
+    list("rules", rules, &mut take)
 }
 
 /// A message as a document shows it.
