@@ -1,0 +1,222 @@
+//! What-if: feeds the events of a window to a replay, within bounds of time, events and memory.
+
+mod response;
+
+use std::time::Duration;
+
+use tokio::task::yield_now;
+use tokio::time::Instant;
+use tokio::time::timeout_at;
+
+use super::Caller;
+use super::Failure;
+use super::Service;
+use super::normalize::amounts;
+use super::normalize::amounts::Units;
+use crate::codec::Corrupt;
+use crate::codec::block;
+use crate::codec::command::Message;
+use crate::codec::event;
+use crate::codec::event::Recorded;
+use crate::codec::plan;
+use crate::ledger::LogTime;
+use crate::ledger::Malformed;
+use crate::ledger::ResourceId;
+use crate::ledger::Revision;
+use crate::ledger::what_if::Overlay;
+use crate::ledger::what_if::Replay;
+use crate::long_work::wait_aside;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::node::Read;
+use crate::proto::v1;
+
+const MAX_EVENTS: u32 = 10_000_000;
+const MAX_PLAN_ITEMS: usize = 65_536;
+const MAX_DURATION: Duration = Duration::from_secs(300);
+
+/// How much of the window was replayed.
+#[derive(Debug, Default)]
+struct Coverage {
+    first: Option<(Revision, LogTime)>,
+    last: (Revision, LogTime),
+    /// The window may begin among removed events.
+    is_compacted: bool,
+    /// The bound that ended it early, in words.
+    truncated: Option<&'static str>,
+}
+
+/// A replay with its bounds.
+struct Run {
+    replay: Box<Replay>,
+    coverage: Coverage,
+    /// The events so far of a log entry, which may span pages.
+    entry: Vec<Recorded>,
+    events_left: usize,
+    stop: Instant,
+}
+
+impl Service {
+    pub(super) async fn get_what_if(
+        &self,
+        caller: &Caller,
+        request: v1::GetWhatIfRequest,
+    ) -> Result<v1::GetWhatIfResponse, Failure> {
+        let v1::GetWhatIfRequest { plan, from_ms, to_ms, max_events } = request;
+        if to_ms != 0 && to_ms <= from_ms {
+            return Err(Malformed::new("to_ms", "is not after the start of the window").into());
+        }
+        if max_events > MAX_EVENTS {
+            return Err(Malformed::new(
+                "max_events",
+                format!("is {max_events}; at most {MAX_EVENTS} are allowed"),
+            )
+            .into());
+        }
+        // Waiting may take half of the time, so that some is left to replay.
+        let halfway = Instant::now() + caller.deadline.saturating_duration_since(Instant::now()) / 2;
+        let Ok(_turn) = timeout_at(halfway, self.what_if.lock()).await else {
+            let problem = "this node is running another what-if; try again later, or another node";
+            return Err(Error::new(ErrorKind::Overloaded, problem).into());
+        };
+        let revision = self.reach(caller, None).await?;
+        let overlay = self.overlay_of(plan, revision)?;
+        let oldest = self.node.compacted_at() + 1;
+        let first = self.node.first_at(from_ms, oldest, revision, caller.deadline).await?;
+        let last = match to_ms {
+            0 => revision,
+            _ => self.node.first_at(to_ms, first, revision, caller.deadline).await? - 1,
+        };
+        let mut coverage = Coverage { is_compacted: oldest > 1 && first == oldest, ..Coverage::default() };
+        let Some(replay) = Box::pin(self.open_replay(caller, first, last, overlay, &mut coverage)).await?
+        else {
+            return Ok(response::encode(&Default::default(), &coverage, revision));
+        };
+        let mut next = Some(replay.actual().revision() + 1);
+        let time = caller.deadline.saturating_duration_since(Instant::now()) / 4 * 3;
+        let mut run = Run {
+            replay,
+            coverage,
+            entry: Vec::new(),
+            events_left: (if max_events == 0 { MAX_EVENTS } else { max_events }) as usize,
+            stop: Instant::now() + time.min(MAX_DURATION),
+        };
+        while let Some(from) = next.filter(|_| run.coverage.truncated.is_none()) {
+            let page = self.node.export(from, last, caller.deadline).await?;
+            next = page.next;
+            // The lock bounds it, so it takes none of the few threads that the node's own long work has.
+            wait_aside(|| run.page(&page.block, next.is_none())).map_err(|corrupt| {
+                tracing::error!(%corrupt, "replay events");
+                Error::new(ErrorKind::Fault, format!("this node cannot read its events: {corrupt}"))
+            })?;
+            yield_now().await;
+        }
+        let Run { replay, coverage, .. } = run;
+        Ok(wait_aside(move || response::encode(&replay.finish(), &coverage, revision)))
+    }
+
+    fn overlay_of(&self, message: Option<v1::Plan>, revision: Revision) -> Result<Overlay, Failure> {
+        let mut message = Message::ApplyPlan(v1::ApplyPlanRequest { plan: message, ..Default::default() });
+        self.normalize_text(&mut message)?;
+        if amounts::spell_out(&mut message)? {
+            Units::atomic().convert(&self.node.state(), &mut message)?;
+        }
+        let Message::ApplyPlan(request) = message else { unreachable!("it stays what it is") };
+        let command = plan::decode_command(request.plan.unwrap_or_default(), false, MAX_PLAN_ITEMS)?;
+        Overlay::new(&self.node.state(), &command)
+            .map_err(|rejection| Failure::rejected(Box::new(rejection), revision, false))
+    }
+
+    /// A replay from `first`, or from the first later revision that compaction has left a state for. `None` if that
+    /// is after `last`.
+    async fn open_replay(
+        &self,
+        caller: &Caller,
+        mut first: Revision,
+        last: Revision,
+        overlay: Overlay,
+        coverage: &mut Coverage,
+    ) -> Result<Option<Box<Replay>>, Failure> {
+        while first <= last {
+            if coverage.is_compacted {
+                // Compaction can cut between the events of one request.
+                let is_cut = self.node.events_from(first, 1).await?.first().is_some_and(|event| {
+                    event.request_id.is_empty() || event.part.as_ref().is_some_and(|part| part.index > 0)
+                });
+                if is_cut {
+                    first = self.node.export(first, first, caller.deadline).await?.end + 1;
+                }
+                if first > last {
+                    break;
+                }
+            }
+            match self.node.view(Read::AtRevision(first - 1), caller.deadline).await {
+                Ok(view) => return Ok(Some(wait_aside(|| Box::new(Replay::new(&view, overlay))))),
+                Err(Error { kind: ErrorKind::Compacted { earliest }, .. }) if earliest >= first => {
+                    (first, coverage.is_compacted) = (earliest + 1, true);
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Run {
+    fn page(&mut self, page: &[u8], is_last: bool) -> Result<(), Corrupt> {
+        for bytes in block::sent(page)? {
+            let recorded = Recorded::new(bytes.to_vec())?;
+            if self.entry.last().is_some_and(|last| last.position != recorded.position) {
+                self.replay_entry()?;
+                if self.coverage.truncated.is_some() {
+                    return Ok(());
+                }
+            }
+            self.entry.push(recorded);
+        }
+        if is_last { self.replay_entry() } else { Ok(()) }
+    }
+
+    fn replay_entry(&mut self) -> Result<(), Corrupt> {
+        let mut entry = std::mem::take(&mut self.entry);
+        let (stamp, requests) = event::decode_entry(&mut entry)?;
+        loop {
+            self.coverage.truncated = self.exceeded();
+            if self.coverage.truncated.is_some() {
+                return Ok(());
+            }
+            if !self.replay.tick(stamp.time) {
+                break;
+            }
+        }
+        self.events_left = self.events_left.saturating_sub(entry.len());
+        self.replay.begin(stamp.time, requests);
+        for recorded in entry {
+            let actual = self.replay.actual();
+            if recorded.revision != actual.revision() + 1 {
+                return Err(Corrupt::new(
+                    "the event stream",
+                    format!("{} follows {}", recorded.revision, actual.revision()),
+                ));
+            }
+            let decimals =
+                |id: ResourceId| actual.resources().get(id.0 as usize).map(|resource| resource.decimals);
+            let event = event::decode(block::event(&recorded.bytes)?, &decimals)?;
+            self.coverage.last = (event.revision, event.time);
+            self.coverage.first.get_or_insert(self.coverage.last);
+            self.replay.push(event);
+        }
+        Ok(())
+    }
+
+    fn exceeded(&self) -> Option<&'static str> {
+        if self.events_left == 0 {
+            Some("it has read as many events as it may")
+        } else if self.replay.is_full() {
+            Some("it has too many live holds")
+        } else {
+            (Instant::now() >= self.stop)
+                .then_some("its time is up; a longer timeout gives it up to 5 minutes")
+        }
+    }
+}
