@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
 
-const PROTOS: [&str; 20] = [
+const PROTOS: &[&str] = &[
     "quorate/v1/types.proto",
     "quorate/v1/access.proto",
     "quorate/v1/policy.proto",
@@ -27,8 +27,14 @@ const PROTOS: [&str; 20] = [
     "quorate/v1/events.proto",
     "quorate/v1/cluster.proto",
     "quorate/v1/auth.proto",
+    "quorate/v1/what_if.proto",
+    "quorate/v1/insight.proto",
+    "quorate/v1/assignment.proto",
+    "quorate/v1/alert.proto",
+    "quorate/v1/automation.proto",
     "quorate/rest/v1/rest.proto",
     "quorate/storage/v1/log.proto",
+    "quorate/storage/v1/automation.proto",
     "quorate/storage/v1/raft.proto",
     "quorate/storage/v1/view.proto",
     "quorate/storage/v1/backup.proto",

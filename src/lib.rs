@@ -54,6 +54,8 @@ pub mod net;
 #[cfg(feature = "server")]
 pub mod node;
 #[cfg(feature = "server")]
+mod notify;
+#[cfg(feature = "server")]
 pub mod projection;
 #[cfg(feature = "server")]
 mod proof;

@@ -71,6 +71,12 @@ bugs! {
         "The revocation of a grant is recorded, and the grant stays.";
     OnlyFirstLinePermitted, "only-first-line-permitted", "S9",
         "Of a reservation only the first line is checked against the grants.";
+    RelabelSkipsRules, "relabel-skips-rules", "S10",
+        "A scope that is relabelled keeps the quotas of its old rule.";
+    ScalesBelowUse, "scales-below-use", "S10",
+        "Autoscaling lowers a limit by a whole step, whatever is taken.";
+    NoHysteresis, "no-hysteresis", "S10",
+        "An alert resolves as soon as utilization is under its threshold.";
 
     // The node.
     ReadWithoutReadIndex, "read-without-read-index", "S1",

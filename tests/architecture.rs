@@ -54,6 +54,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "service",
         &[
+            "notify",
+            "insight",
             "auth",
             "net",
             "values",
@@ -84,6 +86,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "long_work",
         ],
     ),
+    ("notify", &["node", "tls", "config", "codec", "describe", "ledger", "proto"]),
     ("client", &["proto", "describe"]),
     ("audit", &["text_file", "ledger", "codec", "proof", "proto"]),
     (
@@ -117,6 +120,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
 
 /// What the composition root wires together.
 const ALL: &[&str] = &[
+    "notify",
     "auth",
     "tls",
     "proof",

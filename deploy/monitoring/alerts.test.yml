@@ -426,3 +426,22 @@ tests:
             exp_annotations:
               summary: "The vcpus quota of acme keeps denying requests."
               runbook: docs/rules.md#reading-a-denial
+
+  - name: a channel is stuck, and another only on a node that lags
+    interval: 1m
+    input_series:
+      - series: quorate_channel_backlog_age_seconds{cluster="a", instance="n1", channel="ops"}
+        values: 0+60x20
+      - series: quorate_channel_backlog_age_seconds{cluster="a", instance="n1", channel="mail"}
+        values: 0x20
+      - series: quorate_channel_backlog_age_seconds{cluster="a", instance="n2", channel="mail"}
+        values: 0+60x20
+    alert_rule_test:
+      - {alertname: QuorateChannelBacklog, eval_time: 14m, exp_alerts: []}
+      - alertname: QuorateChannelBacklog
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, channel: ops}
+            exp_annotations:
+              summary: "Channel ops has a notification that is over 10 minutes old."
+              runbook: docs/channels.md#a-channel-fails

@@ -147,6 +147,17 @@ groups:
           summary: "Node {{ $labels.instance }} has a backup schedule, and no backup since it started."
           runbook: docs/operations.md#a-scheduled-backup-fails
 
+  - name: quorate-channels
+    rules:
+      - alert: QuorateChannelBacklog
+        expr: min by (cluster, channel) (quorate_channel_backlog_age_seconds) > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Channel {{ $labels.channel }} has a notification that is over 10 minutes old."
+          runbook: docs/channels.md#a-channel-fails
+
   - name: quorate-commands
     rules:
       - alert: QuorateOverloaded

@@ -6,7 +6,7 @@ use super::rpc::Rpc;
 use super::snake_case;
 
 /// These have released methods with another name or other arguments, in `src/client/methods`.
-const HAND_WRITTEN: [&str; 17] = [
+const HAND_WRITTEN: [&str; 18] = [
     "Renew",
     "Resize",
     "GetScope",
@@ -21,6 +21,7 @@ const HAND_WRITTEN: [&str; 17] = [
     "ListProjections",
     "GetCheckpoint",
     "GetProof",
+    "GetWhatIf",
     "ExportEvents",
     "ListEvents",
     "Status",

@@ -33,7 +33,10 @@ pub fn generate(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
 fn visit(field: &FieldDescriptor) -> Option<String> {
     let kind = match (field.kind(), field.name()) {
         (Kind::String, "scope" | "scopes" | "path" | "from" | "to" | "roots") => "Path",
-        (Kind::String, "resource" | "resources" | "into" | "template" | "name" | "actor") => "Name",
+        (
+            Kind::String,
+            "resource" | "resources" | "into" | "template" | "name" | "actor" | "pattern" | "selector",
+        ) => "Name",
         (Kind::String, "job" | "consumer" | "unit") => "Tag",
         (Kind::String, "reason" | "description" | "purpose") => "Prose",
         (_, "labels") if field.is_map() => "Tag",

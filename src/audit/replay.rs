@@ -221,6 +221,8 @@ impl Replay {
             Some((id, cause)) => vec![self.state.start_epoch(stamp.time, id, cause)],
             None => ledger::apply(&mut self.state, stamp, &requests).events,
         };
+        // No rows are written here, so the list of changed ones would grow with the export.
+        self.state.take_changed();
         Ok(Some(Decided { recorded, requests, events, position }))
     }
 

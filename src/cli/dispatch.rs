@@ -48,7 +48,11 @@ pub(super) async fn carry_out(
     match &command {
         Command::Completions(arguments) => return completions(arguments, output),
         Command::Man(arguments) => return arguments.run(definition(), output),
-        Command::Insight(command) => return command.run(output),
+        Command::Insight(command) => {
+            if let Some(result) = command.run_on_file(output) {
+                return result;
+            }
+        }
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
@@ -93,6 +97,8 @@ pub(super) async fn carry_out(
         Command::Resource(command) => command.run(&mut context).await,
         Command::Quota(command) => command.run(&mut context).await,
         Command::Template(command) => command.run(&mut context).await,
+        Command::Rule(command) => Box::pin(command.run(&mut context)).await,
+        Command::Alert(command) => Box::pin(command.run(&mut context)).await,
         Command::Apply(arguments) => arguments.run(&mut context).await,
         Command::Diff(arguments) => arguments.run(&mut context).await,
         Command::Export(arguments) => arguments.run(&mut context).await,
@@ -104,6 +110,7 @@ pub(super) async fn carry_out(
         Command::Consume(arguments) => arguments.run(&mut context).await,
         Command::Refund(arguments) => arguments.run(&mut context).await,
         Command::Price(command) => command.run(&mut context).await,
+        Command::Insight(command) => Box::pin(command.run(&mut context)).await,
         Command::Cost(command) => command.run(&mut context).await,
         Command::Booking(command) => command.run(&mut context).await,
         Command::Batch(arguments) => arguments.run(&mut context).await,
@@ -123,7 +130,6 @@ pub(super) async fn carry_out(
         | Command::Completions(_)
         | Command::Man(_)
         | Command::Verify(_)
-        | Command::Insight(_)
         | Command::Replay(_)
         | Command::Keyed(..)
         | Command::WithCredentials(..)
@@ -174,6 +180,8 @@ impl Command {
             Self::Resource(command) => command.has_request_id(),
             Self::Quota(command) => command.has_request_id(),
             Self::Template(command) => command.has_request_id(),
+            Self::Rule(command) => command.has_request_id(),
+            Self::Alert(command) => command.has_request_id(),
             Self::Events(command) => command.has_request_id(),
             Self::Cluster(command) => command.has_request_id(),
             Self::Auth(command) => command.has_request_id(),
@@ -208,6 +216,7 @@ impl Command {
             Self::Events(_) | Self::Backup(_) => timeout,
             // What is large may take long.
             Self::Apply(_) | Self::Diff(_) | Self::Export(_) | Self::Batch(_) => timeout,
+            Self::Insight(_) => timeout,
             _ => ClientOptions::default().try_timeout,
         }
     }

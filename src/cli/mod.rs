@@ -7,6 +7,7 @@
 mod arguments;
 mod audit;
 mod auth;
+mod automation;
 mod backup;
 mod batch;
 mod bench;
@@ -52,6 +53,7 @@ mod start;
 mod template;
 mod times;
 mod usage;
+mod what_if;
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -172,6 +174,12 @@ pub enum Command {
     /// Make, apply and show templates, policies under a name
     #[command(subcommand)]
     Template(template::TemplateCommand),
+    /// Make, show and explain rules, which assign templates to scopes
+    #[command(subcommand)]
+    Rule(automation::rule::RuleCommand),
+    /// Make, show, silence and test alerts
+    #[command(subcommand)]
+    Alert(automation::alert::AlertCommand),
     /// Make everything as a plan says; atomic up to 8,192 changes
     Apply(plan::ApplyArgs),
     /// Show what apply would change
@@ -215,7 +223,7 @@ pub enum Command {
     /// Show the events of a quota, a hold or a job
     #[command(subcommand)]
     History(usage::HistoryCommand),
-    /// Forecast a series, and find its anomalies
+    /// Forecasts, anomalies, trends, recommendations and what-if
     #[command(subcommand)]
     Insight(insight::InsightCommand),
     /// Show and renew what a node makes of the events
@@ -433,6 +441,13 @@ mod tests {
             "commit 17 --keep-rest",
             "batch -f - --preview",
             "quota set acme gpu",
+            "quota set acme gpu --autoscale 8",
+            "quota set acme gpu --autoscale 1...5",
+            "quota set acme gpu --autoscale-up 0",
+            "rule put all --scope acme",
+            "scope update acme --default-template free --no-default-template",
+            "alert put full --scope acme --warning 0.8",
+            "alert list --firing --undelivered",
             "consume",
             "price set gpu 1 --per day",
             "booking create a:gpu=1 --until +1h --count 2",
@@ -474,7 +489,8 @@ mod tests {
     #[test]
     fn every_verb_that_reads_can_say_how_new_the_answer_must_be() {
         let verbs = "scope get acme,scope list,resource list,quota get acme gpu,quota list acme,template get a,\
-                     template list,template drift,export acme,hold get 3,hold list acme,events list";
+                     template list,template drift,export acme,rule list,rule explain a,alert list,\
+                     alert channels,hold get 3,hold list acme,events list";
         for verb in verbs.split(',') {
             for read in ["--at-least 7", "--max-lag 500ms", "--at 7", "--at -2h", "--at 2026-11-21T12:00:00Z"]
             {

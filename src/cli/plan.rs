@@ -240,7 +240,7 @@ impl ExportArgs {
 }
 
 /// A plan that says nothing of what is so without saying: shorter to read, and the same.
-fn without_defaults(mut plan: v1::Plan) -> v1::Plan {
+pub(super) fn without_defaults(mut plan: v1::Plan) -> v1::Plan {
     let templates = plan.templates.iter_mut().flat_map(|template| &mut template.quotas);
     let scopes = plan.scopes.iter_mut().flat_map(|scope| &mut scope.quotas);
     for policy in templates.chain(scopes).filter_map(|quota| quota.policy.as_mut()) {

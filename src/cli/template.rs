@@ -10,6 +10,7 @@ use super::Failure;
 use super::arguments;
 use super::document::DocumentArgs;
 use super::failure::DIFFERS;
+use super::insight::recommend::TierArgs;
 use super::output::one_line;
 use super::output::table;
 use super::pages::Extent;
@@ -54,6 +55,8 @@ pub enum TemplateCommand {
     Apply(ApplyTemplateArgs),
     /// Show the scopes whose quotas are not what their template says now
     Drift(DriftArgs),
+    /// Find the cheapest tier that fits the usage of a scope
+    Recommend(TierArgs),
 }
 
 #[derive(Debug, Args)]
@@ -110,7 +113,7 @@ impl TemplateCommand {
             Self::Put(PutArgs { preview, .. }) | Self::Apply(ApplyTemplateArgs { preview, .. }) => {
                 !preview.is_wanted()
             }
-            Self::Get { .. } | Self::List(_) | Self::Drift(_) => false,
+            Self::Get { .. } | Self::List(_) | Self::Drift(_) | Self::Recommend(_) => false,
         }
     }
 
@@ -128,6 +131,7 @@ impl TemplateCommand {
             Self::List(arguments) => arguments.run(context).await,
             Self::Apply(arguments) => arguments.run(context).await,
             Self::Drift(arguments) => arguments.run(context).await,
+            Self::Recommend(arguments) => arguments.run(context).await,
         }
     }
 }

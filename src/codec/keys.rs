@@ -31,6 +31,7 @@
 //! | 6 | prices | 255, 1; resource, 4 bytes; scope + 1 or 0, 8 bytes; budget, 4 bytes |
 //! | 6 | billing, booking, principal | 255, then 2, 3 or 4; the id of the hold, booking or principal, 8 bytes |
 //! | 6 | history of a path | 255, 5; scope + 1 or 0, 8 bytes |
+//! | 6 | rules, autoscaling, alerts | 255, 6; the kind of entry, 1 byte; scope and resource, 4 bytes each; id, 8 bytes; 0 where it has none |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -47,6 +48,7 @@ use std::ops::RangeInclusive;
 use crate::ledger::HoldId;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
+use crate::ledger::automation::EntryKey;
 use crate::ledger::key::KeySlot;
 use crate::ledger::rows::RowKey;
 
@@ -94,6 +96,20 @@ const REQUEST_BITS: u8 = 6;
 /// How many of the last bits of its slot the record of an idempotency key leaves out.
 const SLOT_BITS: u8 = 6;
 
+fn automation(key: EntryKey) -> Vec<u8> {
+    let (kind, scope, resource, id) = match key {
+        EntryKey::Rule(id) => (1, 0, 0, id),
+        EntryKey::Assignment(scope) => (2, scope.0, 0, 0),
+        EntryKey::Scan(scope) => (3, scope.0, 0, 0),
+        EntryKey::Scaler(scope, resource) => (4, scope.0, resource.0, 0),
+        EntryKey::Alert(id) => (5, 0, 0, id),
+        EntryKey::Condition(key) => (6, key.scope.0, key.resource.0, key.alert),
+        EntryKey::Notification(id) => (7, 0, 0, id),
+        EntryKey::Cursors => (8, 0, 0, 0),
+    };
+    [&[kind][..], &scope.to_be_bytes(), &resource.to_be_bytes(), &id.to_be_bytes()].concat()
+}
+
 /// The key of the record with a row.
 pub fn record(key: RowKey) -> Vec<u8> {
     let (tag, rest): (u8, &[&[u8]]) = match &key {
@@ -119,6 +135,7 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::PathHistory(at) => {
             (6, &[&[0xFF, 5], &at.map_or(0, |scope| u64::from(scope.0) + 1).to_be_bytes()])
         }
+        RowKey::Automation(key) => (6, &[&[0xFF, 6], &automation(*key)]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),
@@ -220,6 +237,14 @@ mod tests {
             RowKey::Principal(7),
             RowKey::PathHistory(None),
             RowKey::PathHistory(Some(ScopeId(0))),
+            RowKey::Automation(EntryKey::Rule(256)),
+            RowKey::Automation(EntryKey::Assignment(ScopeId(1))),
+            RowKey::Automation(EntryKey::Scan(ScopeId(0))),
+            RowKey::Automation(EntryKey::Scaler(ScopeId(0), ResourceId(256))),
+            RowKey::Automation(EntryKey::Scaler(ScopeId(1), ResourceId(0))),
+            RowKey::Automation(EntryKey::Alert(1)),
+            RowKey::Automation(EntryKey::Notification(1)),
+            RowKey::Automation(EntryKey::Cursors),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
             RowKey::Hold(u64::MAX),

@@ -55,6 +55,7 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::Rate => policy.rate.clone_from(&said.rate),
             PolicyField::RateBurst => policy.rate_burst.clone_from(&said.rate_burst),
             PolicyField::CountDenials => policy.count_denials = said.count_denials,
+            PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
         }
     }
     policy

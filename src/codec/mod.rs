@@ -7,6 +7,7 @@
 //! Knows nothing of rules, transport or storage engines.
 
 pub(crate) mod access;
+pub(crate) mod automation;
 pub mod batch;
 pub mod block;
 mod booking;

@@ -4,6 +4,7 @@
 //! the ledger.
 
 use super::access;
+use super::automation;
 use super::command::decode_resource;
 use super::command::encode_labels;
 use super::command::encode_planned_template;
@@ -27,9 +28,9 @@ use crate::proto::v1;
 
 /// A plan from its message; fields are named from "plan" on. A [`Plan`] has no room for grants, so they are refused.
 pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
-    if !message.grants.is_empty() {
+    if !message.grants.is_empty() || !message.rules.is_empty() {
         return Err(Malformed::new(
-            "plan.grants",
+            if message.grants.is_empty() { "plan.rules" } else { "plan.grants" },
             "can only be decoded with the command that applies the plan",
         ));
     }
@@ -45,13 +46,21 @@ pub(crate) fn decode_command(message: v1::Plan, prune: bool, most: usize) -> Res
                 .map_err(|error| within(&format!("plan.grants[{position}]"), error))
         });
     let grants = grants.collect::<Result<_, _>>()?;
+    let rules = message.rules.iter().enumerate().map(|(position, rule)| {
+        automation::decode_rule(rule).map_err(|error| within(&format!("plan.rules[{position}]"), error))
+    });
+    let rules = rules.collect::<Result<_, _>>()?;
     let plan = decode_up_to(message, most)?;
     if !prune {
-        return PlanWithGrants::command(Command::ApplyPlan(plan), grants);
+        return PlanWithGrants::with_rules(Command::ApplyPlan(plan), grants, rules);
     }
     let kept = plan.scopes.iter().zip(keeps).filter(|(_, keeps)| *keeps);
     let keep_unnamed = kept.map(|(scope, _)| scope.path.clone()).collect();
-    PlanWithGrants::command(Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed })), grants)
+    PlanWithGrants::with_rules(
+        Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed })),
+        grants,
+        rules,
+    )
 }
 
 pub(super) fn encode_apply_and_prune(command: &ApplyAndPrune) -> v1::ApplyAndPruneRequest {
@@ -80,7 +89,11 @@ fn decode_up_to(message: v1::Plan, most: usize) -> Result<Plan, Malformed> {
         templates: templates.collect::<Result<_, _>>()?,
         scopes: scopes.collect::<Result<_, _>>()?,
     };
-    if plan.size() == 0 && !message.grants.is_empty() { Ok(plan) } else { plan.checked_up_to(most) }
+    if plan.size() == 0 && message.grants.len() + message.rules.len() > 0 {
+        Ok(plan)
+    } else {
+        plan.checked_up_to(most)
+    }
 }
 
 /// The message of a plan.
@@ -90,6 +103,7 @@ pub fn encode(plan: &Plan) -> v1::Plan {
         templates: plan.templates.iter().map(encode_planned_template).collect(),
         scopes: plan.scopes.iter().map(encode_planned_scope).collect(),
         grants: Vec::new(),
+        rules: Vec::new(),
     }
 }
 

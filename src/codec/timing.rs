@@ -3,6 +3,8 @@
 use rust_decimal::Decimal;
 
 use super::Corrupt;
+use super::automation::decode_autoscale;
+use super::automation::encode_autoscale;
 use super::event::Decimals;
 use super::event::decode_amount;
 use super::number;
@@ -47,6 +49,11 @@ pub(super) fn decode(field: &str, message: &v1::Policy) -> Result<Timing<Decimal
         rate: said(&message.rate).map(rate).transpose()?,
         rate_burst: said(&message.rate_burst).map(|text| decimal("rate_burst", text)).transpose()?,
         count_denials: message.count_denials,
+        autoscale: message
+            .autoscale
+            .as_ref()
+            .map(|autoscale| decode_autoscale(field, autoscale))
+            .transpose()?,
     })
 }
 
@@ -73,6 +80,7 @@ pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
         rate: timing.rate.map(rate).unwrap_or_default(),
         rate_burst: timing.rate_burst.map(number::write).unwrap_or_default(),
         count_denials: timing.count_denials,
+        autoscale: timing.autoscale.as_deref().map(encode_autoscale),
         ..Default::default()
     }
 }

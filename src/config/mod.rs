@@ -5,11 +5,13 @@
 //! `docs/configuration.md`.
 
 pub(crate) mod backup;
+pub(crate) mod channels;
 mod check;
 mod dev;
 mod http;
 mod security;
 mod source;
+mod usage;
 
 use std::fmt;
 use std::path::Path;
@@ -28,6 +30,7 @@ pub use self::security::TlsMode;
 pub use self::security::TlsSettings;
 pub(crate) use self::security::is_loopback;
 pub(crate) use self::security::is_secure_url;
+pub use self::usage::UsageSettings;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -105,8 +108,12 @@ pub struct Settings {
     pub http: Option<HttpSettings>,
     /// What `/metrics` exports.
     pub metrics: MetricsSettings,
+    /// How long usage over time is kept.
+    pub usage: UsageSettings,
     /// TLS, and who may call.
     pub security: Security,
+    /// Where notifications of alerts go.
+    pub(crate) channels: Vec<channels::ChannelSettings>,
 }
 
 impl From<Config> for Settings {
@@ -116,7 +123,9 @@ impl From<Config> for Settings {
             backup: None,
             http: None,
             metrics: MetricsSettings::default(),
+            usage: UsageSettings::default(),
             security: Security::default(),
+            channels: Vec::new(),
         }
     }
 }
@@ -304,9 +313,12 @@ pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
 pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Settings, ConfigError> {
     let path = &args.config;
     let text = source::read(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
-    let mut file: File = toml::from_str(&text)
-        .map_err(|error| ConfigError::Parse { path: path.clone(), problem: source::explain(&error) })?;
+    let mut file: File = toml::from_str(&text).map_err(|error| ConfigError::Parse {
+        path: path.clone(),
+        problem: channels::explain(&text, &error),
+    })?;
     let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
+    let usage = file.usage;
     if let Some(listen) = http_listen {
         listen.clone_into(&mut http.listen);
     }
@@ -314,15 +326,19 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     let mut security =
         Security { tls: file.tls.take(), auth: std::mem::take(&mut file.auth), oidc: file.oidc.take() };
     security.resolve(path.parent().unwrap_or(path));
+    let mut channels = std::mem::take(&mut file.channels);
+    channels.iter_mut().for_each(|channel| channel.resolve(path.parent().unwrap_or(path)));
     let config = file.overridden(args);
 
     let mut problems = check::check(&config);
     problems.extend(backup.iter().flat_map(|backup| backup.problems(&config.data_dir)));
     problems.extend(http.iter().flat_map(|http| http.problems(&config)));
     problems.extend(metrics.problems());
+    problems.extend(usage.problems());
     problems.extend(security.problems());
+    problems.extend(channels::problems(&channels));
     if problems.is_empty() {
-        return Ok(Settings { node: config, backup, http, metrics, security });
+        return Ok(Settings { node: config, usage, backup, http, metrics, security, channels });
     }
     let located = |(key, mut problem): (String, String)| {
         let origin = origin(args, http_listen, path, &key);
@@ -383,11 +399,15 @@ struct File {
     #[serde(default)]
     http: HttpSettings,
     #[serde(default)]
+    usage: UsageSettings,
+    #[serde(default)]
     metrics: MetricsSettings,
     tls: Option<TlsSettings>,
     #[serde(default)]
     auth: AuthSettings,
     oidc: Option<OidcSettings>,
+    #[serde(default)]
+    channels: Vec<channels::ChannelSettings>,
 }
 
 fn default_max_clock_step_ms() -> u64 {

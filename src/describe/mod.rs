@@ -58,9 +58,8 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
             "UNAUTHENTICATED" => "unauthenticated",
             "PERMISSION_DENIED" => "permission denied",
             "API_KEY_EXISTS" => "exists already",
-            "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY" | "UNKNOWN_ROLE" | "UNKNOWN_GRANT" => {
-                "not found"
-            }
+            "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY" | "UNKNOWN_ROLE" | "UNKNOWN_GRANT"
+            | "UNKNOWN_RULE" | "UNKNOWN_ALERT" => "not found",
             _ => "precondition failed",
         },
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),

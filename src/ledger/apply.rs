@@ -4,6 +4,8 @@ use super::LogTime;
 use super::access::Asker;
 use super::access::IdSpaces;
 use super::access::Remembered;
+use super::automation::Reactor;
+use super::automation::auto_create;
 use super::bulk;
 use super::command::Command;
 use super::decide;
@@ -93,6 +95,7 @@ pub struct Applying<'a> {
     /// Of the last step.
     events: Vec<Event>,
     ids: IdSpaces,
+    reactor: Reactor,
 }
 
 impl<'a> Applying<'a> {
@@ -111,13 +114,14 @@ impl<'a> Applying<'a> {
             events.clear();
         };
         sweep(state, now, stamp.refused, &mut events, &mut hand_over);
+        let reactor = Reactor::begin(state, now, &mut events);
         hand_over(&mut events);
-        Self { state, now, outcomes: Vec::with_capacity(requests), events, ids: IdSpaces::default() }
+        Self { state, now, outcomes: Vec::with_capacity(requests), events, ids: IdSpaces::default(), reactor }
     }
 
     /// Decides the next requests, best [`TOGETHER`] of them, and returns all of their events.
     pub fn decide(&mut self, requests: &[Request]) -> &mut Vec<Event> {
-        let Self { state, now, outcomes, events, ids } = self;
+        let Self { state, now, outcomes, events, ids, reactor } = self;
         events.clear();
         warm(state, requests);
         for request in requests {
@@ -129,7 +133,7 @@ impl<'a> Applying<'a> {
                 outcomes.push(outcome);
                 continue;
             }
-            let before = state.revision();
+            let (before, first) = (state.revision(), events.len());
             let verdict = carry_out(state, *now, request, asker.as_deref(), events);
             if let Err(denial) = &verdict
                 && state.revision() == before
@@ -144,6 +148,7 @@ impl<'a> Applying<'a> {
             }
             state.remember(remembered, verdict.clone());
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
+            reactor.follow(state, *now, events, first);
         }
         events
     }
@@ -172,6 +177,7 @@ pub fn preview_with<T>(
     let now = time.max(state.time());
     // What is due by then has happened before the request is decided.
     sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
+    Reactor::begin(state, now, &mut Vec::new());
     let mut applied = Applied::default();
     let own = request.with_own_keys();
     let request = own.as_ref().unwrap_or(request);
@@ -183,6 +189,7 @@ pub fn preview_with<T>(
         Outcome { revision: state.revision(), replayed: false, verdict }
     });
     applied.outcomes.push(outcome);
+    Reactor::for_preview().follow(state, now, &mut applied.events, 0);
     let seen = look(state, &applied);
     state.roll_back();
     state.changed.truncate(changed);
@@ -191,7 +198,7 @@ pub fn preview_with<T>(
 
 /// Decides a request and folds what happened into the state. What is done in several parts is done
 /// in all of them or not at all.
-fn carry_out(
+pub(super) fn carry_out(
     state: &mut State,
     now: LogTime,
     request: &Request,
@@ -216,13 +223,29 @@ fn carry_out(
         Some(Err(decision)) => *decision,
         None => {
             let actor = asker.map_or(&request.actor, |asker| &asker.actor);
-            let cx = Context { state, now, actor, places_later: false, force: false };
-            match decide::command(cx, &request.command) {
+            let decide = |state: &State| {
+                decide::command(
+                    Context { state, now, actor, places_later: false, force: false },
+                    &request.command,
+                )
+            };
+            let (before, mut decided) = (state.revision(), decide(state));
+            if let Err(Rejection::UnknownScopes(missing)) = &decided {
+                match auto_create(state, now, &request.command, missing, events) {
+                    Ok(true) => decided = decide(state),
+                    Ok(false) => {}
+                    Err(rejection) => decided = Err(rejection),
+                }
+            }
+            match decided {
                 Ok(decision) => match asker.map(|asker| asker.permit(state, now)?.decision(&decision.body)) {
                     Some(Err(rejection)) => decide::rejected(request.command.verb(), rejection),
                     _ => decision,
                 },
-                Err(rejection) if state.counting_quotas(&rejection).is_some() => {
+                // A request that has made a scope is recorded, or nothing would explain that scope.
+                Err(rejection)
+                    if state.revision() == before && state.counting_quotas(&rejection).is_some() =>
+                {
                     return Err(Box::new(rejection));
                 }
                 Err(rejection) => decide::rejected(request.command.verb(), rejection),
@@ -269,7 +292,7 @@ pub(super) fn happened_as<'a>(
 }
 
 /// What time does by itself: first to quotas and transfers, then to holds.
-fn sweep(
+pub(super) fn sweep(
     state: &mut State,
     now: LogTime,
     refused: Option<RefusedClock>,

@@ -7,6 +7,7 @@ use super::LogTime;
 use super::access::AccessChange;
 use super::access::Permit;
 use super::apply::happened_as;
+use super::automation::AutomationChange;
 use super::command::ApplyAndPrune;
 use super::command::ApplyTemplate;
 use super::command::Batch;
@@ -104,6 +105,7 @@ pub(super) fn parts_up_to(
         actor: &actor,
         cause,
         is_document,
+        has_reshaped: false,
         places: Vec::new(),
         events: Vec::new(),
         touched: 0,
@@ -156,6 +158,8 @@ struct Parts<'a> {
     /// A plan or a template: how limits nest is looked at when all is done, so that the order of
     /// the parts is of no matter.
     is_document: bool,
+    /// A part has made, moved or relabelled a scope.
+    has_reshaped: bool,
     places: Vec<Place>,
     events: Vec<Event>,
     /// How many accounts they touched, and scopes they moved along with others.
@@ -199,6 +203,13 @@ impl Parts<'_> {
             self.permit(|may| command.permit(may))?;
         }
         self.permit(|may| may.decision(&decision.body))?;
+        if self.has_reshaped {
+            self.state.check_rules_applied(&decision)?;
+        }
+        self.has_reshaped |= matches!(
+            decision.body.plain(),
+            Body::ScopeCreated { .. } | Body::ScopeUpdated { .. } | Body::ScopeMoved { .. }
+        );
         self.check_room()?;
         self.touched += decision.touched.len();
         if let Body::ScopeMoved { scope, .. } = &decision.body {
@@ -235,6 +246,9 @@ impl Parts<'_> {
             Command::ApplyAndPrune(command) => self.prune(command).and_then(|()| self.plan(&command.plan)),
             Command::ApplyWithGrants(command) => {
                 self.document(command.plan())?;
+                for (named, rule) in command.rules().iter().cloned() {
+                    self.run(&Command::Automation(Box::new(AutomationChange::PutRule(named, rule))))?;
+                }
                 let mut grants = command.grants().iter().cloned().map(AccessChange::Grant);
                 grants.try_for_each(|grant| self.run(&Command::Access(Box::new(grant))))
             }
@@ -323,7 +337,7 @@ impl Parts<'_> {
         let known = self.state.scope(id).template.as_deref().is_some_and(|applied| {
             applied.template == *template && applied.version == *version && applied.quotas == *quotas
         });
-        if !known {
+        if !known || self.state.overrides_rule(id, template) {
             self.permit(|may| may.quota(scope))?;
             if self.is_bound_strict() {
                 self.check_room()?;
@@ -341,6 +355,7 @@ impl Parts<'_> {
     /// Sets a quota, unless it is so already. Its loans stay on top of the limit.
     fn set(&mut self, scope: ScopeId, resource: ResourceId, policy: &Policy) -> Done {
         let found = self.state.scope(scope);
+        let policy = &*self.state.keeping_scaled_limit(found, resource, policy);
         if self.state.declared_policy(found, resource).is_some_and(|declared| *declared == *policy) {
             return Ok(());
         }

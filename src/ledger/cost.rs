@@ -21,6 +21,9 @@ const COUNTED: usize = 1_024;
 /// be one for which none is looked at.
 const SHARE: usize = 4;
 
+/// A scope costs this many times as much where a rule may give it quotas.
+const WITH_RULES: usize = 8;
+
 /// How much of the state a command may have to visit.
 pub(super) enum Cost<'a> {
     /// What it names, and the scopes above that.
@@ -84,7 +87,9 @@ impl State {
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
             Cost::Ledger => 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT,
         };
-        effort.clamp(1, most)
+        let may_assign = self.automation.has_rules()
+            && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
+        if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)
     }
 
     /// What it takes to see whether a scope of a plan fits what is there.

@@ -1,10 +1,14 @@
 //! Where quotas are not what the template of their scope says.
 
+use std::borrow::Cow;
+
+use super::automation::Source;
 use super::name::Name;
 use super::quota::Policy;
 use super::resource::ResourceId;
 use super::scope::ScopeId;
 use super::state::State;
+use super::template::Applied;
 
 /// A scope that is not what its template says now.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +41,8 @@ pub struct QuotaDrift {
 /// How a scope differs from its template; `None` when it does not, or never got one.
 pub fn drift(state: &State, scope: ScopeId) -> Option<Drift> {
     let scope = state.scope(scope);
-    let applied = scope.template.as_deref()?;
+    let applied =
+        scope.template.as_deref().map(Cow::Borrowed).or_else(|| by_rule(state, scope.id).map(Cow::Owned))?;
     let current = state.template(&applied.template).expect("a template is never removed");
     let said = current.quotas.iter().map(|(resource, _)| *resource);
     let was_said = applied.quotas.iter().map(|(resource, _)| *resource);
@@ -52,7 +57,8 @@ pub fn drift(state: &State, scope: ScopeId) -> Option<Drift> {
             let actual = declared.as_deref();
             let version = scope.account(resource).map_or(0, |account| account.version);
             let then = applied.quotas.iter().find(|(id, _)| *id == resource).map(|(_, version)| *version);
-            (template != actual).then(|| QuotaDrift {
+            let wanted = template.map(|policy| state.keeping_scaled_limit(scope, resource, policy));
+            (wanted.as_deref() != actual).then(|| QuotaDrift {
                 resource,
                 template: template.cloned(),
                 actual: actual.cloned(),
@@ -67,4 +73,15 @@ pub fn drift(state: &State, scope: ScopeId) -> Option<Drift> {
         current: current.version,
         quotas,
     })
+}
+
+/// What a rule has applied. A quota that was set by hand gets a version that it never had.
+fn by_rule(state: &State, scope: ScopeId) -> Option<Applied> {
+    let assignment = state.assignment(scope)?;
+    let (_, template, version) = assignment.rule.clone()?;
+    let quotas = assignment.quotas.iter().map(|(resource, source)| {
+        let account = state.account(scope, *resource).filter(|_| *source != Source::Manual);
+        (*resource, account.map_or(0, |account| account.version))
+    });
+    Some(Applied { template, version, quotas: quotas.collect() })
 }

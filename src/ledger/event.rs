@@ -10,6 +10,7 @@ use super::LogTime;
 use super::Revision;
 use super::access::AccessChange;
 use super::amount::Amount;
+use super::automation::AutomationEvent;
 use super::billing::Costing;
 use super::booking::BookingEnd;
 use super::booking::BookingId;
@@ -543,6 +544,8 @@ pub enum Body {
     },
     /// An API key, a grant or a role was changed.
     AccessChanged(Box<AccessChange>),
+    /// Of rules, autoscaling and alerts.
+    Automation(Box<AutomationEvent>),
     /// Another body, with what prices and bookings add to it.
     Annotated(Box<Annotated>),
 }

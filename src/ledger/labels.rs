@@ -64,7 +64,7 @@ impl Labels {
     }
 }
 
-fn check_key(key: &str) -> Result<(), String> {
+pub(super) fn check_key(key: &str) -> Result<(), String> {
     if !key.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         return Err("is a key that does not begin with a letter or digit".into());
     }

@@ -150,7 +150,8 @@ impl State {
                 self.holds.insert(hold.id, Box::new(hold));
             }
             Row::Hold(hold) => self.put_hold(hold),
-            Row::PathHistory(at, history) => self.set_path_history(at, history),
+            Row::PathHistory(at, history) => self.load_path_history(at, history)?,
+            Row::Automation(entry) => self.load_entry(*entry)?,
             Row::Principal(principal) => self.directory.set(principal.id, Some(principal)),
             Row::Closed(closing) | Row::ClosedWithin(closing, _) => {
                 // Each is closed once, and then it is gone.

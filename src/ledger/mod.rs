@@ -18,6 +18,7 @@
 //! | `version` | the cluster version, which selects the rules |
 //! | `settings` | cluster settings |
 //! | `key/` | idempotency keys |
+//! | `what_if/` | recorded requests, decided again under a plan |
 //! | `access/` | principals, roles and grants; the permission of each command |
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
 //! | `floors`, `path_history` | versions and sequences never come twice for one path; nor is its past inherited |
@@ -30,6 +31,7 @@
 //! | `calendar`, `timing`, `meter` | periods and rates: their boundaries, their policy, what they count |
 //! | `price`, `billing` | prices; what live holds cost |
 //! | `booking/` | capacity that is promised |
+//! | `automation/` | rules that assign quotas, autoscaling and alerts |
 //! | `evolve/` | the one place that changes state |
 //!
 //! Knows nothing of time but the log time it is given, nothing of disks, threads, protobuf or
@@ -39,6 +41,7 @@
 pub mod access;
 pub mod amount;
 pub mod apply;
+pub mod automation;
 pub mod billing;
 pub mod booking;
 mod bulk;
@@ -87,6 +90,7 @@ pub mod tree;
 mod verdict;
 pub mod version;
 pub mod warm;
+pub(crate) mod what_if;
 
 pub use amount::Amount;
 pub use apply::Applied;

@@ -77,7 +77,10 @@ fn wanted<'a>(
 }
 
 fn delete_quotas(state: &State, scope: &Scope, wanted: &BTreeSet<&Name>, deletions: &mut Vec<Command>) {
-    let quotas = scope.accounts().iter().filter(|account| account.quota.is_some());
+    let quotas = scope
+        .accounts()
+        .iter()
+        .filter(|account| account.quota.is_some() && !state.is_assigned(scope.id, account.resource));
     let resources = quotas.map(|account| &state.resource(account.resource).name);
     deletions.extend(resources.filter(|resource| !wanted.contains(resource)).map(|resource| {
         let (scope, resource) = (scope.path.clone(), resource.clone());

@@ -216,6 +216,7 @@ pub enum PolicyField {
     Rate,
     RateBurst,
     CountDenials,
+    Autoscale,
 }
 
 impl PolicyField {
@@ -236,7 +237,7 @@ impl PolicyField {
     ];
 
     /// The same with the fields of periods and rates.
-    pub const WITH_TIMING: [(Self, &str); 19] = [
+    pub const WITH_TIMING: [(Self, &str); 20] = [
         (Self::Limit, "limit"),
         (Self::Soft, "soft"),
         (Self::Grace, "grace_ms"),
@@ -256,6 +257,7 @@ impl PolicyField {
         (Self::Rate, "rate"),
         (Self::RateBurst, "rate_burst"),
         (Self::CountDenials, "count_denials"),
+        (Self::Autoscale, "autoscale"),
     ];
 }
 

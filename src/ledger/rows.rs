@@ -10,6 +10,8 @@ use super::LogTime;
 use super::Revision;
 use super::access::Principal;
 use super::access::PrincipalId;
+use super::automation::Entry;
+use super::automation::EntryKey;
 use super::billing::Billing;
 use super::booking::Booking;
 use super::booking::BookingId;
@@ -77,6 +79,8 @@ pub enum RowKey {
     Principal(PrincipalId),
     /// The history of the path of a scope; `None` is the top.
     PathHistory(Option<ScopeId>),
+    /// Of rules, autoscaling and alerts.
+    Automation(EntryKey),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -151,6 +155,8 @@ pub enum Row {
     Principal(Principal),
     /// Of [`RowKey::PathHistory`].
     PathHistory(Option<ScopeId>, PathHistory),
+    /// Of rules, autoscaling and alerts.
+    Automation(Box<Entry>),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -182,6 +188,7 @@ impl Row {
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Principal(principal) => RowKey::Principal(principal.id),
             Self::PathHistory(at, _) => RowKey::PathHistory(*at),
+            Self::Automation(entry) => RowKey::Automation(entry.key()),
             Self::Closed(closing) | Self::ClosedWithin(closing, _) => RowKey::Closed(closing.revision),
             Self::Request(id, _) => RowKey::Request(*id),
             Self::HoldKey(id, _) => RowKey::HoldKey(*id),
@@ -239,6 +246,7 @@ impl State {
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
             RowKey::Principal(id) => self.directory.get(id).cloned().map(Row::Principal),
+            RowKey::Automation(key) => self.automation.get(key).map(Box::new).map(Row::Automation),
             RowKey::PathHistory(at) => {
                 self.path_histories.get(&at).map(|history| Row::PathHistory(at, *history))
             }
@@ -266,6 +274,7 @@ impl State {
             .chain(self.bookings.values().cloned().map(Row::Booking))
             .chain(self.directory.iter().cloned().map(Row::Principal))
             .chain(self.path_histories.iter().map(|(at, history)| Row::PathHistory(*at, *history)))
+            .chain(self.automation.entries().map(Box::new).map(Row::Automation))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
@@ -349,6 +358,8 @@ impl State {
             (RowKey::PathHistory(at), Some(Row::PathHistory(_, history))) => {
                 self.set_path_history(at, history);
             }
+            (RowKey::Automation(key), None) => self.automation.set(key, None),
+            (RowKey::Automation(key), Some(Row::Automation(entry))) => self.automation.set(key, Some(*entry)),
             (RowKey::Principal(id), None) => self.directory.set(id, None),
             (RowKey::Principal(id), Some(Row::Principal(principal))) => {
                 self.directory.set(id, Some(principal));

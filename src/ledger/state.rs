@@ -13,6 +13,7 @@ use super::LogTime;
 use super::Revision;
 use super::access::Directory;
 use super::access::Permissions;
+use super::automation::Automation;
 use super::billing::Billing;
 use super::billing::Burn;
 use super::booking::Booking;
@@ -89,6 +90,8 @@ pub struct State {
     pub(super) directory: Directory,
     /// `None` is the top.
     pub(super) path_histories: BTreeMap<Option<ScopeId>, PathHistory>,
+    /// Rules, autoscaling and alerts.
+    pub(super) automation: Automation,
     pub(super) prices: BTreeMap<PriceKey, Vec<PriceStep>>,
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
@@ -213,6 +216,7 @@ impl State {
             hold_keys: HoldKeys::default(),
             directory: Directory::default(),
             path_histories: BTreeMap::new(),
+            automation: Automation::default(),
             prices: BTreeMap::new(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),
@@ -278,7 +282,7 @@ impl State {
     pub fn next_deadline(&self) -> Option<LogTime> {
         let policy = self.policy_deadlines.first().map(|(time, _)| *time);
         let hold = self.hold_deadlines.first().map(|((time, _), ())| time);
-        policy.into_iter().chain(hold).min()
+        policy.into_iter().chain(hold).chain(self.automation.next_deadline(self.time)).min()
     }
 
     /// How many scopes there are.

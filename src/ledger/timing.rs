@@ -1,6 +1,7 @@
 //! What a policy says about time: its period and its rate.
 
 use super::amount::Amount;
+use super::automation::Autoscale;
 use super::calendar::Anchor;
 use super::calendar::Calendar;
 use super::calendar::Every;
@@ -43,6 +44,8 @@ pub struct Timing<A> {
     pub rate_burst: Option<A>,
     /// Whether denials are counted instead of recorded.
     pub count_denials: bool,
+    /// The limit follows use.
+    pub autoscale: Option<Box<Autoscale<A>>>,
 }
 
 impl<A> Default for Timing<A> {
@@ -62,6 +65,7 @@ impl<A> Timing<A> {
         rate: None,
         rate_burst: None,
         count_denials: false,
+        autoscale: None,
     };
 
     /// The boundaries of its periods.
@@ -83,6 +87,11 @@ impl<A: Copy> Timing<A> {
             rate: self.rate.map(rate).transpose()?,
             rate_burst: self.rate_burst.map(|burst| convert("rate_burst", burst)).transpose()?,
             count_denials: self.count_denials,
+            autoscale: self
+                .autoscale
+                .as_ref()
+                .map(|autoscale| autoscale.try_map(&convert).map(Box::new))
+                .transpose()?,
         })
     }
 
@@ -102,6 +111,7 @@ impl<A: Copy> Timing<A> {
             PolicyField::Rate => self.rate = from.rate,
             PolicyField::RateBurst => self.rate_burst = from.rate_burst,
             PolicyField::CountDenials => self.count_denials = from.count_denials,
+            PolicyField::Autoscale => self.autoscale.clone_from(&from.autoscale),
             _ => {}
         }
     }
@@ -115,7 +125,11 @@ impl Timing<Amount> {
     }
 
     pub(super) fn amounts(&self) -> impl Iterator<Item = Amount> + use<> {
-        [self.rollover, self.rate.map(|rate| rate.amount), self.rate_burst].into_iter().flatten()
+        let autoscale = self.autoscale.as_deref().map(Autoscale::amounts).unwrap_or_default();
+        [self.rollover, self.rate.map(|rate| rate.amount), self.rate_burst]
+            .into_iter()
+            .chain(autoscale)
+            .flatten()
     }
 
     /// Whether its bucket can be counted exactly.

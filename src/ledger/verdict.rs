@@ -68,6 +68,7 @@ impl Event {
             | Body::BudgetExhausted { .. }
             | Body::BookingEnded { .. }
             | Body::AccessChanged(_)
+            | Body::Automation(_)
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),
         };

@@ -126,14 +126,14 @@ impl Command {
             }
             Self::Resize(command) if command.has_zero() => ("resizing a line to 0".to_owned(), self.since()),
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) => {
-                ("a period, a rate or counting denials".to_owned(), self.since())
+                ("a period, a rate, counting denials or autoscaling".to_owned(), self.since())
             }
             Self::CommitAndClose(_) => ("closing a hold by a commit".to_owned(), self.since()),
             Self::ReserveBooked(_) => ("drawing on a booking".to_owned(), self.since()),
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),
             Self::Keyed(_) => ("an idempotency key".to_owned(), self.since()),
             Self::ByHoldKey(_) => ("naming a hold by its key".to_owned(), self.since()),
-            Self::ApplyWithGrants(_) => ("a plan with grants".to_owned(), self.since()),
+            Self::ApplyWithGrants(_) => ("a plan with grants or rules".to_owned(), self.since()),
             command => (command.verb().to_owned(), command.since()),
         };
         upgrade_required(&name, since, version)

@@ -54,6 +54,7 @@ use self::background::disk_monitor::DiskMonitor;
 use self::background::election_delay::ElectionDelay;
 use self::background::joint_consensus::JointConsensus;
 use self::background::member_keys::MemberKeys;
+use self::background::proposer::Proposer;
 use self::background::retention::Compactor;
 pub(crate) use self::background::retention::Retention;
 use self::background::scrub::Scrubber;
@@ -93,6 +94,7 @@ use self::write::WritePath;
 use crate::clock::Clock;
 use crate::codec::batch::Prepared;
 use crate::ledger;
+use crate::ledger::Command;
 use crate::ledger::LogTime;
 use crate::ledger::Outcome;
 use crate::ledger::Request;
@@ -101,6 +103,7 @@ use crate::ledger::State;
 use crate::projection::About;
 use crate::projection::ProjectionError;
 use crate::projection::runner::Progress;
+use crate::projection::usage;
 use crate::proof::signed_note::Checkpoint;
 use crate::proof::signed_note::NoteSigner;
 use crate::proto::v1;
@@ -160,12 +163,23 @@ pub struct Node {
     prover: Arc<Prover>,
     backups: Arc<Backups>,
     membership: Membership,
+    usage_retention: usage::Retention,
+    proposer: Proposer,
     _background: Background,
 }
 
 impl Node {
     /// Begins to work; the tasks are added to `tasks` and end when the node is dropped.
     pub fn start(parts: Parts, tasks: &mut JoinSet<()>) -> Result<Arc<Self>, ProjectionError> {
+        Self::start_keeping(usage::Retention::default(), parts, tasks)
+    }
+
+    /// As [`Node::start`], with a retention for the usage projection.
+    pub(crate) fn start_keeping(
+        usage_retention: usage::Retention,
+        parts: Parts,
+        tasks: &mut JoinSet<()>,
+    ) -> Result<Arc<Self>, ProjectionError> {
         let context = Arc::new(Context {
             id: parts.id,
             cluster: parts.cluster,
@@ -193,7 +207,7 @@ impl Node {
         ));
         let watches = Arc::new(Watches::new(context.clone(), reads.clone()));
         let events = Arc::new(EventReader::new(context.clone(), reads.clone()));
-        let (projections, projector) = read::projections::open(context.clone())?;
+        let (projections, projector) = read::projections::open(context.clone(), usage_retention)?;
         let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));
 
         let verifier_key = parts.signer.verifier().to_string();
@@ -211,6 +225,7 @@ impl Node {
             ClusterStatus::new(context.clone(), clock.clone(), disk.clone(), backups.clone(), verifier_key);
         let membership = Membership::new(&context, status, &tree);
 
+        let proposer = Proposer { context: context.clone(), clock: clock.clone(), writes: writes.clone() };
         let background = Background {
             tree_check: Arc::new(TreeCheck::new(context.clone(), tree.clone())),
             scrubber: Arc::new(Scrubber::new(context.clone(), projections.clone())),
@@ -269,6 +284,8 @@ impl Node {
             prover,
             backups,
             membership,
+            usage_retention,
+            proposer,
             _background: background,
         }))
     }
@@ -465,7 +482,17 @@ impl Node {
 
     /// Begins to watch.
     pub async fn watch(self: &Arc<Self>, wanted: Wanted, deadline: Instant) -> Result<Watcher, NoEvents> {
-        self.watches.watch(wanted, deadline).await
+        self.watch_at_least(wanted, 0, deadline).await
+    }
+
+    /// As [`Node::watch`]; an initial snapshot is at least of revision `oldest`.
+    pub(crate) async fn watch_at_least(
+        &self,
+        wanted: Wanted,
+        oldest: Revision,
+        deadline: Instant,
+    ) -> Result<Watcher, NoEvents> {
+        self.watches.watch(wanted, oldest, deadline).await
     }
 
     /// Ends all watches, and those that begin from now on.
@@ -482,6 +509,10 @@ impl Node {
     /// The same of what this node has applied, without a quorum.
     pub(crate) async fn local_checkpoint(&self, deadline: Instant) -> Result<(Checkpoint, String), Error> {
         self.prover.checkpoint(true, deadline).await
+    }
+
+    pub(crate) fn usage_retention(&self) -> usage::Retention {
+        self.usage_retention
     }
 
     pub(crate) fn backups(&self) -> &Backups {
@@ -507,6 +538,21 @@ impl Node {
     /// Has the status say what the server knows of its ports and certificates.
     pub(crate) fn report_security(&self, report: SecurityReport) {
         self.membership.status.security.get_or_init(|| report);
+    }
+
+    /// Adds the problems of channels to this node's status.
+    pub(crate) fn report_channels(&self, report: membership::ChannelReport) {
+        self.membership.status.channels.get_or_init(|| report);
+    }
+
+    /// Whether this node takes itself for the leader; no quorum is asked.
+    pub(crate) fn is_leader(&self) -> bool {
+        self.context.leading_term().is_some()
+    }
+
+    /// Proposes a command as the system principal; `None` when this node does not lead, or the outcome is unknown.
+    pub(crate) async fn decide_own(&self, command: Command) -> Option<Outcome> {
+        Box::pin(self.proposer.decide(command)).await
     }
 
     /// Whether it has applied any log entry.

@@ -186,7 +186,7 @@ impl Delivery<'_> {
             match outcome.map(|outcome| outcome.verdict) {
                 Some(Ok(_)) => return,
                 Some(Err(rejection)) => {
-                    tracing::warn!(channel = %name, ?rejection, "the cursor was not moved")
+                    tracing::warn!(channel = %name, ?rejection, "the cursor was not moved");
                 }
                 None => {}
             }

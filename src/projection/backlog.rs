@@ -254,6 +254,28 @@ pub(super) fn unsettled<T: Tally>(
     Ok(tally)
 }
 
+/// As [`unsettled`], of several different accounts, with one pass over each neighbourhood.
+pub(super) fn unsettled_of_all<T: Tally>(
+    views: &Views<'_>,
+    accounts: &[Account],
+) -> Result<Vec<T>, ProjectionError> {
+    let mut tallies: Vec<T> = accounts.iter().map(|_| T::default()).collect();
+    let mut wanted: BTreeMap<Neighbourhood, BTreeMap<u32, usize>> = BTreeMap::new();
+    for (position, &(scope, resource)) in accounts.iter().enumerate() {
+        wanted.entry((scope / NEIGHBOURS, resource)).or_default().insert(scope % NEIGHBOURS, position);
+    }
+    for (neighbourhood, positions) in wanted {
+        stored(views, neighbourhood, |_, notes| {
+            each::<T>(notes, |place, at, note| {
+                if let Some(&position) = positions.get(&place) {
+                    tallies[position].add(at, note);
+                }
+            })
+        })?;
+    }
+    Ok(tallies)
+}
+
 fn key((number, resource): Neighbourhood, weight: u32) -> Vec<u8> {
     [&PREFIX, [number, resource, weight].map(u32::to_be_bytes).as_flattened()].concat()
 }

@@ -130,9 +130,13 @@ pub trait Projection: Send {
 
 /// All projections.
 pub fn all() -> Vec<Box<dyn Projection>> {
+    all_keeping(usage::Retention::default())
+}
+
+pub(crate) fn all_keeping(retention: usage::Retention) -> Vec<Box<dyn Projection>> {
     vec![
         Box::<proofs::Proofs>::default(),
-        Box::<usage::Usage>::default(),
+        Box::new(usage::Usage::keeping(retention)),
         Box::<history::History>::default(),
         Box::<holders::Holders>::default(),
         Box::<denials::Denials>::default(),

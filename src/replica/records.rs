@@ -40,6 +40,7 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Booking(_)
         | RowKey::Principal(_)
         | RowKey::PathHistory(_)
+        | RowKey::Automation(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }

@@ -44,7 +44,9 @@ use crate::node::Node;
 use crate::node::Retention;
 use crate::node::empty_disk_check;
 use crate::node::relay::RelayService;
+use crate::notify::Channels;
 use crate::planted;
+use crate::projection;
 use crate::proof::signed_note;
 use crate::proof::signed_note::NoteSigner;
 use crate::proto::peer::v1::raft_server::RaftServer;
@@ -122,6 +124,9 @@ pub enum ServerError {
     /// Its certificates or its OIDC settings cannot be used.
     #[error("{0}; see docs/security.md")]
     Security(String),
+    /// A channel of its configuration cannot be used.
+    #[error("{0}; see docs/channels.md")]
+    Channel(String),
     /// Something broke while it ran.
     #[error("fault: {0}; the node stops rather than serve on top of it")]
     Fault(String),
@@ -138,8 +143,9 @@ pub async fn run_with(
     parts: Parts,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
-    let Settings { node: config, backup, http, metrics, security } = settings;
+    let Settings { node: config, usage, backup, http, metrics, security, channels } = settings;
     let protection = Protection::load(security, &config, http.as_ref()).map_err(ServerError::Security)?;
+    let channels = Channels::open(&channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
     planted::choose();
     // Before anything is touched: a second process on the same ports ends here.
@@ -191,7 +197,12 @@ pub async fn run_with(
     .await?;
 
     let mut tasks = JoinSet::new();
-    let node = Node::start(
+    let node = Node::start_keeping(
+        projection::usage::Retention([
+            usage.minutes_max_age_ms,
+            usage.hours_max_age_ms,
+            usage.days_max_age_ms,
+        ]),
         node::Parts {
             id: config.node_id,
             cluster: config.cluster.clone(),
@@ -215,6 +226,7 @@ pub async fn run_with(
     )?;
     announce(&config, &*clients, &*peers, web.as_ref().map(|(listener, _)| &**listener));
     protection.start(&node, &mut tasks);
+    channels.start(&node, &mut tasks);
     if let Some(backup) = backup {
         tasks.spawn(backup_schedule::run(Arc::clone(&node), parts.clock, backup));
     }
@@ -229,10 +241,12 @@ pub async fn run_with(
     ));
     let (finish, finished) = watch::channel(());
     let health = Health::default();
-    let service = Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate));
+    let service =
+        Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate)).with_channels(channels);
     if web.is_some() {
         tasks.spawn(service.clone().refresh_ahead());
     }
+    tasks.spawn(crate::service::automation::watch_findings(service.clone()));
     let mut serving =
         tokio::spawn(serve_clients(&config, &protection, clients, web, service, health.clone(), finished));
     tasks.spawn(health.clone().probe(Arc::clone(&node)));

@@ -226,6 +226,10 @@ impl Service {
         self.normalize_batch_text(&mut batch)?;
         let v1::BatchRequest { request_id, key, mut commands, validate_only, .. } = batch;
         let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
+        commands
+            .iter()
+            .flat_map(|part| &part.command)
+            .try_for_each(|message| self.check_alert(caller, message))?;
         if let Err(failure) = self.convert_all(caller, &mut commands).await {
             return self.none_done(caller, &asked, failure);
         }
@@ -447,6 +451,7 @@ impl Each {
         let mut must_wait = !self.waiting.is_empty();
         let checked = message_of(&mut sent).map_or(Ok(()), |message| {
             service.normalize_text(message)?;
+            service.check_alert(caller, message)?;
             must_wait |= amounts::spell_out(message)?;
             if !must_wait {
                 self.units.note(message);

@@ -96,6 +96,7 @@ impl Service {
     ) -> Result<R, Failure> {
         let is_dry_run = take_dry_run(&mut message);
         self.normalize_text(&mut message)?;
+        self.check_alert(caller, &message)?;
         let key = IssuedKey::complete(caller, &mut message);
         let result = if is_dry_run {
             // Boxed: it is rare, and would make the future of every command large.
@@ -262,6 +263,9 @@ fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Opti
 pub(super) fn request(caller: &Caller, mut message: Message) -> Result<Prepared, Malformed> {
     if let Message::UpgradeCluster(_) = message {
         return Err(Malformed::new("version", NO_UPGRADE_IN_BATCH));
+    }
+    if let Message::ReportFinding(_) = message {
+        return Err(Malformed::new("alert", LEADER_ONLY));
     }
     if let Message::CountDenials(_) = message {
         return Err(Malformed::new("counts", LEADER_ONLY));

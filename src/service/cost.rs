@@ -83,12 +83,12 @@ impl Period {
     }
 }
 
-fn sum(costs: &[(String, Decimal)]) -> Decimal {
+pub(super) fn sum(costs: &[(String, Decimal)]) -> Decimal {
     costs.iter().fold(Decimal::ZERO, |sum, (_, cost)| sum.saturating_add(*cost))
 }
 
 /// The groups by their names, the largest first.
-fn ranked(state: &State, sums: BTreeMap<Group, Decimal>) -> Vec<(String, Decimal)> {
+pub(super) fn ranked(state: &State, sums: BTreeMap<Group, Decimal>) -> Vec<(String, Decimal)> {
     let name = |group| match group {
         Group::Named(name) => name,
         Group::Priced(Some(resource)) => state.resource(resource).name.to_string(),

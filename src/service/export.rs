@@ -3,6 +3,7 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
+use super::automation::rules_at;
 use super::page;
 use super::size;
 use crate::codec::plan;
@@ -102,6 +103,7 @@ impl Page {
         self.plan.resources.extend(plan.resources);
         self.plan.templates.extend(plan.templates);
         self.plan.scopes.extend(plan.scopes);
+        self.plan.rules.extend(plan.rules);
     }
 
     /// Returns whether nothing is left, like [`Page::add_scopes`].
@@ -152,7 +154,8 @@ impl Page {
                 cursor.scope = last_below(state, scope).path.to_string();
                 scopes = page::scopes(state, within, &cursor.scope)?;
             }
-            self.add(items, one);
+            one.rules.extend(rules_at(state, scope));
+            self.add(items + one.rules.len(), one);
         }
         Ok(true)
     }

@@ -10,6 +10,7 @@ use crate::ledger::Malformed;
 use crate::ledger::Rejection;
 use crate::ledger::Revision;
 use crate::ledger::access;
+use crate::ledger::automation;
 use crate::ledger::booking;
 use crate::ledger::key;
 use crate::node;
@@ -217,6 +218,8 @@ fn code(rejection: &Rejection) -> Code {
                     | access::UNKNOWN_API_KEY
                     | access::UNKNOWN_ROLE
                     | access::UNKNOWN_GRANT
+                    | automation::UNKNOWN_RULE
+                    | automation::UNKNOWN_ALERT
             ) =>
         {
             Code::NotFound

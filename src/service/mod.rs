@@ -18,10 +18,13 @@
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `bookings`, `prices`, `rates`, `cost` | reads of bookings, prices and token buckets; the cost report |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
+//! | `insight/` | forecasts, anomalies, trends, recommendations and analytics |
+//! | `channels` | who may use which channel of alerts, and its status |
 //! | `metrics`, `trace` | Prometheus metrics; `traceparent` in the log |
 //! | `rollout`, `export` | checking a large plan; exporting one in pages |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
 //! | `cluster`, `upgrade` | status and membership; forming and upgrading |
+//! | `automation/` | reads of rules and alerts; the findings of alerts on forecasts and anomalies |
 //! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
 //! | `time`, `unused_ids` | the time of the cluster; the request ids that an upgrade reopens |
 //! | `read`, `refresh`, `page`, `walk` | read consistency; refresh-ahead for stale reads; pagination; scopes in path order |
@@ -32,9 +35,11 @@ pub(crate) mod abbreviate;
 mod access;
 mod admission;
 mod allocation;
+pub(crate) mod automation;
 mod batch;
 mod bookings;
 mod caller;
+mod channels;
 mod cluster;
 mod command;
 mod cost;
@@ -42,6 +47,7 @@ mod events;
 mod export;
 mod failure;
 mod identity;
+mod insight;
 mod lookalike;
 mod metrics;
 mod normalize;
@@ -68,6 +74,7 @@ mod unused_ids;
 mod upgrade;
 mod usage;
 mod walk;
+mod what_if;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,6 +102,7 @@ pub(crate) use self::trace::info_if;
 use crate::codec::command::sent::SentBefore;
 use crate::ledger::text::EXTENDED_SINCE;
 use crate::node::Node;
+use crate::notify::Channels;
 
 /// The timeout of a caller that sets none.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -105,9 +113,12 @@ pub(crate) struct Service {
     node: Arc<Node>,
     decode_cache: SentBefore,
     plans: Arc<rollout::Limits>,
+    /// One what-if at a time: each holds two copies of the state.
+    what_if: Arc<tokio::sync::Mutex<()>>,
     last_times: Arc<identity::LastTimes>,
     metrics: Arc<Metrics>,
     refresh: Arc<refresh::Refresh>,
+    channels: Channels,
     gate: Arc<Gate>,
 }
 
@@ -117,9 +128,11 @@ impl Service {
             node,
             decode_cache: Arc::default(),
             plans: Arc::default(),
+            what_if: Arc::default(),
             last_times: Arc::default(),
             metrics,
             refresh: Arc::default(),
+            channels: Channels::default(),
             gate,
         }
     }

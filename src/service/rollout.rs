@@ -179,7 +179,7 @@ async fn receive<E: From<Failure>>(
         whole.diff |= diff;
         let piece = plan.unwrap_or_default();
         bytes += piece.encoded_len();
-        items += piece.resources.len() + piece.grants.len();
+        items += piece.resources.len() + piece.grants.len() + piece.rules.len();
         items += piece.templates.iter().map(|template| 1 + template.quotas.len()).sum::<usize>();
         items += piece.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum::<usize>();
         if bytes > MAX_PLAN_BYTES || items > rollout::MAX_ITEMS {
@@ -195,6 +195,7 @@ async fn receive<E: From<Failure>>(
         plan.templates.extend(piece.templates);
         plan.scopes.extend(piece.scopes);
         plan.grants.extend(piece.grants);
+        plan.rules.extend(piece.rules);
     }
     Ok(whole)
 }

@@ -15,10 +15,12 @@
 
 mod addresses;
 mod allocator;
+mod automation;
 mod backup;
 mod bad_input;
 mod behind;
 mod bulk;
+mod channels;
 mod clocks;
 mod command_line;
 mod deadlines;
@@ -64,4 +66,5 @@ mod wal;
 mod watches;
 #[path = "../watching/mod.rs"]
 mod watching;
+mod what_if;
 mod witness;

@@ -19,13 +19,13 @@ async fn quota(shell: &Shell, resource: &str) -> Value {
 }
 
 /// Writes a file, and returns its path.
-fn save(shell: &Shell, name: &str, text: &str) -> String {
+pub fn save(shell: &Shell, name: &str, text: &str) -> String {
     let path = shell.directory.path().join(name);
     std::fs::write(&path, text).expect("written");
     path.display().to_string()
 }
 
-async fn verify(shell: &Shell) {
+pub async fn verify(shell: &Shell) {
     let file = shell.directory.path().join("events").display().to_string();
     shell.answer(&format!("events export -o {file}")).await;
     let verified = shell.run(&format!("verify {file}")).await;

@@ -11,6 +11,7 @@ use tonic::Code;
 
 use crate::harness::Cluster;
 use crate::harness::Node;
+use crate::harness::eventually;
 use crate::history::History;
 use crate::history::all_events;
 use crate::history::create_scope;
@@ -22,6 +23,20 @@ use crate::history::set_quota;
 const RESOURCE: &str = "instances";
 
 const ROUNDS: usize = 60;
+
+/// `kill` returns before the threads have stopped, and until then they answer other nodes.
+async fn pause(node: &Node) {
+    node.signal("STOP");
+    let threads = format!("/proc/{}/task", node.process().id());
+    eventually("every thread has stopped", async || {
+        let is_stopped = std::fs::read_dir(&threads).expect("the process is there").all(|thread| {
+            let status = thread.and_then(|thread| std::fs::read_to_string(thread.path().join("status")));
+            status.is_ok_and(|status| status.contains("State:\tT"))
+        });
+        is_stopped.then_some(())
+    })
+    .await;
+}
 
 /// One scope with one writer, who therefore knows what every read must show.
 async fn write_and_read(cluster: &Cluster, history: &History, lane: usize) {
@@ -79,7 +94,7 @@ async fn a_leader_that_was_paused_while_others_went_on_serves_nothing_stale() {
             || v1::GetQuotaRequest { scope: "acme".to_owned(), resource: RESOURCE.to_owned(), read: None };
         let before = reader.get_quota(question()).await.expect("a read").into_inner();
 
-        cluster.nodes[paused].signal("STOP");
+        pause(&cluster.nodes[paused]).await;
         let others: Vec<_> = (0..3).filter(|at| *at != paused).collect();
         let mut last = 0;
         for at in others.iter().cycle().take(10) {
@@ -130,7 +145,7 @@ async fn a_follower_that_is_behind_shows_a_writer_what_he_wrote_or_nothing() {
     let behind = cluster.follower().await;
     let mut reader = QueryClient::new(cluster.nodes[behind].channel());
     reader.get_quota(reading(Kind::AtLeast(1))).await.expect("a connection that is there already");
-    cluster.nodes[behind].signal("STOP");
+    pause(&cluster.nodes[behind]).await;
     let writer = cluster.client(behind + 1);
     let mut last = 0;
     for _ in 0..30 {
@@ -171,7 +186,7 @@ async fn a_node_alone_answers_what_it_can_know_and_refuses_the_rest() {
     // From here on it knows that it has everything there was.
     reader.get_quota(reading(Kind::MaxLagMs(0))).await.expect("a read");
     for at in (0..3).filter(|at| *at != alone) {
-        cluster.nodes[at].signal("STOP");
+        pause(&cluster.nodes[at]).await;
     }
     let mut ask = async |kind| {
         let mut answer = Err(tonic::Status::cancelled("not asked"));

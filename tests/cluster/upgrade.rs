@@ -56,6 +56,15 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
         "price set api_calls 1",
         "booking create a:vcpus=1 --until +1h",
         "booking cancel 1",
+        "rule put all --scope a --template free",
+        "rule delete all --scope a",
+        "scope update a --default-template free",
+        "scope update a --label a=b --default-template free",
+        "quota set a vcpus 1 --autoscale 1..2",
+        "alert put full --scope a",
+        "alert delete full --scope a",
+        "alert silence full --scope a",
+        "alert discard ops --through 1",
         "commit 1 --close",
     ] {
         shell.failure(words, 4, &["needs cluster version 13", "quorate cluster upgrade"]).await;

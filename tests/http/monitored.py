@@ -21,6 +21,8 @@ http.listen = "{http}"
 disk.reserve_bytes = 16777216
 log.format = "json"
 backup = {{ destination = "{folder}/backups", interval_ms = 2000, keep = 2 }}
+# For its metrics; no alert uses it.
+channels = [{{ name = "ops", kind = "slack", url = "http://{http}/unused" }}]
 # A busy machine must not cause elections.
 raft = {{ heartbeat_ms = 500, election_timeout_min_ms = 1500, election_timeout_max_ms = 2000 }}
 # For the metric of its expiry.

@@ -6,6 +6,7 @@ mod export;
 mod faults;
 #[path = "../cluster/free_port.rs"]
 mod free_port;
+mod insight;
 mod links;
 mod past;
 mod plans;
@@ -13,6 +14,7 @@ mod room;
 mod sizes;
 mod usage;
 mod watch;
+mod what_if;
 mod wires;
 
 use std::sync::Arc;

@@ -126,9 +126,14 @@ fn is_rest(rpc: &MethodDescriptor) -> bool {
     rpc.parent_service().name() == "Rest"
 }
 
-/// The usage history takes a scope with its slashes as they are: there it cannot be mistaken for another route.
+/// The usage history and the analytics take a scope with its slashes as they are: there it cannot be mistaken for another
+/// route.
 pub(super) fn escape_scope(uri: &mut Uri) {
-    let (prefix, suffix) = ("/api/v1/quotas/usage/", "/history");
+    escape_between(uri, "/api/v1/quotas/usage/", "/history");
+    escape_between(uri, "/api/v1/quotas/analytics/", "");
+}
+
+fn escape_between(uri: &mut Uri, prefix: &str, suffix: &str) {
     let scope = uri.path().strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix));
     if let Some(scope) = scope.filter(|scope| scope.contains('/'))
         && let Ok(escaped) =

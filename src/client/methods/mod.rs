@@ -16,6 +16,7 @@ mod keys;
 mod ledger;
 mod plans;
 mod reads;
+mod replay;
 mod version;
 mod watch;
 
@@ -27,11 +28,14 @@ pub use self::plans::Rollout;
 pub use self::watch::Watcher;
 use super::DECODE_LIMIT_BYTES;
 use crate::proto::v1::auth_client::AuthClient;
+use crate::proto::v1::automation_client::AutomationClient;
 use crate::proto::v1::cluster_client::ClusterClient;
 use crate::proto::v1::events_client::EventsClient;
+use crate::proto::v1::insight_client::InsightClient;
 use crate::proto::v1::ledger_client::LedgerClient;
 use crate::proto::v1::query_client::QueryClient;
 use crate::proto::v1::quotas_client::QuotasClient;
+use crate::proto::v1::what_if_client::WhatIfClient;
 
 fn ledger(channel: Channel) -> LedgerClient<Channel> {
     LedgerClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
@@ -49,8 +53,20 @@ fn events(channel: Channel) -> EventsClient<Channel> {
     EventsClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
 }
 
+fn insight(channel: Channel) -> InsightClient<Channel> {
+    InsightClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
+}
+
+fn automation(channel: Channel) -> AutomationClient<Channel> {
+    AutomationClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
+}
+
 fn auth(channel: Channel) -> AuthClient<Channel> {
     AuthClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
+}
+
+fn what_if(channel: Channel) -> WhatIfClient<Channel> {
+    WhatIfClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
 }
 
 fn cluster(channel: Channel) -> ClusterClient<Channel> {

@@ -175,6 +175,7 @@ impl Client {
             plan.resources.extend(more.resources);
             plan.templates.extend(more.templates);
             plan.scopes.extend(more.scopes);
+            plan.rules.extend(more.rules);
             whole.next_page_token = page.next_page_token;
         }
         Ok(whole)
@@ -269,7 +270,7 @@ impl Client {
 
 fn items(plan: &v1::Plan) -> usize {
     let scopes: usize = plan.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum();
-    plan.resources.len() + plan.templates.len() + scopes + plan.grants.len()
+    plan.resources.len() + plan.templates.len() + scopes + plan.grants.len() + plan.rules.len()
 }
 
 fn may_fit(plan: &v1::Plan) -> bool {
@@ -305,6 +306,7 @@ fn pieces(plan: &v1::Plan) -> Vec<v1::Plan> {
     let mut pieces = cut(&plan.resources, |resources| v1::Plan { resources, ..Default::default() });
     pieces.extend(cut(&plan.templates, |templates| v1::Plan { templates, ..Default::default() }));
     pieces.extend(cut(&plan.scopes, |scopes| v1::Plan { scopes, ..Default::default() }));
+    pieces.extend(cut(&plan.rules, |rules| v1::Plan { rules, ..Default::default() }));
     pieces.extend(cut(&plan.grants, |grants| v1::Plan { grants, ..Default::default() }));
     pieces
 }

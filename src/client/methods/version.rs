@@ -21,11 +21,14 @@ pub(super) const KEY: &str = "an idempotency key";
 
 /// What a request says in such a field.
 pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
-    const TIMING: &str = "a period or a rate";
+    const TIMING: &str = "autoscaling, a period or a rate";
     let plan = |plan: &Option<v1::Plan>| {
         let plan = plan.as_ref()?;
         if !plan.grants.is_empty() {
             return Some("a plan with grants");
+        }
+        if !plan.rules.is_empty() {
+            return Some("a plan with rules");
         }
         let of_templates = plan.templates.iter().flat_map(|template| &template.quotas);
         let mut quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
@@ -69,6 +72,7 @@ fn has_timing(policy: &Option<v1::Policy>) -> bool {
         [period, anchor, tz, rollover, rate, rate_burst].iter().any(|text| !text.is_empty())
             || policy.carry_overage
             || policy.count_denials
+            || policy.autoscale.is_some()
     })
 }
 
@@ -116,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_rate_is_noticed_wherever_a_policy_stands() {
-        for (rate, expected) in [("", None), ("1/1s", Some("a period or a rate"))] {
+        for (rate, expected) in [("", None), ("1/1s", Some("autoscaling, a period or a rate"))] {
             let policy = Some(v1::Policy { rate: rate.into(), soft: "1".into(), ..Default::default() });
             let quotas = vec![v1::ResourcePolicy { policy: policy.clone(), ..Default::default() }];
             let scopes = vec![v1::PlannedScope { quotas: quotas.clone(), ..Default::default() }];

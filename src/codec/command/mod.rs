@@ -23,6 +23,7 @@ mod timed;
 pub(super) mod tree;
 
 use super::access;
+use super::automation;
 use super::idempotency;
 use super::idempotency::Keys;
 use super::settings;
@@ -199,6 +200,14 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::RevokeRole(message) => access_change(&Change::RevokeRole(message)),
         Message::PutRole(message) => access_change(&Change::PutRole(message)),
         Message::DeleteRole(message) => access_change(&Change::DeleteRole(message)),
+        Message::PutRule(_)
+        | Message::DeleteRule(_)
+        | Message::PutAlert(_)
+        | Message::DeleteAlert(_)
+        | Message::SilenceAlert(_)
+        | Message::TestAlert(_)
+        | Message::AdvanceChannel(_)
+        | Message::ReportFinding(_) => automation::decode_command(message),
         Message::CreateScope(message) => tree::create_scope(message),
         Message::UpdateScope(message) => tree::update_scope(message),
         Message::MoveScope(message) => tree::move_scope(&message),
@@ -335,6 +344,7 @@ pub fn encode(command: &Command) -> Message {
             message
         }
         Command::Access(change) => access::into_command(access::encode(change)),
+        Command::Automation(change) => automation::encode_command(change),
         Command::ApplyWithGrants(command) => {
             let mut message = encode(command.plan());
             let (Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
@@ -342,6 +352,8 @@ pub fn encode(command: &Command) -> Message {
             else {
                 unreachable!("it is a plan")
             };
+            plan.rules =
+                command.rules().iter().map(|(named, rule)| automation::encode_rule(named, rule)).collect();
             plan.grants = command.grants().iter().map(access::encode_assignment).collect();
             message
         }

@@ -31,6 +31,7 @@ use rust_decimal::Decimal;
 use super::Corrupt;
 use super::access;
 use super::array;
+use super::automation;
 use super::command::name;
 use super::command::path;
 use super::cost;
@@ -220,6 +221,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::Resized { .. } => hold::encode(body),
+        Body::Automation(event) => automation::encode_event(event),
         Body::AccessChanged(change) => {
             Message::AccessChanged(v1::AccessChanged { change: Some(access::encode(change)) })
         }
@@ -295,6 +297,20 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::BudgetExhausted(_)
         | Message::BookingCreated(_)
         | Message::BookingEnded(_) => timed::decode(message, decimals),
+        Message::RulePut(_)
+        | Message::RuleDeleted(_)
+        | Message::RuleApplied(_)
+        | Message::ScanAdvanced(_)
+        | Message::LimitScaled(_)
+        | Message::AlertPut(_)
+        | Message::AlertDeleted(_)
+        | Message::AlertSilenced(_)
+        | Message::AlertFired(_)
+        | Message::AlertResolved(_)
+        | Message::AlertChecked(_)
+        | Message::ChannelAdvanced(_) => {
+            automation::decode_event(message).map_err(Corrupt::from_malformed(WHAT))
+        }
         Message::AccessChanged(body) => {
             let change = access::decode(&required(body.change, WHAT, "the change")?);
             Ok(Body::AccessChanged(Box::new(change.map_err(Corrupt::from_malformed(WHAT))?)))

@@ -12,6 +12,7 @@ pub use self::abridged::in_full;
 use super::Corrupt;
 use super::access;
 use super::array;
+use super::automation;
 use super::booking;
 use super::command::decode_resource;
 use super::command::encode_labels;
@@ -237,6 +238,7 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         }),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
         Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
+        Row::Automation(entry) => Message::Automation(automation::encode_entry(entry)),
         Row::PathHistory(at, history) => Message::PathHistory(storage::PathHistoryRow {
             scope_id: at.map(|scope| scope.0),
             arrived_revision: history.arrived,
@@ -339,6 +341,9 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
         Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::Principal(row) => Row::Principal(access::decode_row(row)?),
+        Message::Automation(row) => {
+            Row::Automation(Box::new(automation::decode_entry(row).map_err(Corrupt::from_malformed(WHAT))?))
+        }
         Message::PathHistory(row) => Row::PathHistory(
             row.scope_id.map(ScopeId),
             PathHistory {

@@ -41,6 +41,7 @@ fn timing<A>(of: fn(&str) -> A) -> Timing<A> {
         carry_overage: true,
         rate: Some(Rate { amount: of("2.5"), per_ms: 90_000 }),
         rate_burst: Some(of("7")),
+        autoscale: None,
         count_denials: true,
     }
 }

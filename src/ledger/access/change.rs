@@ -28,6 +28,8 @@ use crate::ledger::Path;
 use crate::ledger::Rejection;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
+use crate::ledger::automation::AssignmentRule;
+use crate::ledger::automation::Named;
 use crate::ledger::command::MAX_BATCH;
 use crate::ledger::decide;
 use crate::ledger::decide::Context;
@@ -112,17 +114,41 @@ impl AccessChange {
 pub struct PlanWithGrants {
     pub(in crate::ledger) plan: Command,
     pub(in crate::ledger) grants: Vec<Assignment>,
+    rules: Vec<(Named, AssignmentRule)>,
 }
 
 impl PlanWithGrants {
     /// `plan` is an `ApplyPlan` or an `ApplyAndPrune`, which stays as it is without grants.
     pub fn command(plan: Command, grants: Vec<Assignment>) -> Result<Command, Malformed> {
+        Self::with_rules(plan, grants, Vec::new())
+    }
+
+    /// The same for a plan that may also have rules.
+    pub fn with_rules(
+        plan: Command,
+        grants: Vec<Assignment>,
+        rules: Vec<(Named, AssignmentRule)>,
+    ) -> Result<Command, Malformed> {
+        if rules.len() > MAX_BATCH {
+            return Err(Malformed::new(
+                "plan.rules",
+                format!("has {}; at most {MAX_BATCH} are allowed", rules.len()),
+            ));
+        }
+        let mut seen = BTreeSet::new();
+        if let Some(at) = rules.iter().position(|(named, _)| !seen.insert(named)) {
+            let Named { scope, name } = &rules[at].0;
+            return Err(Malformed::new(
+                format!("plan.rules[{at}]"),
+                format!("names {name} at {scope} a second time"),
+            ));
+        }
         match grants.len() {
             _ if !matches!(plan, Command::ApplyPlan(_) | Command::ApplyAndPrune(_)) => {
                 Err(Malformed::new("plan", "is missing"))
             }
-            0 => Ok(plan),
-            1..=MAX_BATCH => Ok(Command::ApplyWithGrants(Box::new(Self { plan, grants }))),
+            0 if rules.is_empty() => Ok(plan),
+            0..=MAX_BATCH => Ok(Command::ApplyWithGrants(Box::new(Self { plan, grants, rules }))),
             many => {
                 Err(Malformed::new("plan.grants", format!("has {many}; at most {MAX_BATCH} are allowed")))
             }
@@ -132,6 +158,11 @@ impl PlanWithGrants {
     /// The plan.
     pub fn plan(&self) -> &Command {
         &self.plan
+    }
+
+    /// The rules.
+    pub fn rules(&self) -> &[(Named, AssignmentRule)] {
+        &self.rules
     }
 
     /// The grants.

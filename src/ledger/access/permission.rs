@@ -56,6 +56,8 @@ permissions! {
     Cluster = "cluster",
     /// At the top: backups.
     Backups = "backups",
+    /// Put, silence, test and delete alerts.
+    Alerts = "alerts",
 }
 
 impl Permission {
@@ -139,7 +141,7 @@ pub const SHIPPED_ROLES: [(&str, Permissions); 5] = {
         ("consumer", Permissions::of(&[Check, Reserve, Settle])),
         ("viewer", Permissions::of(&[Check, View])),
         ("auditor", Permissions::of(&[View, Events, Export])),
-        ("manager", Permissions::of(&[Check, Book, View, Events, Scopes, Quotas])),
+        ("manager", Permissions::of(&[Check, Book, View, Events, Scopes, Quotas, Alerts])),
         (ADMIN, Permissions::ALL),
     ]
 };

@@ -250,7 +250,22 @@ impl<'a> Permit<'a> {
     /// The rest is checked when each grant is made: its scope may be one of the plan's.
     pub(in crate::ledger) fn plan_with_grants(self, command: &PlanWithGrants) -> Allowed {
         command.plan().permit(self)?;
+        self.sees(command.rules().iter().map(|(named, _)| &named.scope))?;
         self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
+    }
+
+    /// A tenant's caps on auto-created scopes count against its limit of scopes, since no command makes those.
+    pub(in crate::ledger) fn auto_create(self, parent: &Path, cap: u32) -> Allowed {
+        let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
+        let root = rights.roots().find(|root| parent.is_within(root)).filter(|_| rights.is_confined());
+        let Some(root) = root.and_then(|root| self.state.scope_at(root)) else { return Ok(()) };
+        let most = self.state.subtree(root.id).map(|scope| {
+            let caps = self.state.rules_at(scope.id).map(|rule| rule.value.auto_create);
+            let cap = caps.chain((scope.path == *parent).then_some(cap)).max().unwrap_or_default();
+            u64::from(cap).max(scope.children.len() as u64)
+        });
+        let limit = self.state.settings().get(Setting::ScopeLimit);
+        if most.sum::<u64>() < limit { Ok(()) } else { Err(too_many_scopes(&root.path, limit)) }
     }
 
     pub(in crate::ledger) fn batch(self, commands: &[Command]) -> Allowed {
@@ -281,10 +296,7 @@ impl<'a> Permit<'a> {
         for (root, more) in counts {
             let id = self.state.scope_at(root).expect("a grant ends with its scope").id;
             if self.state.subtree(id).take(limit).count() + more > limit {
-                let violation = format!(
-                    "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
-                );
-                return Err(super::refusal("TOO_MANY_SCOPES", violation));
+                return Err(too_many_scopes(root, limit as u64));
             }
         }
         Ok(())
@@ -314,4 +326,11 @@ fn new_scopes<'a>(state: &State, command: &'a Command, new: &mut Vec<&'a Path>) 
         Command::Batch(batch) => batch.commands().iter().for_each(|command| new_scopes(state, command, new)),
         _ => {}
     }
+}
+
+fn too_many_scopes(root: &Path, limit: u64) -> Rejection {
+    let violation = format!(
+        "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
+    );
+    super::refusal("TOO_MANY_SCOPES", violation)
 }

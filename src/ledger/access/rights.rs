@@ -104,6 +104,11 @@ impl Rights {
         self.arrivals.iter().filter(move |(_, arrived)| *arrived > revision).map(|(path, _)| path)
     }
 
+    /// The revision since which no other scope has been at the path of one of the subtrees.
+    pub(crate) fn last_arrival(&self) -> Revision {
+        self.arrivals.iter().map(|(_, arrived)| *arrived).max().unwrap_or(0)
+    }
+
     /// Without those subtrees; `None` if there are none.
     pub(crate) fn as_of(&self, revision: Revision) -> Option<Self> {
         self.arrived_after(revision).next()?;

@@ -51,6 +51,8 @@ use crate::ledger::access::Permission::Scopes;
 use crate::ledger::access::Permission::Settle;
 use crate::ledger::access::Permit;
 use crate::ledger::access::PlanWithGrants;
+use crate::ledger::automation;
+use crate::ledger::automation::AutomationChange;
 use crate::ledger::booking::BookingId;
 use crate::ledger::cost::Cost;
 use crate::ledger::decide;
@@ -513,6 +515,15 @@ commands! {
             _ => Grows::Always,
         },
         decide: access::decide,
+    }
+    /// Changes a rule, an alert or the cursor of a channel.
+    Automation(change: Box<AutomationChange>) {
+        since: 13,
+        subject: change.scope().map_or(Subject::Ledger, Subject::Scope),
+        permit: |may| change.permit(may),
+        cost: change.cost(),
+        grows: change.grows(),
+        decide: automation::decide,
     }
     /// Applies a plan, and then makes grants.
     ApplyWithGrants(command: Box<PlanWithGrants>) {

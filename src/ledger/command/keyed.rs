@@ -106,6 +106,7 @@ impl Command {
             Self::Forced(forced) => forced.0.verb(),
             Self::CommitAndClose(_) => "Commit",
             Self::Access(change) => change.name(),
+            Self::Automation(change) => change.name(),
             Self::ApplyWithGrants(command) => command.plan().name(),
             Self::ReserveBooked(_) => "Reserve",
             command => command.name(),

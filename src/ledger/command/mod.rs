@@ -23,6 +23,7 @@ mod spend;
 pub mod template;
 pub mod tree;
 
+use super::automation::AutomationChange;
 use super::rejection::Malformed;
 pub use booking::CreateBooking;
 pub use booking::Forced;
@@ -123,9 +124,11 @@ impl Batch {
         {
             return Err(Malformed::new(format!("commands[{position}]"), NO_UPGRADE_IN_BATCH));
         }
-        if let Some(position) =
-            commands.iter().position(|command| matches!(command, Command::CountDenials(_)))
-        {
+        let is_the_leaders = |command: &Command| match command {
+            Command::Automation(change) => matches!(**change, AutomationChange::ReportFinding { .. }),
+            command => matches!(command, Command::CountDenials(_)),
+        };
+        if let Some(position) = commands.iter().position(is_the_leaders) {
             return Err(Malformed::new(format!("commands[{position}]"), LEADER_ONLY));
         }
         Ok(Self { commands })

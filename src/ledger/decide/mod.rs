@@ -22,6 +22,7 @@
 //!
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
+pub(super) mod automatic;
 mod bill;
 mod booked;
 pub(super) mod booking;
@@ -30,6 +31,7 @@ pub(super) mod decimals;
 mod explain;
 mod joint;
 mod lasting;
+mod leeway;
 mod place;
 mod policy;
 pub(super) mod price;

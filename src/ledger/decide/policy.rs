@@ -111,6 +111,7 @@ pub(super) fn check(policy: &Policy) -> Result<(), Malformed> {
         return wrong("overcommit", "is for a limit that is an amount".into());
     }
     policy.timing().check()?;
+    policy.check_autoscale()?;
     match (terms.default_ttl_ms, terms.max_ttl_ms) {
         (Some(default), Some(maximum)) if default > maximum => {
             wrong("default_ttl_ms", format!("is {default}, over max_ttl_ms of {maximum}"))

@@ -145,7 +145,7 @@ pub(in crate::ledger) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decid
 }
 
 /// Makes a policy that of a quota, if it fits its place and what is taken.
-fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
+pub(super) fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     if !cx.places_later {
         Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check(scope)?;
     }
@@ -154,7 +154,7 @@ fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Poli
 }
 
 /// A quota gets a policy, of its own accord or by its schedule.
-pub(super) fn policy_set(
+pub(in crate::ledger) fn policy_set(
     cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,

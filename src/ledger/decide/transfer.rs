@@ -256,7 +256,7 @@ impl<'a> Side<'a> {
 }
 
 /// All units if they fit, or else the most whole steps of them, at least none.
-pub(super) fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
+pub(in crate::ledger) fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
     if fits(all) {
         return all;
     }

@@ -91,6 +91,7 @@ impl State {
             self.touch(touched, floors, metering, &settled);
         }
         self.fold_exhaustion(event, metering);
+        self.note_for_automation(event);
         self.note_minute();
     }
 
@@ -295,6 +296,7 @@ impl State {
                 self.skip_numbers_through(self.epoch().hold_offset().saturating_add(event.revision));
             }
             Body::AccessChanged(change) => self.fold_access(change),
+            Body::Automation(automation) => self.fold_automation(automation),
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
             _ => self.fold_policy(event),
         }

@@ -92,6 +92,7 @@ impl State {
     pub(super) fn delete_scope(&mut self, id: ScopeId) {
         self.vacate(id, self.scope(id).parent);
         self.drop_path_history(id);
+        self.rehome_keys(id);
         // Marked before the scope: put back after it.
         let resources: Vec<ResourceId> =
             self.scope(id).accounts.iter().map(|account| account.resource).collect();

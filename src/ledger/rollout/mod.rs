@@ -12,6 +12,7 @@ mod order;
 mod pack;
 
 use self::order::Removal;
+use super::automation::Reactor;
 use std::sync::Arc;
 
 use super::LogTime;
@@ -55,7 +56,9 @@ pub(crate) fn difference(
 ) -> Result<Vec<Event>, Rejection> {
     apply(state, time, &[]);
     let request = request(state, time, actor, command)?;
-    run(state, time, &request, MAX_CHANGES)
+    let mut events = run(state, time, &request, MAX_CHANGES)?;
+    Reactor::for_preview().follow(state, time.max(state.time()), &mut events, 0);
+    Ok(events)
 }
 
 /// The parts that together do what such a command would, each of at most about `part_bytes` when encoded. They hold
@@ -69,9 +72,11 @@ pub(crate) fn parts(
 ) -> Result<Vec<Part>, Rejection> {
     apply(&mut state, time, &[]);
     let mut whole = request(&mut state, time, actor, command)?;
-    let (plain, grants) = match &whole.command {
-        Command::ApplyWithGrants(command) => (command.plan(), command.grants().to_vec()),
-        plain => (plain, Vec::new()),
+    let (plain, grants, rules) = match &whole.command {
+        Command::ApplyWithGrants(command) => {
+            (command.plan(), command.grants().to_vec(), command.rules().to_vec())
+        }
+        plain => (plain, Vec::new(), Vec::new()),
     };
     let deletions = match plain {
         Command::ApplyAndPrune(command) => prune::deletions(context(&state, time, &whole), command)?,
@@ -90,6 +95,7 @@ pub(crate) fn parts(
             pack::deletions(early, part_bytes),
             steps,
             pack::deletions(late, part_bytes),
+            pack::rules(&rules, part_bytes),
             pack::grants(&grants, part_bytes),
         ]
         .into_iter()

@@ -6,6 +6,8 @@ use super::order::Step;
 use super::order::Steps;
 use crate::ledger::access::Assignment;
 use crate::ledger::access::PlanWithGrants;
+use crate::ledger::automation::AssignmentRule;
+use crate::ledger::automation::Named;
 use crate::ledger::command::Batch;
 use crate::ledger::command::Command;
 use crate::ledger::command::MAX_BATCH;
@@ -163,4 +165,17 @@ pub(super) fn grants(grants: &[Assignment], part_bytes: usize) -> Vec<Command> {
     let size = (part_bytes / grants.iter().map(bytes).max().unwrap_or(1)).max(1);
     let plan = |grants: &[_]| PlanWithGrants::command(Command::ApplyPlan(Plan::default()), grants.to_vec());
     grants.chunks(size).map(|grants| plan(grants).expect("they are few enough")).collect()
+}
+
+pub(super) fn rules(rules: &[(Named, AssignmentRule)], part_bytes: usize) -> Vec<Command> {
+    let bytes = |(named, rule): &(Named, AssignmentRule)| {
+        let names = [&named.name, &rule.template].into_iter().chain(&rule.kind).map(Name::as_str);
+        let texts = names.chain([named.scope.as_str(), rule.pattern.as_str(), rule.selector.as_str()]);
+        2 * ITEM_BYTES + texts.map(str::len).sum::<usize>()
+    };
+    let size = (part_bytes / rules.iter().map(bytes).max().unwrap_or(1)).max(1);
+    let plan = |rules: &[_]| {
+        PlanWithGrants::with_rules(Command::ApplyPlan(Plan::default()), Vec::new(), rules.to_vec())
+    };
+    rules.chunks(size).map(|rules| plan(rules).expect("they are few enough")).collect()
 }

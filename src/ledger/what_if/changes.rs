@@ -173,7 +173,7 @@ impl Replay {
                 self.fork.fold(Body::Automation(Box::new(event.clone())));
             }
             (_, None) => {
-                self.force(&Command::Automation(Box::new(AutomationChange::DeleteRule(named.clone()))))?
+                self.force(&Command::Automation(Box::new(AutomationChange::DeleteRule(named.clone()))))?;
             }
         }
         Some(())

@@ -175,7 +175,7 @@ impl Replay {
                 booked.booking = self.id_in_fork(booked.booking)?;
             }
             Command::Commit(commit) | Command::CommitAndClose(commit) => {
-                commit.hold = self.id_in_fork(commit.hold)?
+                commit.hold = self.id_in_fork(commit.hold)?;
             }
             Command::Release(release) => release.hold = self.id_in_fork(release.hold)?,
             Command::Renew(renew) => renew.hold = self.id_in_fork(renew.hold)?,
@@ -254,7 +254,7 @@ fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaName> {
         match command.subject() {
             Subject::Lines(lines) => all.extend(lines.iter().map(|line| named(&line.scope, &line.resource))),
             Subject::Amounts(lines) => {
-                all.extend(lines.iter().map(|line| named(&line.scope, &line.resource)))
+                all.extend(lines.iter().map(|line| named(&line.scope, &line.resource)));
             }
             Subject::Hold(hold) => all.extend(lines_of_hold(state, hold)),
             _ => {}

@@ -16,6 +16,7 @@ mod idempotency;
 pub(super) mod leadership;
 pub(super) mod status;
 
+pub(crate) use self::status::ChannelReport;
 pub(crate) use self::status::SecurityReport;
 
 use std::sync::Arc;

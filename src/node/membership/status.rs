@@ -13,6 +13,7 @@ use tonic::Request;
 
 use super::addresses::Addresses;
 use super::addresses::explain;
+use crate::ledger::State;
 use crate::ledger::version;
 use crate::node::Error;
 use crate::node::backup::Backups;
@@ -43,10 +44,14 @@ pub(in crate::node) struct ClusterStatus {
     backups: Arc<Backups>,
     verifier_key: String,
     pub(in crate::node) security: OnceLock<SecurityReport>,
+    pub(in crate::node) channels: OnceLock<ChannelReport>,
 }
 
 /// Adds to the status of this node.
 pub(crate) type SecurityReport = Box<dyn Fn(&mut v1::NodeStatus) + Send + Sync>;
+
+/// Describes the problems of the channels of alerts.
+pub(crate) type ChannelReport = Box<dyn Fn(&State) -> Option<String> + Send + Sync>;
 
 impl ClusterStatus {
     pub(in crate::node) fn new(
@@ -57,7 +62,16 @@ impl ClusterStatus {
         verifier_key: String,
     ) -> Self {
         let addresses = Arc::new(Addresses::new(context.clone(), verifier_key.clone()));
-        Self { context, clock, disk, addresses, backups, verifier_key, security: OnceLock::new() }
+        Self {
+            context,
+            clock,
+            disk,
+            addresses,
+            backups,
+            verifier_key,
+            security: OnceLock::new(),
+            channels: OnceLock::new(),
+        }
     }
 
     pub(in crate::node) fn verifier_key(&self) -> &str {
@@ -138,6 +152,7 @@ impl ClusterStatus {
         let last_log = self.context.raft.data_metrics().borrow_watched().last_log;
         let report = self.clock.report().await;
         let of_time = report.and_then(|report| report.problem(&self.context.state()));
+        let of_channels = self.channels.get().and_then(|report| report(&self.context.state()));
         let idempotency = Some(super::idempotency::status(&self.context.state(), self.context.clock_ms()));
         let (unsettled, link_problems) = (self.addresses.problem(), self.addresses.link_problems());
         let metrics = self.context.raft.metrics();
@@ -169,11 +184,20 @@ impl ClusterStatus {
             digest: told,
             voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            problem: [fault, unformed, unreadable, unsettled, room.problem, of_time, backups.problem]
-                .into_iter()
-                .flatten()
-                .collect::<Vec<_>>()
-                .join("; "),
+            problem: [
+                fault,
+                unformed,
+                unreadable,
+                unsettled,
+                room.problem,
+                of_time,
+                backups.problem,
+                of_channels,
+            ]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join("; "),
             clock_ms: self.context.clock_ms(),
             clock_refused: report.is_some_and(|report| report.is_clock_refused),
             log_time_ahead_ms: report.map_or(0, |report| report.ahead_ms),

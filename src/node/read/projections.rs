@@ -127,8 +127,11 @@ impl Worker {
 }
 
 /// Takes up the projections of a node.
-pub(in crate::node) fn open(context: Arc<Context>) -> Result<(Arc<Projections>, Worker), ProjectionError> {
-    let runner = Runner::open(journal(&context.replica), projection::all())?;
+pub(in crate::node) fn open(
+    context: Arc<Context>,
+    retention: projection::usage::Retention,
+) -> Result<(Arc<Projections>, Worker), ProjectionError> {
+    let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention))?;
     let (progress, shown) = watch::channel(runner.progress());
     let (wanted, asked) = watch::channel(0);
     let (rebuild, to_rebuild) = mpsc::channel(16);

@@ -58,10 +58,21 @@ impl Operation {
             | Self::GetUsageSeries
             | Self::ListHolders
             | Self::GetDenials
+            | Self::GetForecast
+            | Self::GetAnomalies
+            | Self::GetTrends
+            | Self::GetRecommendations
+            | Self::GetAnalytics
             | Self::GetDrift
             | Self::ExportPlan
             | Self::ListPrices
             | Self::GetCostReport => Need::Subtree(&[P::View]),
+            Self::ListRules
+            | Self::GetAssignment
+            | Self::ListAlerts
+            | Self::ListIncidents
+            | Self::ListUndelivered => Need::Subtree(&[P::View]),
+            Self::ListChannels => Need::Filtered(&[P::View, P::Alerts]),
             Self::ListBookings => Need::Subtree(&[P::View, P::Book]),
             Self::GetConsumerView => Need::Subtree(&[P::Check, P::View]),
             Self::ListTree => Need::Filtered(&[P::View]),
@@ -72,6 +83,8 @@ impl Operation {
 
             Self::Status | Self::GetClusterSettings | Self::ListProjections => Need::Top(P::View),
             Self::GetCheckpoint | Self::GetProof | Self::ExportEvents => Need::Top(P::Export),
+            // By varying the plan, a tenant could work out the figures above it.
+            Self::GetWhatIf => Need::Top(P::Events),
             Self::CreateBackup => Need::Top(P::Backups),
             Self::Initialize | Self::TakeSnapshot | Self::RebuildProjection => Need::Top(P::Cluster),
             Self::AddNode

@@ -135,6 +135,10 @@ impl Sight {
                     },
                 );
             }
+            Body::AlertFired(notice) | Body::AlertResolved(notice) => return self.sees(&notice.alert_scope),
+            Body::RuleApplied(applied) if !self.sees(&applied.rule_scope) => {
+                (applied.rule_scope, applied.rule) = Default::default()
+            }
             Body::DenialsCounted(counted) => counted.counts.retain(|count| self.sees(&count.scope)),
             Body::PriceSet(set) => set.zero_limits.retain(|quota| self.sees(&quota.scope)),
             Body::BudgetExhausted(v1::BudgetExhausted { scope_id, .. })
@@ -160,6 +164,16 @@ impl Sight {
             | Body::Accrued(_)
             | Body::Unchanged(_)
             | Body::AccessChanged(_)
+            | Body::RulePut(_)
+            | Body::RuleDeleted(_)
+            | Body::RuleApplied(_)
+            | Body::ScanAdvanced(_)
+            | Body::LimitScaled(_)
+            | Body::AlertPut(_)
+            | Body::AlertDeleted(_)
+            | Body::AlertSilenced(_)
+            | Body::AlertChecked(_)
+            | Body::ChannelAdvanced(_)
             | Body::TimeRefused(_)
             | Body::EventsCompacted(_)
             | Body::ClusterUpgraded(_)

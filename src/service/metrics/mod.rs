@@ -6,6 +6,8 @@
 //! | `node` | Raft, queues, disk, projections, backups |
 //! | `fsync` | times the synced writes of the log |
 
+mod automation;
+mod channels;
 mod fsync;
 mod node;
 mod quotas;
@@ -214,6 +216,7 @@ impl Service {
     pub(crate) async fn scrape(&self, is_ready: bool) -> String {
         let (metrics, now) = (&self.metrics, Registry::new());
         node::collect(&now, &self.node, metrics.backup_interval_ms).await;
+        automation::collect(&now, &self.node.state());
         gauge(
             &now,
             "quorate_ready",
@@ -223,6 +226,7 @@ impl Service {
         let help = "Share of checks and reads since the start that the replica answered without the leader.";
         gauge(&now, "quota_cache_hit_ratio", help, metrics.hit_ratio());
         aside(|| {
+            channels::collect(&now, self);
             let time = self.now_ms();
             let selection = quotas::select(&self.node.state(), metrics.settings, time);
             selection.collect(&now, &metrics.violations);

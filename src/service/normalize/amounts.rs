@@ -296,10 +296,19 @@ impl<'a> Found<'a> {
     }
 
     fn policy(&mut self, policy: &'a mut Option<v1::Policy>, resource: &'a str, prefix: impl Fn() -> String) {
-        let Some(v1::Policy { limit, soft, burst, overcommit, rollover, rate, rate_burst, .. }) = policy
+        let Some(v1::Policy {
+            limit, soft, burst, overcommit, rollover, rate, rate_burst, autoscale, ..
+        }) = policy
         else {
             return;
         };
+        if let Some(v1::Autoscale { min, max, step, .. }) = autoscale {
+            for (name, text) in [("min", min), ("max", max), ("step", step)] {
+                if !text.ends_with('%') {
+                    self.amount(text, Some(resource), || format!("{}policy.autoscale.{name}", prefix()));
+                }
+            }
+        }
         self.amount(rollover, Some(resource), || format!("{}policy.rollover", prefix()));
         self.amount(rate_burst, Some(resource), || format!("{}policy.rate_burst", prefix()));
         let length = rate.rfind('/').unwrap_or(0);

@@ -2,7 +2,7 @@
 //! the dashboard.
 
 mod allocations;
-mod client;
+pub mod client;
 mod guards;
 mod live;
 mod metrics;

@@ -80,6 +80,8 @@ impl Place {
             ("$RESOURCE", "seats-$NUMBER"),
             ("$ROLE", "role-$NUMBER"),
             ("$GROUP", "group:old"),
+            ("$RULE", "bots"),
+            ("$ALERT", "full"),
             ("$TENANT", self.tenant),
             ("$NUMBER", &self.number.to_string()),
             ("$HOLD", &self.hold.to_string()),
@@ -106,7 +108,7 @@ impl Place {
             {"set_quota": {"scope": "$TEAM", "resource": "api_calls", "policy": {"limit": "100"}}},
             {"consume": {"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "5"}]}}
         ]"#;
-        const EXTRAS: [(&str, &str, &str); 8] = [
+        const EXTRAS: [(&str, &str, &str); 10] = [
             ("$HOLD", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000}"#),
             ("$OWN_KEY", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000, "key": "$OWN_KEY"}"#),
             (
@@ -121,6 +123,8 @@ impl Place {
             ),
             ("$API_KEY", "CreateApiKey", r#"{"name": "$API_KEY", "role": "viewer", "scope": "$TEAM"}"#),
             ("$GROUP", "GrantRole", r#"{"principal": "$GROUP", "role": "viewer", "scope": "$TEAM"}"#),
+            ("$RULE", "PutRule", r#"{"rule": {"scope": "$TEAM", "name": "$RULE", "kind": "bot", "template": "small"}}"#),
+            ("$ALERT", "PutAlert", r#"{"alert": {"scope": "$TEAM", "name": "$ALERT"}}"#),
             ("$ROLE", "PutRole", r#"{"name": "$ROLE", "permissions": ["view"]}"#),
             (
                 "$RESOURCE",
@@ -276,8 +280,8 @@ async fn check_row(admin: &Api, row: &Row, cells: &[Cell<'_>]) -> Vec<String> {
             }
         }
     }
-    // That a key names no hold is an outcome, and the grants of a plan are checked as they are made.
-    let is_recorded = row.request.contains("$OWN_KEY") || row.request.contains("\"grants\"");
+    // That a key names no hold is an outcome, and the grants and rules of a plan are checked as they are made.
+    let is_recorded = row.request.contains("$OWN_KEY") || row.request.contains("\"grants\"") || row.request.contains("\"rules\"");
     let written = admin.ok("ListEvents", json!({"from_revision": before + 1})).await;
     for event in written["events"].as_array().into_iter().flatten() {
         if !is_recorded || event["rejected"].is_null() || event.to_string().contains(OTHER) {

@@ -13,11 +13,12 @@
 //! | `tls` | certificates of nodes and of clients |
 //! | `migration` | the steps of docs/security.md from an open cluster to a closed one |
 
-mod api;
+pub mod api;
 mod keys;
 mod limits;
 mod matrix;
 mod migration;
+mod insight;
 mod past;
 mod provisioned;
 mod streams;

@@ -24,11 +24,23 @@ pub(super) const LARGE_BYTES: usize = 64 << 10;
 pub(super) const MAX_VALUES: usize = 250_000;
 
 /// The strings that may be given as numbers.
-const NUMERIC: [&str; 9] =
-    ["amount", "minimum", "delta", "soft", "burst", "overcommit", "rollover", "rate_burst", "job"];
+const NUMERIC: [&str; 12] = [
+    "amount",
+    "minimum",
+    "delta",
+    "soft",
+    "burst",
+    "overcommit",
+    "rollover",
+    "rate_burst",
+    "min",
+    "max",
+    "step",
+    "job",
+];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 12] = [
+const DURATIONS: [&str; 15] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -41,6 +53,9 @@ const DURATIONS: [&str; 12] = [
     "ahead_ms",
     "coalesce_ms",
     "lapse_after_ms",
+    "for_ms",
+    "cooldown_ms",
+    "within_ms",
 ];
 
 /// The form of one value of a field.

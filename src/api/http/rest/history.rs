@@ -18,20 +18,19 @@ use crate::service::Failure;
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
-/// The finer periods, each with its length and how long it is kept.
-const PERIODS: [(UsagePeriod, u64, u64); 2] =
-    [(UsagePeriod::Minute, 60_000, 2 * DAY_MS), (UsagePeriod::Hour, HOUR_MS, 90 * DAY_MS)];
+/// The finer periods, each with its length.
+const PERIODS: [(UsagePeriod, u64); 2] = [(UsagePeriod::Minute, 60_000), (UsagePeriod::Hour, HOUR_MS)];
 
 /// Of one resource; `GetUsageSeries` gives no more.
 const MAX_POINTS: u64 = 1_500;
 
 const MAX_RESOURCES: usize = 32;
 
-fn finest(start: u64, end: u64, now: u64) -> UsagePeriod {
-    let fits = |(_, length, kept): &(_, u64, u64)| {
+fn finest(start: u64, end: u64, now: u64, kept_ms: [u64; 2]) -> UsagePeriod {
+    let fits = |((_, length), kept): &((_, u64), u64)| {
         end - start <= MAX_POINTS * length && now.saturating_sub(start) <= *kept
     };
-    PERIODS.into_iter().find(fits).map_or(UsagePeriod::Day, |(period, ..)| period)
+    PERIODS.into_iter().zip(kept_ms).find(fits).map_or(UsagePeriod::Day, |((period, _), _)| period)
 }
 
 pub(super) async fn read(call: Call) -> Answer {
@@ -46,7 +45,7 @@ pub(super) async fn read(call: Call) -> Answer {
     // The future has no points, and must not make the periods coarser.
     let end = asked_end.min(now).max(start);
     let period = match request.period() {
-        UsagePeriod::Unspecified => finest(start, end, now),
+        UsagePeriod::Unspecified => finest(start, end, now, call.service().usage_kept_ms()),
         period => period,
     };
     let mut history =
@@ -148,8 +147,9 @@ mod tests {
     #[test]
     fn the_period_is_the_finest_that_is_kept_and_fits() {
         let now = 1_000 * DAY_MS;
-        let of =
-            |days_ago: u64, days: u64| finest(now - days_ago * DAY_MS, now - (days_ago - days) * DAY_MS, now);
+        let of = |days_ago: u64, days: u64| {
+            finest(now - days_ago * DAY_MS, now - (days_ago - days) * DAY_MS, now, [2 * DAY_MS, 90 * DAY_MS])
+        };
         use UsagePeriod::*;
         assert_eq!([of(1, 1), of(2, 2), of(3, 1), of(70, 70), of(91, 1)], [Minute, Hour, Hour, Day, Day]);
     }

@@ -1,0 +1,124 @@
+//! Alerts and their notices.
+
+use super::choice;
+use super::named;
+use super::number_of;
+use super::optional_name;
+use super::required;
+use crate::codec::command::name;
+use crate::codec::command::path;
+use crate::ledger::Malformed;
+use crate::ledger::Name;
+use crate::ledger::ResourceId;
+use crate::ledger::ScopeId;
+use crate::ledger::automation::Alert;
+use crate::ledger::automation::AlertKind;
+use crate::ledger::automation::ConditionKey;
+use crate::ledger::automation::Named;
+use crate::ledger::automation::Notice;
+use crate::ledger::automation::Notification;
+use crate::ledger::automation::Severity;
+use crate::proto::v1;
+
+const KINDS: [AlertKind; 6] = [
+    AlertKind::Utilization,
+    AlertKind::Budget,
+    AlertKind::Grace,
+    AlertKind::Denials,
+    AlertKind::Forecast,
+    AlertKind::Anomaly,
+];
+
+pub(super) fn decode_alert(message: &v1::Alert) -> Result<(Named, Alert), Malformed> {
+    Ok((named(&message.scope, &message.name)?, decode_definition(message)?))
+}
+
+pub(super) fn decode_definition(message: &v1::Alert) -> Result<Alert, Malformed> {
+    Alert {
+        kind: choice("kind", &KINDS, message.kind)?.unwrap_or_default(),
+        resource: optional_name("resource", &message.resource)?,
+        warning_percent: message.warning_percent,
+        critical_percent: message.critical_percent,
+        hysteresis_percent: message.hysteresis_percent,
+        within_ms: message.within_ms,
+        count: message.count,
+        severity: choice("severity", &Severity::ALL, message.severity)?,
+        channels: channels(&message.channels)?,
+        message: message.message.clone(),
+    }
+    .checked()
+}
+
+fn channels(texts: &[String]) -> Result<Vec<Name>, Malformed> {
+    texts.iter().enumerate().map(|(at, text)| name(&format!("channels[{at}]"), text)).collect()
+}
+
+pub(crate) fn encode_alert(named: &Named, alert: &Alert) -> v1::Alert {
+    v1::Alert { scope: named.scope.to_string(), ..encode_definition(&named.name, alert) }
+}
+
+pub(super) fn encode_definition(name: &Name, alert: &Alert) -> v1::Alert {
+    v1::Alert {
+        scope: String::new(),
+        name: name.to_string(),
+        kind: number_of(&KINDS, &alert.kind),
+        resource: alert.resource.as_ref().map(ToString::to_string).unwrap_or_default(),
+        warning_percent: alert.warning_percent,
+        critical_percent: alert.critical_percent,
+        hysteresis_percent: alert.hysteresis_percent,
+        within_ms: alert.within_ms,
+        count: alert.count,
+        severity: alert.severity.map_or(0, |severity| number_of(&Severity::ALL, &severity)),
+        channels: alert.channels.iter().map(ToString::to_string).collect(),
+        message: alert.message.clone(),
+    }
+}
+
+pub(super) fn condition_key(scope: u32, resource: u32, alert: u64) -> ConditionKey {
+    ConditionKey { scope: ScopeId(scope), resource: ResourceId(resource), alert }
+}
+
+pub(super) fn decode_notice(message: v1::AlertNotice) -> Result<Notice, Malformed> {
+    Ok(Notice {
+        incident: message.incident_id,
+        alert: named(&message.alert_scope, &message.alert)?,
+        key: condition_key(message.scope_id, message.resource_id, message.alert_id),
+        scope: path("scope", &message.scope)?,
+        resource: optional_name("resource", &message.resource)?,
+        kind: required("kind", choice("kind", &KINDS, message.kind)?)?,
+        severity: required("severity", choice("severity", &Severity::ALL, message.severity)?)?,
+        message: message.message,
+        used: message.used,
+        limit: message.limit,
+        utilization: message.utilization,
+        channels: channels(&message.channels)?,
+        since: message.since_ms,
+    })
+}
+
+pub(crate) fn encode_notice(notice: &Notice) -> v1::AlertNotice {
+    v1::AlertNotice {
+        incident_id: notice.incident,
+        alert_scope: notice.alert.scope.to_string(),
+        alert: notice.alert.name.to_string(),
+        alert_id: notice.key.alert,
+        scope: notice.scope.to_string(),
+        resource: notice.resource.as_ref().map(ToString::to_string).unwrap_or_default(),
+        scope_id: notice.key.scope.0,
+        resource_id: notice.key.resource.0,
+        kind: number_of(&KINDS, &notice.kind),
+        severity: number_of(&Severity::ALL, &notice.severity),
+        message: notice.message.clone(),
+        used: notice.used.clone(),
+        limit: notice.limit.clone(),
+        utilization: notice.utilization.clone(),
+        channels: notice.channels.iter().map(ToString::to_string).collect(),
+        since_ms: notice.since,
+        test: notice.resource.is_none(),
+    }
+}
+
+pub(crate) fn encode_notification(notification: &Notification) -> v1::Notification {
+    let Notification { revision, time, resolved, ref notice } = *notification;
+    v1::Notification { revision, log_time_ms: time, resolved, notice: Some(encode_notice(notice)) }
+}

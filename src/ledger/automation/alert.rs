@@ -1,0 +1,173 @@
+//! The definition of an alert.
+
+use super::DAY_MS;
+use super::HOUR_MS;
+use super::MINUTE_MS;
+use super::Placed;
+use super::notice;
+use crate::ledger::LogTime;
+use crate::ledger::Malformed;
+use crate::ledger::Name;
+use crate::ledger::Resource;
+use crate::ledger::ResourceKind;
+use crate::ledger::Revision;
+use crate::ledger::State;
+
+const MAX_CHANNELS: usize = 8;
+const MAX_PERCENT: u32 = 1000;
+const MAX_WITHIN_MS: u64 = 30 * DAY_MS;
+
+/// The condition that an alert watches for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[allow(missing_docs, reason = "the values of its enum in the API")]
+pub enum AlertKind {
+    #[default]
+    Utilization,
+    Budget,
+    Grace,
+    Denials,
+    Forecast,
+    Anomaly,
+}
+
+impl AlertKind {
+    /// Whether the leader finds it in the projections, which the ledger cannot see.
+    pub fn is_reported(self) -> bool {
+        matches!(self, Self::Forecast | Self::Anomaly)
+    }
+}
+
+/// How urgent an incident is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "the values of its enum in the API")]
+pub enum Severity {
+    Info,
+    Warning,
+    Critical,
+}
+
+impl Severity {
+    /// From the lowest.
+    pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
+
+    /// In lower case.
+    pub fn name(self) -> &'static str {
+        ["info", "warning", "critical"][self as usize]
+    }
+}
+
+/// Watches the quotas of a subtree.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[allow(missing_docs, reason = "the fields of its message")]
+pub struct Alert {
+    pub kind: AlertKind,
+    pub resource: Option<Name>,
+    pub warning_percent: u32,
+    pub critical_percent: u32,
+    pub hysteresis_percent: Option<u32>,
+    pub within_ms: u64,
+    pub count: u32,
+    pub severity: Option<Severity>,
+    pub channels: Vec<Name>,
+    pub message: String,
+}
+
+/// An alert in the ledger.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Monitor {
+    /// Its definition.
+    pub alert: Alert,
+    /// Nothing fires before this time.
+    pub silenced_until: LogTime,
+}
+
+impl Alert {
+    /// Fills in the defaults, and refuses what its kind does not use.
+    pub fn checked(mut self) -> Result<Self, Malformed> {
+        let within_ms = match self.kind {
+            AlertKind::Utilization | AlertKind::Budget => None,
+            AlertKind::Grace => Some(HOUR_MS),
+            AlertKind::Denials => Some(5 * MINUTE_MS),
+            AlertKind::Forecast => Some(7 * DAY_MS),
+            AlertKind::Anomaly => Some(3 * HOUR_MS),
+        };
+        let (by_percent, percent_kinds) = (within_ms.is_none(), "utilization and budgets");
+        let other_kinds = "grace, denials, forecasts and anomalies";
+        let misplaced = [
+            ("warning_percent", self.warning_percent != 0 && !by_percent, percent_kinds),
+            ("critical_percent", self.critical_percent != 0 && !by_percent, percent_kinds),
+            ("hysteresis_percent", self.hysteresis_percent.is_some() && !by_percent, percent_kinds),
+            ("within_ms", self.within_ms != 0 && by_percent, other_kinds),
+            ("severity", self.severity.is_some() && by_percent, other_kinds),
+            ("count", self.count != 0 && self.kind != AlertKind::Denials, "denials"),
+        ];
+        if let Some((field, _, kinds)) = misplaced.into_iter().find(|(_, is_misplaced, _)| *is_misplaced) {
+            return Err(Malformed::new(field, format!("is only for alerts on {kinds}")));
+        }
+        match within_ms {
+            None => self.check_thresholds()?,
+            Some(_) if self.within_ms > MAX_WITHIN_MS => {
+                return Err(Malformed::new("within_ms", "is over 30 days"));
+            }
+            Some(default) => {
+                self.within_ms = if self.within_ms == 0 { default } else { self.within_ms };
+                self.count = self.count.max((self.kind == AlertKind::Denials).into());
+                self.severity.get_or_insert(Severity::Warning);
+            }
+        }
+        self.channels.sort();
+        self.channels.dedup();
+        if self.channels.len() > MAX_CHANNELS {
+            return Err(Malformed::new("channels", format!("has more than {MAX_CHANNELS}")));
+        }
+        notice::check_template(&self.message).map_err(|problem| Malformed::new("message", problem))?;
+        Ok(self)
+    }
+
+    fn check_thresholds(&mut self) -> Result<(), Malformed> {
+        if self.lowest_threshold().is_none() {
+            (self.warning_percent, self.critical_percent) = (80, 95);
+        }
+        let (warning, critical) = (self.warning_percent, self.critical_percent);
+        let lowest = self.lowest_threshold().expect("there is a default");
+        let (field, problem) = match *self.hysteresis_percent.get_or_insert((lowest - 1).min(5)) {
+            _ if warning > MAX_PERCENT => ("warning_percent", format!("is over {MAX_PERCENT}")),
+            _ if critical > MAX_PERCENT => ("critical_percent", format!("is over {MAX_PERCENT}")),
+            _ if critical != 0 && critical <= warning => {
+                ("critical_percent", format!("is {critical}, not above the warning at {warning}"))
+            }
+            points if points >= lowest => {
+                ("hysteresis_percent", format!("is {points}, not under the threshold of {lowest}"))
+            }
+            _ => return Ok(()),
+        };
+        Err(Malformed::new(field, problem))
+    }
+
+    pub(super) fn threshold(&self, severity: Severity) -> Option<u32> {
+        Some([0, self.warning_percent, self.critical_percent][severity as usize])
+            .filter(|percent| *percent > 0)
+    }
+
+    pub(super) fn lowest_threshold(&self) -> Option<u32> {
+        Severity::ALL.into_iter().find_map(|severity| self.threshold(severity))
+    }
+
+    /// Whether it watches the quotas of a resource.
+    pub fn covers(&self, resource: &Resource) -> bool {
+        self.resource.as_ref().is_none_or(|name| *name == resource.name)
+            && (self.kind != AlertKind::Budget || resource.kind == ResourceKind::Budget)
+    }
+}
+
+impl State {
+    /// Alerts by id, from this one on.
+    pub fn alerts_from(&self, id: Revision) -> impl Iterator<Item = &Placed<Monitor>> {
+        self.automation.alerts.starting(id)
+    }
+
+    /// The alert with this id.
+    pub fn alert(&self, id: Revision) -> Option<&Placed<Monitor>> {
+        self.automation.alerts.get(id)
+    }
+}

@@ -1,0 +1,292 @@
+//! Gives a scope the quotas of its rule, and makes the scope of a first reserve.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use super::AutomationEvent;
+use super::Entry;
+use super::Named;
+use super::RuleApplied;
+use super::react::Recorder;
+use super::refusal;
+use super::rule::Candidate;
+use crate::ledger::Body;
+use crate::ledger::Command;
+use crate::ledger::Event;
+use crate::ledger::Labels;
+use crate::ledger::LogTime;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::Policy;
+use crate::ledger::Rejection;
+use crate::ledger::ResourceId;
+use crate::ledger::Revision;
+use crate::ledger::Scope;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+use crate::ledger::command::CreateScope;
+use crate::ledger::command::DeleteQuota;
+use crate::ledger::decide;
+use crate::ledger::decide::Decision;
+use crate::ledger::decide::automatic;
+use crate::ledger::rows::RowKey;
+
+/// Who decides a quota of a scope that a rule has matched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    /// It is as the template says.
+    Rule,
+    /// The template's limit does not fit below the limit above; it has the most that does.
+    Clamped,
+    /// The rule's change was refused.
+    Blocked,
+    /// It was set or deleted by hand.
+    Manual,
+}
+
+/// The last thing that rules did to a scope.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Assignment {
+    /// The id of the rule, its template and that one's version; none once no rule matches.
+    pub rule: Option<(Revision, Name, u64)>,
+    /// A quota that is not here was set by hand.
+    pub quotas: BTreeMap<ResourceId, Source>,
+}
+
+impl Assignment {
+    fn owns(&self, resource: ResourceId) -> bool {
+        self.quotas.get(&resource).is_some_and(|source| *source != Source::Manual)
+    }
+
+    pub(super) fn is_hindered(&self) -> bool {
+        self.quotas.values().any(|source| matches!(source, Source::Clamped | Source::Blocked))
+    }
+
+    /// The template of its rule.
+    pub fn template(&self) -> Option<&Name> {
+        self.rule.as_ref().map(|(_, template, _)| template)
+    }
+}
+
+impl State {
+    /// None if no rule has ever matched the scope.
+    pub fn assignment(&self, scope: ScopeId) -> Option<&Assignment> {
+        self.automation.assignments.get(&scope)
+    }
+
+    /// Whether a quota is one that rules may change.
+    pub fn is_assigned(&self, scope: ScopeId, resource: ResourceId) -> bool {
+        self.assignment(scope).is_some_and(|assignment| assignment.owns(resource))
+    }
+
+    fn wanted_rule(&self, scope: &Scope) -> Option<(Revision, Name, u64)> {
+        let rule = self.winning_rule(scope)?;
+        Some((rule.id, rule.value.template.clone(), self.template(&rule.value.template)?.version))
+    }
+
+    /// Whether the winning rule has yet to reach the scope.
+    pub fn is_rule_pending(&self, scope: &Scope) -> bool {
+        let applied = self.assignment(scope.id).and_then(|assignment| assignment.rule.as_ref());
+        self.wanted_rule(scope).is_some_and(|wanted| Some(&wanted) != applied)
+    }
+
+    /// Whether applying this template by hand would give quotas back to the scope's rule.
+    pub(in crate::ledger) fn overrides_rule(&self, scope: ScopeId, template: &Name) -> bool {
+        self.assignment(scope).is_some_and(|assignment| {
+            assignment.template() == Some(template)
+                && assignment.quotas.values().any(|source| *source == Source::Manual)
+        })
+    }
+
+    /// Rules act after an atomic batch, so a later part of it could take more than they allow.
+    pub(in crate::ledger) fn check_rules_applied(&self, decision: &Decision) -> Result<(), Rejection> {
+        if self.automation.rules.is_empty() {
+            return Ok(());
+        }
+        let grown = decision.touched.iter().filter(|touched| touched.used_change > -touched.held_change);
+        let booked =
+            if let Body::BookingCreated { lines, .. } = decision.body.plain() { &lines[..] } else { &[] };
+        let mut scopes = grown
+            .map(|touched| self.scope(touched.scope))
+            .chain(booked.iter().flat_map(|line| self.path_up(line.scope)));
+        scopes.find(|scope| self.is_rule_pending(scope)).map_or(Ok(()), |Scope { path, .. }| {
+            Err(refusal("RULE_PENDING", format!("a rule assigns the quotas of {path} when this batch ends; take from it in a later request")))
+        })
+    }
+
+    pub(super) fn fold_rule_applied(&mut self, applied: &RuleApplied) {
+        let scope = self.id_of(&applied.scope);
+        let by_hand = self.scope(scope).template.as_deref();
+        // A template that was applied to give quotas back says nothing once the rule has moved on.
+        if by_hand.is_some_and(|by_hand| {
+            by_hand.quotas.iter().all(|(resource, _)| self.is_assigned(scope, *resource))
+        }) {
+            self.mark(RowKey::Scope(scope));
+            self.scope_mut(scope).template = None;
+        }
+        let rule = applied.rule.as_ref().map(|(rule, template, version)| {
+            let placed = self.automation.rules.named(self.id_of(&rule.scope), &rule.name);
+            (placed.expect("a rule that is applied exists").id, template.clone(), *version)
+        });
+        let quotas = applied
+            .quotas
+            .iter()
+            .map(|(name, source)| (self.resource_id(name).expect("it is registered"), *source));
+        self.put_entry(Entry::Assignment(scope, Assignment { rule, quotas: quotas.collect() }));
+    }
+
+    pub(super) fn set_source(&mut self, scope: ScopeId, resource: ResourceId, source: Source) {
+        let differs =
+            |assignment: &&Assignment| assignment.quotas.get(&resource).is_some_and(|was| *was != source);
+        if let Some(mut assignment) = self.assignment(scope).filter(differs).cloned() {
+            assignment.quotas.insert(resource, source);
+            self.put_entry(Entry::Assignment(scope, assignment));
+        }
+    }
+}
+
+impl Recorder<'_> {
+    /// Brings one scope in line with its rule, and says whether a quota changed. Idempotent.
+    pub(super) fn assign(&mut self, scope: ScopeId) -> bool {
+        let before = self.state.assignment(scope).cloned().unwrap_or_default();
+        let mut after =
+            Assignment { rule: self.state.wanted_rule(self.state.scope(scope)), ..Assignment::default() };
+        let revision = self.state.revision();
+        let known = before
+            .quotas
+            .iter()
+            .filter(|(resource, _)| !self.state.globals.deleted_resources.contains(resource));
+        let known: BTreeMap<_, _> = known.map(|(resource, source)| (*resource, *source)).collect();
+        match after.template().and_then(|name| self.state.template(name)).cloned() {
+            // Taking the quotas away would lift the scope's limits.
+            None => after.quotas = known,
+            Some(template) => {
+                for (resource, policy) in &template.quotas {
+                    let is_manual = !before.owns(*resource)
+                        && (known.contains_key(resource)
+                            || self.state.scope(scope).quota(*resource).is_some());
+                    after.quotas.insert(
+                        *resource,
+                        if is_manual { Source::Manual } else { self.set(scope, *resource, policy) },
+                    );
+                }
+                for resource in
+                    known.into_keys().filter(|id| before.owns(*id) && template.policy(*id).is_none())
+                {
+                    if !self.delete(scope, resource) {
+                        after.quotas.insert(resource, Source::Blocked);
+                    }
+                }
+            }
+        }
+        let changed = self.state.revision() > revision;
+        if changed || after != before {
+            self.record_assignment(scope, after);
+        }
+        changed
+    }
+
+    fn record_assignment(&mut self, scope: ScopeId, Assignment { rule, quotas }: Assignment) {
+        let state = &*self.state;
+        let rule = rule.map(|(id, template, version)| {
+            (Named::of(state, state.automation.rules.get(id).expect("it has just won")), template, version)
+        });
+        let quotas =
+            quotas.into_iter().map(|(id, source)| (state.resource(id).name.clone(), source)).collect();
+        let applied = RuleApplied { scope: state.scope(scope).path.clone(), rule, quotas };
+        self.record(AutomationEvent::RuleApplied(applied).into());
+    }
+
+    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy) -> Source {
+        let (state, scope) = (&*self.state, self.state.scope(id));
+        let declared = state.keeping_scaled_limit(scope, resource, declared);
+        let Ok(wanted) = state.with_loans(scope, resource, &declared) else { return Source::Blocked };
+        let (policy, source) = match automatic::clamped(state, scope, resource, &wanted) {
+            Some(clamped) => (clamped, Source::Clamped),
+            None => (wanted, Source::Rule),
+        };
+        if scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
+            let Ok(decision) = automatic::set(self.context(), scope, resource, policy) else {
+                return Source::Blocked;
+            };
+            self.record(decision);
+        }
+        source
+    }
+
+    /// Whether the quota is gone. A lock or a schedule was put there by hand, and keeps it.
+    fn delete(&mut self, id: ScopeId, resource: ResourceId) -> bool {
+        let scope = self.state.scope(id);
+        let Some(quota) = scope.quota(resource) else { return true };
+        if quota.lock.is_some() || !quota.schedule().is_empty() {
+            return false;
+        }
+        let resource = self.state.resource(resource).name.clone();
+        let command =
+            Command::DeleteQuota(DeleteQuota { scope: scope.path.clone(), resource, if_version: None });
+        decide::command(self.context(), &command).map(|decision| self.record(decision)).is_ok()
+    }
+
+    fn creation(&self, path: &Path) -> Option<Decision> {
+        let command = CreateScope {
+            path: path.clone(),
+            kind: None,
+            labels: Labels::default(),
+            schema: None,
+            child_policy: None,
+        };
+        decide::tree::create(self.context(), &command).ok()
+    }
+
+    /// The parent of a missing scope and its cap on children, if it lets that scope be made.
+    fn cap_on(&self, path: &Path) -> Option<(&Scope, u32)> {
+        let parent = self.state.scope_at(&path.parent()?)?;
+        let Body::ScopeCreated { kind, labels, .. } = &self.creation(path)?.body else { return None };
+        let rules = self.state.matching_rules(Candidate { parent: Some(parent.id), path, kind, labels });
+        let cap = rules.filter(|rule| rule.scope == parent.id).map(|rule| rule.value.auto_create).max()?;
+        (cap > 0).then_some((parent, cap))
+    }
+}
+
+/// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
+#[cold]
+pub(in crate::ledger) fn auto_create(
+    state: &mut State,
+    now: LogTime,
+    command: &Command,
+    missing: &[Path],
+    events: &mut Vec<Event>,
+) -> Result<bool, Rejection> {
+    let resources: BTreeSet<&Name> = match command.unkeyed() {
+        _ if state.automation.rules.is_empty() => return Ok(false),
+        Command::Reserve(reserve) => reserve.lines().iter().map(|line| &line.resource).collect(),
+        Command::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
+        _ => return Ok(false),
+    };
+    let missing: BTreeSet<&Path> = missing.iter().collect();
+    let mut recorder = Recorder::new(state, now, events);
+    let Some(caps) = missing.iter().map(|path| recorder.cap_on(path)).collect::<Option<Vec<_>>>() else {
+        return Ok(false);
+    };
+    let unknown: Vec<Name> =
+        resources.into_iter().filter(|name| recorder.state.resource_id(name).is_none()).cloned().collect();
+    if !unknown.is_empty() {
+        return Err(Rejection::UnknownResources(unknown));
+    }
+    for (parent, cap) in &caps {
+        if parent.children.len() + caps.iter().filter(|(other, _)| other.id == parent.id).count()
+            > *cap as usize
+        {
+            let violation = format!(
+                "{} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule",
+                parent.path
+            );
+            return Err(refusal("AUTO_CREATE_LIMIT", violation));
+        }
+    }
+    for path in missing {
+        recorder.record(recorder.creation(path).expect("it was decided just now"));
+        recorder.assign(recorder.state.id_of(path));
+    }
+    Ok(true)
+}

@@ -1,0 +1,92 @@
+//! What the ledger does by itself: rules assign quotas, limits follow use, and alerts fire.
+//!
+//! Folding an event only notes what is due. The reactor then records the consequences as events of the same log
+//! entry, without a request, so that `verify` derives them again.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `change`, `event` | the commands with their permissions; the events |
+//! | `store` | the state, its rows and its indexes |
+//! | `fold` | how events change that state |
+//! | `react` | the consequences of an entry, within its budgets |
+//! | `rule`, `selector` | which rule wins for a scope |
+//! | `assign` | a rule's template at one scope; auto-create |
+//! | `scan` | a changed rule or alert reaches its subtree in steps |
+//! | `autoscale`, `scaler` | the policy; its controller |
+//! | `alert`, `condition`, `notice` | the definition; its state on one quota; what is reported |
+//! | `outbox` | notifications that channels have yet to take |
+
+mod alert;
+mod assign;
+mod autoscale;
+mod change;
+mod condition;
+mod event;
+mod fold;
+mod notice;
+mod outbox;
+mod react;
+mod rule;
+mod scaler;
+mod scan;
+mod selector;
+mod store;
+
+pub use self::alert::Alert;
+pub use self::alert::AlertKind;
+pub use self::alert::Monitor;
+pub use self::alert::Severity;
+pub use self::assign::Assignment;
+pub use self::assign::Source;
+pub(super) use self::assign::auto_create;
+pub use self::autoscale::Autoscale;
+pub use self::autoscale::Step;
+pub use self::change::AutomationChange;
+pub use self::change::Named;
+pub(super) use self::change::decide;
+pub use self::condition::Condition;
+pub use self::condition::ConditionKey;
+pub use self::condition::DenialWindow;
+pub use self::event::AutomationEvent;
+pub use self::event::LimitScaled;
+pub use self::event::RuleApplied;
+pub use self::event::ScanAdvanced;
+pub use self::notice::Notice;
+pub use self::outbox::Cursor;
+pub use self::outbox::MAX_BACKLOG;
+pub use self::outbox::Notification;
+pub(super) use self::react::Reactor;
+pub use self::rule::AssignmentRule;
+pub use self::scaler::Direction;
+pub use self::scaler::Scaler;
+pub use self::scan::Scan;
+pub use self::selector::Pattern;
+pub use self::selector::Selector;
+pub(super) use self::store::Automation;
+pub use self::store::Entry;
+pub use self::store::EntryKey;
+pub use self::store::Placed;
+use super::Rejection;
+use super::ResourceId;
+use super::ScopeId;
+
+pub(crate) const UNKNOWN_RULE: &str = "UNKNOWN_RULE";
+pub(crate) const UNKNOWN_ALERT: &str = "UNKNOWN_ALERT";
+
+type QuotaId = (ScopeId, ResourceId);
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+const DAY_MS: u64 = 24 * HOUR_MS;
+
+fn refusal(reason: &str, violation: String) -> Rejection {
+    Rejection::PreconditionFailed { reason: reason.into(), violations: vec![violation] }
+}
+
+/// With one decimal, cut toward zero. `whole` is above 0.
+fn percent_text(part: i128, whole: i128) -> String {
+    match part * 1000 / whole {
+        tenths if tenths % 10 == 0 => (tenths / 10).to_string(),
+        tenths => format!("{}.{}", tenths / 10, tenths % 10),
+    }
+}

@@ -1,0 +1,124 @@
+//! Records the consequences of time and of requests, within the budgets of one log entry.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::EntryKey;
+use crate::ledger::Body;
+use crate::ledger::Cause;
+use crate::ledger::Event;
+use crate::ledger::LogTime;
+use crate::ledger::State;
+use crate::ledger::apply::happened_as;
+use crate::ledger::decide::Context;
+use crate::ledger::decide::Decision;
+use crate::planted::Bug;
+use crate::planted::planted;
+
+/// The work of an entry on older scans, and again on those that its requests begin.
+const SCAN_BUDGET: usize = 2048;
+/// A dry run shows more of a scan, since it has no later entries.
+const PREVIEW_BUDGET: usize = 65_536;
+/// Decisions of alerts and autoscaling in one entry. The rest follow with the next.
+const DUE_BUDGET: usize = 8192;
+
+/// Makes events that have no request.
+pub(super) struct Recorder<'a> {
+    pub(super) state: &'a mut State,
+    pub(super) now: LogTime,
+    pub(super) events: &'a mut Vec<Event>,
+    nobody: Arc<str>,
+}
+
+impl<'a> Recorder<'a> {
+    pub(super) fn new(state: &'a mut State, now: LogTime, events: &'a mut Vec<Event>) -> Self {
+        Self { state, now, events, nobody: Arc::default() }
+    }
+
+    pub(super) fn context(&self) -> Context<'_> {
+        Context { state: self.state, now: self.now, actor: &self.nobody, places_later: false, force: false }
+    }
+
+    pub(super) fn record(&mut self, decision: Decision) {
+        happened_as(self.state, self.now, Cause::Time, None, decision, self.events);
+    }
+
+    /// Assigns the scopes that the events from `first` on made, moved or relabelled, parents first.
+    fn assign_reshaped(&mut self, first: usize) {
+        let reshaped = self.events[first..].iter().filter_map(|event| match event.body.plain() {
+            Body::ScopeUpdated { .. } if planted(Bug::RelabelSkipsRules) => None,
+            Body::ScopeCreated { scope, .. }
+            | Body::ScopeUpdated { scope, .. }
+            | Body::ScopeMoved { scope, .. } => Some((self.state.find_scope(*scope)?.path.clone(), *scope)),
+            _ => None,
+        });
+        for scope in reshaped.collect::<BTreeMap<_, _>>().into_values() {
+            self.assign(scope);
+        }
+    }
+
+    fn decide_due(&mut self, budget: &mut usize) {
+        while *budget > 0
+            && let Some(key) = self.state.automation.due_by(self.now)
+        {
+            *budget -= 1;
+            match key {
+                EntryKey::Scaler(scope, resource) => self.scale((scope, resource)),
+                EntryKey::Condition(key) => self.record(self.state.crossing(key, self.now).into()),
+                key => unreachable!("{key:?} has no deadline"),
+            }
+        }
+    }
+}
+
+/// The budgets that one log entry has left.
+pub(in crate::ledger) struct Reactor {
+    scan: usize,
+    due: usize,
+}
+
+impl Reactor {
+    /// Does what is due at the start of an entry.
+    pub(in crate::ledger) fn begin(state: &mut State, now: LogTime, events: &mut Vec<Event>) -> Self {
+        let mut reactor = Self { scan: SCAN_BUDGET, due: DUE_BUDGET };
+        if state.automation.is_active() {
+            let mut recorder = Recorder::new(state, now, events);
+            recorder.scan(0, &mut { SCAN_BUDGET });
+            recorder.decide_due(&mut reactor.due);
+        }
+        reactor
+    }
+
+    /// Shows what rules would do, and no alerts.
+    pub(in crate::ledger) fn for_preview() -> Self {
+        Self { scan: PREVIEW_BUDGET, due: 0 }
+    }
+
+    /// Follows up a request, whose events are those from `first` on. One without events has no consequences, since
+    /// `verify` never sees it.
+    #[inline]
+    pub(in crate::ledger) fn follow(
+        &mut self,
+        state: &mut State,
+        now: LogTime,
+        events: &mut Vec<Event>,
+        first: usize,
+    ) {
+        let has_none = || match &events[first..] {
+            [only] => is_of_hold(only.body.plain()) && state.automation.due_by(now).is_none(),
+            events => events.is_empty(),
+        };
+        if state.automation.is_active() && !has_none() {
+            let since = events[first].revision;
+            let mut recorder = Recorder::new(state, now, events);
+            recorder.assign_reshaped(first);
+            recorder.scan(since, &mut self.scan);
+            recorder.decide_due(&mut self.due);
+        }
+    }
+}
+
+#[inline]
+fn is_of_hold(body: &Body) -> bool {
+    matches!(body, Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_))
+}

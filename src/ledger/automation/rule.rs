@@ -1,0 +1,138 @@
+//! Rules, and which of them wins for a scope.
+
+use std::cmp::Reverse;
+
+use super::Pattern;
+use super::Placed;
+use super::Selector;
+use crate::ledger::Labels;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::Revision;
+use crate::ledger::Scope;
+use crate::ledger::ScopeId;
+use crate::ledger::State;
+
+/// The rule of `scope update --default-template`, which gives way to the others at its scope.
+const DEFAULT: &str = "default";
+
+/// Assigns a template to the scopes below its own that match.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the fields of its message")]
+pub struct AssignmentRule {
+    pub template: Name,
+    pub kind: Option<Name>,
+    pub pattern: Pattern,
+    pub selector: Selector,
+    pub priority: u32,
+    pub auto_create: u32,
+}
+
+type Rule = Placed<AssignmentRule>;
+
+/// A scope as rules see it. It need not exist yet.
+#[derive(Clone, Copy)]
+pub(super) struct Candidate<'a> {
+    pub(super) parent: Option<ScopeId>,
+    pub(super) path: &'a Path,
+    pub(super) kind: &'a Name,
+    pub(super) labels: &'a Labels,
+}
+
+impl<'a> From<&'a Scope> for Candidate<'a> {
+    fn from(scope: &'a Scope) -> Self {
+        Self { parent: scope.parent, path: &scope.path, kind: &scope.kind, labels: &scope.labels }
+    }
+}
+
+enum Mismatch<'a> {
+    Kind(&'a Name),
+    Path(&'a str),
+    Labels(&'a str),
+}
+
+/// A path below `root` without it; empty for the root.
+pub(super) fn relative<'a>(root: &Path, path: &'a Path) -> &'a str {
+    path.as_str().get(root.as_str().len() + 1..).unwrap_or_default()
+}
+
+impl State {
+    /// Rules by id, from this one on.
+    pub fn rules_from(&self, id: Revision) -> impl Iterator<Item = &Rule> {
+        self.automation.rules.starting(id)
+    }
+
+    /// The rules that were put at a scope, by name.
+    pub fn rules_at(&self, scope: ScopeId) -> impl Iterator<Item = &Rule> {
+        self.automation.rules.at(scope)
+    }
+
+    /// The rules that look at the children of a scope.
+    pub(super) fn rules_over(&self, parent: Option<ScopeId>) -> impl Iterator<Item = &Rule> {
+        parent.into_iter().flat_map(|id| self.path_up(id)).flat_map(|above| self.rules_at(above.id))
+    }
+
+    /// The rule that governs a scope.
+    pub fn winning_rule(&self, scope: &Scope) -> Option<&Rule> {
+        self.matching_rules(scope.into()).min_by_key(|rule| self.precedence(rule))
+    }
+
+    pub(super) fn matching_rules<'a>(&'a self, candidate: Candidate<'_>) -> impl Iterator<Item = &'a Rule> {
+        self.rules_over(candidate.parent).filter(move |rule| self.mismatch(rule, candidate).is_none())
+    }
+
+    /// The least wins.
+    fn precedence<'a>(&self, rule: &'a Rule) -> (Reverse<(u32, usize)>, bool, &'a Name) {
+        let nearness = self.scope(rule.scope).path.as_str().len();
+        (Reverse((rule.value.priority, nearness)), rule.name.as_str() == DEFAULT, &rule.name)
+    }
+
+    fn mismatch<'a>(&self, rule: &'a Rule, candidate: Candidate<'a>) -> Option<Mismatch<'a>> {
+        if let Some(kind) = rule.value.kind.as_ref().filter(|kind| *kind != candidate.kind) {
+            return Some(Mismatch::Kind(kind));
+        }
+        let path = relative(&self.scope(rule.scope).path, candidate.path);
+        if !rule.value.pattern.matches(path) {
+            return Some(Mismatch::Path(path));
+        }
+        rule.value.selector.unmet(candidate.labels).map(Mismatch::Labels)
+    }
+
+    /// The rules above a scope by precedence, matches first: each with whether it matches, and why it wins or not.
+    /// No reason names another rule, which the reader may not be allowed to see.
+    pub fn explain_rules(&self, scope: &Scope) -> Vec<(&Rule, bool, String)> {
+        let winner = self.winning_rule(scope);
+        let matching = self.matching_rules(scope.into()).count();
+        let explain = |rule: &Rule| match (
+            self.mismatch(rule, scope.into()),
+            winner.filter(|winner| winner.id != rule.id),
+        ) {
+            (Some(Mismatch::Kind(kind)), _) => {
+                (false, format!("the scope is of kind {}, not {kind}", scope.kind))
+            }
+            (Some(Mismatch::Path(path)), _) => {
+                (false, format!("the path {path} does not match {}", rule.value.pattern.as_str()))
+            }
+            (Some(Mismatch::Labels(unmet)), _) => (false, format!("the labels do not meet {unmet}")),
+            (None, None) if matching == 1 => (true, "no other rule matches".into()),
+            (None, None) => (true, "it has precedence over the other rules that match".into()),
+            (None, Some(winner)) if winner.value.priority > rule.value.priority => {
+                (true, "the winner has a higher priority".into())
+            }
+            (None, Some(winner)) if winner.scope != rule.scope => {
+                (true, "the winner is nearer to the scope".into())
+            }
+            (None, Some(_)) if rule.name.as_str() == DEFAULT => {
+                (true, "the default gives way to other rules".into())
+            }
+            (None, Some(_)) => (true, "the winner comes first by name".into()),
+        };
+        let explained = self.rules_over(scope.parent).map(|rule| {
+            let (matches, reason) = explain(rule);
+            (rule, matches, reason)
+        });
+        let mut explained: Vec<_> = explained.collect();
+        explained.sort_by_key(|&(rule, matches, _)| (!matches, self.precedence(rule)));
+        explained
+    }
+}

@@ -1,0 +1,269 @@
+//! The controller of an autoscaled limit.
+//!
+//! Under steady load it cannot oscillate, since no step crosses the opposite threshold. Under periodic load a raise
+//! after a cut shows that the lull was temporary, and the stabilization window grows to twice that lull.
+
+use rust_decimal::Decimal;
+
+use super::AutomationEvent;
+use super::Autoscale;
+use super::DAY_MS;
+use super::Entry;
+use super::EntryKey;
+use super::HOUR_MS;
+use super::LimitScaled;
+use super::QuotaId;
+use super::Step;
+use super::percent_text;
+use super::react::Recorder;
+use crate::ledger::Amount;
+use crate::ledger::Limit;
+use crate::ledger::LogTime;
+use crate::ledger::Policy;
+use crate::ledger::Quota;
+use crate::ledger::Scope;
+use crate::ledger::State;
+use crate::ledger::calendar::span_text;
+use crate::ledger::decide::Context;
+use crate::ledger::decide::automatic;
+use crate::ledger::decide::quota_name;
+use crate::ledger::decide::transfer::most;
+use crate::planted::Bug;
+use crate::planted::planted;
+
+/// A longer lull is a change of the load, not a cycle.
+const LONGEST_LULL_MS: u64 = 31 * DAY_MS;
+
+/// Where utilization pushes a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    /// It is at the upper threshold or above.
+    Up,
+    /// It is under the lower threshold.
+    Down,
+}
+
+/// Every autoscaled quota has one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Scaler {
+    /// With the time since which it has lasted.
+    pub pressure: Option<(Direction, LogTime)>,
+    /// When it last decided.
+    pub decided_at: Option<LogTime>,
+    /// The backoff while changes are blocked.
+    pub backoff_ms: u64,
+    /// The start of the lull of the last change, if that was a cut.
+    pub lull_since: Option<LogTime>,
+    /// The stabilization window: how long a lull must last before a cut.
+    pub stabilization_ms: u64,
+    /// The limit that it would have set, in shadow.
+    pub shadow_limit: Option<Decimal>,
+    /// When it decides next.
+    pub due: Option<LogTime>,
+}
+
+/// An autoscaled quota at one time. Bare numbers are in units of its resource.
+struct Reading<'a> {
+    scope: &'a Scope,
+    quota: &'a Quota,
+    autoscale: &'a Autoscale<Amount>,
+    limit: Amount,
+    taken: i128,
+    is_paused: bool,
+}
+
+impl Reading<'_> {
+    fn effective(&self, change: i128) -> i128 {
+        self.quota.policy.effective_of(Limit::Amount(self.moved(change))).map_or(0, Amount::units)
+    }
+
+    fn moved(&self, change: i128) -> Amount {
+        self.limit.clamped(self.limit.units() + change)
+    }
+
+    fn policy(&self, change: i128) -> Policy {
+        self.quota.policy.with_limit(Limit::Amount(self.moved(change)))
+    }
+
+    fn reaches(&self, percent: u32, change: i128) -> bool {
+        self.taken * 100 >= self.effective(change) * i128::from(percent)
+    }
+
+    /// A cut leaves utilization at most halfway between the thresholds, and so above what is taken.
+    fn can_spare(&self, cut: i128) -> bool {
+        let Autoscale { up_percent, down_percent, .. } = self.autoscale;
+        self.taken * 200 <= self.effective(-cut) * i128::from(up_percent + down_percent)
+            || planted(Bug::ScalesBelowUse)
+    }
+
+    /// Limits move by the last decimal place that the bounds and the step use.
+    fn grain(&self) -> i128 {
+        let places = self.autoscale.amounts().into_iter().flatten().map(|amount| amount.number().scale());
+        10i128.pow(u32::from(self.limit.scale()) - places.max().unwrap_or_default())
+    }
+
+    fn room(&self, direction: Direction) -> i128 {
+        match direction {
+            Direction::Up => self.autoscale.max.units() - self.limit.units(),
+            Direction::Down => self.limit.units() - self.autoscale.min.units(),
+        }
+    }
+
+    fn direction(&self) -> Option<Direction> {
+        if self.is_paused {
+            None
+        } else if self.reaches(self.autoscale.up_percent, 0) {
+            (self.room(Direction::Up) > 0).then_some(Direction::Up)
+        } else {
+            let room = self.room(Direction::Down);
+            let is_low = room > 0 && !self.reaches(self.autoscale.down_percent, 0);
+            (is_low && self.can_spare(self.grain().min(room))).then_some(Direction::Down)
+        }
+    }
+
+    /// The largest change that is allowed, with its sign.
+    fn change(&self, cx: Context<'_>, (_, resource): QuotaId, direction: Direction) -> i128 {
+        let grain = self.grain();
+        let step = match self.autoscale.step {
+            Step::Amount(amount) => amount.units(),
+            Step::Percent(percent) => (self.limit.units() * i128::from(percent) / 100 / grain).max(1) * grain,
+        };
+        let step = step.min(self.room(direction));
+        let is_allowed = |change| automatic::set(cx, self.scope, resource, self.policy(change)).is_ok();
+        if direction == Direction::Down {
+            return -most(step, grain, |cut| self.can_spare(cut) && is_allowed(-cut));
+        }
+        // Also in a tree whose nesting is unchecked.
+        let above = cx
+            .state
+            .path_up(self.scope.id)
+            .skip(1)
+            .filter_map(|above| above.quota(resource)?.policy.effective());
+        let ceiling = above.min().map_or(i128::MAX, Amount::units);
+        most(step, grain, |raise| {
+            (raise <= grain || self.reaches(self.autoscale.down_percent, raise))
+                && self.effective(raise) <= ceiling
+                && is_allowed(raise)
+        })
+    }
+
+    fn reason(&self, direction: Option<Direction>, lasted_ms: u64, change: i128) -> String {
+        let (taken, effective) = (self.limit.clamped(self.taken), self.limit.clamped(self.effective(0)));
+        let usage = format!(
+            "utilization is {}% ({taken} of {effective})",
+            percent_text(self.taken, effective.units().max(1))
+        );
+        let (side, percent, obstacle) = match direction {
+            None => return format!("{usage}, which calls for no change any more"),
+            Some(Direction::Up) => ("at least", self.autoscale.up_percent, "; a limit above leaves no room"),
+            Some(Direction::Down) => {
+                ("under", self.autoscale.down_percent, "; limits below or bookings need it")
+            }
+        };
+        let lasted = span_text(if lasted_ms < 1000 { lasted_ms } else { lasted_ms / 1000 * 1000 });
+        format!(
+            "{usage} and has been {side} {percent}% for {lasted}{}",
+            if change == 0 { obstacle } else { "" }
+        )
+    }
+}
+
+impl State {
+    /// The controller of an autoscaled quota.
+    pub fn scaler(&self, quota: QuotaId) -> Option<&Scaler> {
+        self.automation.scalers.get(&quota)
+    }
+
+    pub(crate) fn scalers(&self) -> impl Iterator<Item = &Scaler> {
+        self.automation.scalers.values()
+    }
+
+    fn reading(&self, (id, resource): QuotaId, scaler: &Scaler, now: LogTime) -> Option<Reading<'_>> {
+        let account = self.account(id, resource)?;
+        let quota = account.quota.as_ref()?;
+        let (autoscale, Limit::Amount(limit)) = (quota.policy.autoscale()?, quota.policy.limit) else {
+            return None;
+        };
+        let limit =
+            scaler.shadow_limit.map_or(Ok(limit), |shadow| Amount::new(shadow, limit.scale())).ok()?;
+        // Somebody has decided the limit for now.
+        let is_paused = quota.lock.is_some()
+            || quota.active_override().is_some()
+            || self.loans(id, resource).next().is_some();
+        let taken = self.standing(id, account, now).load().units();
+        Some(Reading { scope: self.scope(id), quota, autoscale, limit, taken, is_paused })
+    }
+
+    pub(super) fn is_scalable(&self, quota: QuotaId, scaler: &Scaler) -> bool {
+        self.reading(quota, scaler, self.time).is_some()
+    }
+
+    /// Stores a controller with the pressure of this moment, or removes it if the quota is not autoscaled.
+    pub(super) fn assess(&mut self, quota: QuotaId, mut scaler: Scaler) {
+        let Some(reading) = self.reading(quota, &scaler, self.time) else {
+            return self.remove_entry(EntryKey::Scaler(quota.0, quota.1));
+        };
+        let direction = reading.direction();
+        if direction != scaler.pressure.map(|(direction, _)| direction) {
+            (scaler.pressure, scaler.backoff_ms) = (direction.map(|direction| (direction, self.time)), 0);
+        }
+        let Autoscale { for_ms, cooldown_ms, .. } = *reading.autoscale;
+        let rested =
+            scaler.decided_at.map_or(0, |time| time.saturating_add(cooldown_ms.max(scaler.backoff_ms)));
+        scaler.due = scaler.pressure.map(|(direction, since)| {
+            let window =
+                if direction == Direction::Down { for_ms.max(scaler.stabilization_ms) } else { for_ms };
+            since.saturating_add(window).max(rested)
+        });
+        if self.scaler(quota) != Some(&scaler) {
+            self.put_entry(Entry::Scaler(quota.0, quota.1, scaler));
+        }
+    }
+
+    pub(super) fn fold_scaled(&mut self, scaled: &LimitScaled) {
+        let quota = (
+            self.id_of(&scaled.quota.scope),
+            self.resource_id(&scaled.quota.resource).expect("it is registered"),
+        );
+        let before = self.automation.scalers[&quota];
+        let shadow_limit = scaled.shadow.then_some(scaled.limit);
+        let mut scaler = Scaler { decided_at: Some(self.time), backoff_ms: 0, shadow_limit, ..before };
+        if scaled.limit == scaled.previous {
+            let longest = if matches!(before.pressure, Some((Direction::Up, _))) { HOUR_MS } else { DAY_MS };
+            let waited = self.time.saturating_sub(before.decided_at.unwrap_or_default().max(scaled.since));
+            scaler.backoff_ms = waited.saturating_mul(2).min(longest);
+        } else if scaled.limit < scaled.previous {
+            scaler.lull_since = Some(scaled.since);
+        } else if let Some(start) = scaler.lull_since.take() {
+            let lull = scaled.since.saturating_sub(start);
+            scaler.stabilization_ms = if lull <= LONGEST_LULL_MS { 2 * lull } else { 0 };
+        }
+        self.assess(quota, scaler);
+    }
+}
+
+impl Recorder<'_> {
+    /// Decides a controller that is due.
+    pub(super) fn scale(&mut self, quota: QuotaId) {
+        let (cx, scaler) = (self.context(), self.state.automation.scalers[&quota]);
+        let reading = cx.state.reading(quota, &scaler, cx.now).expect("a controller has its quota");
+        // A period may have turned since the quota was last touched.
+        let direction =
+            reading.direction().filter(|now| scaler.pressure.is_some_and(|(then, _)| then == *now));
+        let since = scaler.pressure.map_or(cx.now, |(_, since)| since);
+        let change = direction.map_or(0, |direction| reading.change(cx, quota, direction));
+        let scaled = LimitScaled {
+            quota: quota_name(cx.state, reading.scope, quota.1),
+            previous: reading.limit.number(),
+            limit: reading.moved(change).number(),
+            shadow: reading.autoscale.shadow,
+            since,
+            reason: reading.reason(direction, cx.now.saturating_sub(since), change),
+        };
+        if change != 0 && !scaled.shadow {
+            let decision = automatic::set(cx, reading.scope, quota.1, reading.policy(change));
+            self.record(decision.expect("the change was found to be allowed"));
+        }
+        self.record(AutomationEvent::LimitScaled(scaled).into());
+    }
+}

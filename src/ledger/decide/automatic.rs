@@ -1,0 +1,50 @@
+//! Changes of limits that nobody asked for. They pass the same checks as those of a command.
+
+use super::Context;
+use super::Decided;
+use super::booked;
+use super::place::Limits;
+use super::policy;
+use super::quota::change_policy;
+use super::transfer::most;
+use crate::ledger::Amount;
+use crate::ledger::Limit;
+use crate::ledger::Policy;
+use crate::ledger::Rejection;
+use crate::ledger::ResourceId;
+use crate::ledger::Scope;
+use crate::ledger::State;
+use crate::ledger::quota::Terms;
+
+pub(in crate::ledger) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
+    policy::check(&new).map_err(Rejection::Malformed)?;
+    booked::guard(cx, change_policy(cx, scope, resource, new)?)
+}
+
+/// The policy with the highest limit that fits below the limits above, if its own does not.
+pub(in crate::ledger) fn clamped(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    wanted: &Policy,
+) -> Option<Policy> {
+    let Limit::Amount(limit) = wanted.limit else { return None };
+    let limits = Limits { state, resource, replaced: &[] };
+    let fits = |units| limits.fits_above(scope, &wanted.with_limit(Limit::Amount(limit.clamped(units))));
+    let lower = limit.clamped(most(limit.units(), 1, fits));
+    (lower < limit).then(|| lowered(wanted, lower))
+}
+
+fn lowered(policy: &Policy, limit: Amount) -> Policy {
+    let effective = policy.effective_of(Limit::Amount(limit));
+    // A burst would lead past what there is room for.
+    let terms = Terms {
+        soft: policy.terms().soft.min(effective),
+        burst: None,
+        max_burst_ms: None,
+        ..policy.terms().clone()
+    };
+    let mut timing = policy.timing().clone();
+    timing.autoscale.take_if(|autoscale| limit < autoscale.min);
+    Policy::with_timing(Limit::Amount(limit), terms, timing)
+}
