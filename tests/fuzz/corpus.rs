@@ -29,6 +29,7 @@ use super::drive::corpus;
 use super::drive::folder;
 use super::drive::is_new;
 use super::harness::seen;
+use super::harness::sequence::AUTOMATED;
 use super::harness::sequence::SIGNED;
 use super::harness::sequence::Sequence;
 use super::harness::sequence::TIMED;
@@ -43,7 +44,7 @@ const TRIED: usize = 60_000;
 const MOST_BYTES: usize = 400;
 
 /// Most bytes of all kept inputs.
-const MOST_KEPT: usize = 600_000;
+const MOST_KEPT: usize = 900_000;
 
 #[test]
 #[ignore = "writes the corpus"]
@@ -86,9 +87,7 @@ fn the_kept_inputs_are_made_anew() {
 
 #[test]
 fn the_kept_sequences_reach_spends_periods_rates_prices_and_bookings() {
-    corpus("sequence").iter().for_each(|input| drop(Sequence::of(input)));
-    let seen = seen::take();
-    let expected = [
+    assert_reached(&[
         "Consumed annotated",
         "Refunded",
         "QuotaReset",
@@ -104,10 +103,7 @@ fn the_kept_sequences_reach_spends_periods_rates_prices_and_bookings() {
         "Rejected Consume Denied Some((Rate",
         "Rejected Reserve Denied Some((Booked",
         "Rejected SetQuota BELOW_BOOKED",
-    ];
-    let missing =
-        Vec::from_iter(expected.iter().filter(|start| !seen.iter().any(|text| text.starts_with(*start))));
-    assert!(missing.is_empty(), "no kept sequence leads to {missing:?}");
+    ]);
 }
 
 #[test]
@@ -136,11 +132,40 @@ fn the_kept_sequences_and_commands_reach_keys_grants_and_roles() {
     }
 }
 
+#[test]
+fn the_kept_sequences_reach_rules_autoscaling_and_alerts() {
+    assert_reached(&[
+        "RulePut",
+        "RuleDeleted",
+        "RuleApplied",
+        "ScanAdvanced",
+        "ScopeCreated by a rule",
+        "LimitScaled Less",
+        "LimitScaled Greater",
+        "AlertPut",
+        "AlertDeleted",
+        "AlertSilenced",
+        "AlertFired Some(Utilization)",
+        "AlertFired Some(Denials)",
+        "AlertResolved",
+        "ChannelAdvanced",
+    ]);
+}
+
+fn assert_reached(expected: &[&str]) {
+    corpus("sequence").iter().for_each(|input| drop(Sequence::of(input)));
+    let seen = seen::take();
+    let missing =
+        Vec::from_iter(expected.iter().filter(|start| !seen.iter().any(|text| text.starts_with(*start))));
+    assert!(missing.is_empty(), "no kept sequence leads to {missing:?}");
+}
+
 /// Sequences of which each leads to something that those before did not lead to.
 fn sequences() -> Vec<Vec<u8>> {
     let mut mutator = Mutator::new(1);
     let after = |first: u8| [first, 0xFF].into_iter().chain(0..=255).collect();
     let mut known: Vec<Vec<u8>> = vec![(0..=255).collect(), after(TIMED.start + 1), after(SIGNED.start + 1)];
+    known.extend(AUTOMATED.map(|range| after(range.start + 1)));
     let mut seen = BTreeSet::new();
     for _ in 0..TRIED {
         let (one, other) = (mutator.below(known.len()), mutator.below(known.len()));
@@ -197,10 +222,14 @@ fn state(records: &[Vec<u8>]) -> Vec<u8> {
     let mut requests = 0;
     let mut records: Vec<storage::Record> =
         records.iter().map(|record| local::message("rows", record).expect("rows")).collect();
-    // Templates are large and stand alone; of requests a few are enough.
+    // Templates are large, and only rules need them; of requests a few are enough.
+    let is_automated = records
+        .iter()
+        .flat_map(|record| &record.rows)
+        .any(|row| matches!(row.row, Some(storage::row::Row::Automation(_))));
     for record in &mut records {
         record.rows.retain(|row| match &row.row {
-            Some(storage::row::Row::Template(_)) => false,
+            Some(storage::row::Row::Template(_)) => is_automated,
             Some(storage::row::Row::Request(_)) => {
                 requests += 1;
                 requests < 4
@@ -389,7 +418,11 @@ fn commands(sequences: &[Vec<u8>]) -> Vec<Vec<u8>> {
     for bytes in each(sequences, |sequence| sequence.batches.clone()) {
         let requests = batch::decode(&bytes).expect("a batch").requests;
         for command in requests.into_iter().map(|request| request.command) {
-            let name = if let Command::Access(change) = &command { change.name() } else { command.name() };
+            let name = match &command {
+                Command::Access(change) => change.name(),
+                Command::Automation(change) => change.name(),
+                command => command.name(),
+            };
             if !seen.insert((name, format!("{command:?}").len() / 20)) {
                 continue;
             }
@@ -421,7 +454,7 @@ fn one_command(message: Message) -> Vec<u8> {
 }
 
 fn texts() -> Vec<Vec<u8>> {
-    let texts: [(u8, &[&str]); 6] = [
+    let texts: [(u8, &[&str]); 9] = [
         (
             0,
             &[
@@ -443,6 +476,19 @@ fn texts() -> Vec<Vec<u8>> {
         (3, &["free", "organization/team/user", "a/a", "a//b"]),
         (4, &["", "env=prod", "env=prod\na/b=", "=x", "a=\u{7}"]),
         (5, &["018bcfe5-6800-7000-8000-000000000001", "018bcfe5680070008000000000000001", "x"]),
+        (
+            6,
+            &[
+                "",
+                "env=prod",
+                "tier == pro, env!=",
+                "env in (prod, dev),tier notin (a)",
+                "env,!tier",
+                "a in (b",
+            ],
+        ),
+        (7, &["", "*\na", "teams/*-dev\nteams/ml-dev", "**/a*b/**/c\nab/abab/b/c", "a//b", "a**", "a?"]),
+        (8, &["", "{entity_id} is at {utilization}%", "{{{state}}}\n{detail}", "{nothing}", "{used", "ä}"]),
     ];
     let inputs = texts
         .into_iter()
@@ -520,15 +566,25 @@ scopes:
       allow_transfer: true
       enforcement: ENFORCEMENT_OFF
 ";
+    const RULES: &str = "\
+templates:
+  - name: elastic
+    quotas:
+      - resource: vcpus
+        policy: {limit: {amount: 4}, autoscale: {min: '2', max: '16', step: '50%', for_ms: 60000, shadow: true}}
+rules:
+  - {scope: acme, name: default, template: elastic, pattern: '*', selector: '!legacy', auto_create: 100}
+";
     const JSON: &str =
         r#"{"scopes":[{"path":"acme","quotas":[{"resource":"vcpus","policy":{"limit":{"amount":"4"}}}]}]}"#;
-    const LINES: [&str; 4] = [
+    const LINES: [&str; 5] = [
         r#"{"tag":1,"reserve":{"lines":[{"scope":"acme","resource":"vcpus","amount":"4","minimum":"1"}],"ttl_ms":1000}}"#,
         r#"{"tag":"2","commit":{"hold_id":"7","final":false,"lines":[{"scope":"a","resource":"b","amount":"1"}]}}"#,
         r#"{"set_quota":{"scope":"acme","resource":"vcpus","policy":{"limit":{"inherit":{}}},"update_mask":"limit,soft"}}"#,
         r#"{"create_scope":{"path":"acme","labels":{"a":"b"},"child_policy":2}}"#,
+        r#"{"put_alert":{"alert":{"scope":"acme","name":"full","hysteresis_percent":0,"channels":["ops"]}}}"#,
     ];
-    let mut inputs = [SMALL, LARGE, JSON].map(|text| of_kind(0, text.into())).to_vec();
+    let mut inputs = [SMALL, LARGE, RULES, JSON].map(|text| of_kind(0, text.into())).to_vec();
     inputs.extend(LINES.map(|line| of_kind(1, line.into())));
     inputs
 }

@@ -14,6 +14,7 @@
 //! | `archive` | who keeps all events, and lets the cluster let go of old ones |
 //! | `small` | small histories of one quota |
 //! | `zoo`, `fair` | every other command; those about spending, periods, rates, prices and bookings |
+//! | `garden` | the commands that make rules, autoscaling and alerts act |
 //! | `tenants` | who works with API keys, while grants and tokens come and go |
 //! | `flood` | denials that are counted exactly |
 //! | `check/` | what must hold of what was decided |
@@ -37,6 +38,7 @@ mod deadlines;
 mod fair;
 mod faults;
 mod flood;
+mod garden;
 mod net;
 mod operator;
 mod parts;

@@ -172,7 +172,7 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
     for number in 50..50 + READERS {
         clients.push(Box::pin(read(seed * 100 + number, first.clone(), shared.clone())));
     }
-    clients.push(Box::pin(keep(seed * 100 + 60, version, first.clone(), shared.clone())));
+    clients.push(Box::pin(keep(seed * 100 + 60, version, shape.has_garden, first.clone(), shared.clone())));
     clients.push(Box::pin(ask_little(seed * 100 + 70, first.clone(), shared.clone())));
     clients.push(Box::pin(audit(seed * 100, version, shape.clone(), shared.clone())));
     let done = Rc::clone(&shared.done);
@@ -249,11 +249,17 @@ async fn work(name: &'static str, seed: u64, shape: Shape, shared: Shared) -> tu
 }
 
 /// Uses all that there is, elsewhere.
-async fn keep(seed: u64, version: Version, nodes: Vec<usize>, shared: Shared) -> turmoil::Result {
+async fn keep(
+    seed: u64,
+    version: Version,
+    has_garden: bool,
+    nodes: Vec<usize>,
+    shared: Shared,
+) -> turmoil::Result {
     while !shared.ready.get() {
         sleep(Duration::from_millis(10)).await;
     }
-    let mut keeper = Keeper::new(seed, version, &nodes, shared.history);
+    let mut keeper = Keeper::new(seed, version, has_garden, &nodes, shared.history);
     while !shared.faults_over.get() {
         keeper.work().await;
     }

@@ -41,6 +41,8 @@ pub struct Shape {
     pub lets_go: bool,
     /// Whether authentication is turned on. That needs a cluster at the newest version: an even seed.
     pub has_tenants: bool,
+    /// Whether the keeper uses rules, autoscaling and alerts.
+    pub has_garden: bool,
 }
 
 impl Shape {
@@ -79,6 +81,7 @@ impl Shape {
             watchers: random.random_range(8..=50),
             lets_go: random.random_ratio(3, 4),
             has_tenants: seed % 4 == 2,
+            has_garden: seed % 4 < 2,
         }
     }
 }

@@ -23,6 +23,7 @@ use uuid::Uuid;
 use crate::fair::FAIR;
 use crate::fair::Fair;
 use crate::fair::is_counted;
+use crate::garden;
 use crate::net::channels;
 use crate::quotas::amount;
 use crate::trace;
@@ -89,11 +90,13 @@ pub struct Keeper {
     has_keys: bool,
     /// It needs cluster version 13, so it opens when `put_off` has run out.
     fair: Option<Fair>,
+    /// The garden opens with the fair.
+    has_garden: bool,
 }
 
 impl Keeper {
     /// Must be made on the simulated host on which it is used. The cluster begins at `version`.
-    pub fn new(seed: u64, version: Version, nodes: &[usize], history: History) -> Self {
+    pub fn new(seed: u64, version: Version, has_garden: bool, nodes: &[usize], history: History) -> Self {
         let options = ClientOptions {
             actor: Some("keeper".to_owned()),
             reason: Some("it is Tuesday".to_owned()),
@@ -112,6 +115,7 @@ impl Keeper {
             put_off: if version == NEWEST { 0 } else { 1 + seed / 2 % 3 },
             has_keys: false,
             fair: None,
+            has_garden,
         }
     }
 
@@ -124,6 +128,9 @@ impl Keeper {
         let mut commands: Vec<Command> = (0..count).map(|_| self.next(now_ms())).collect();
         if let Some(fair) = &self.fair {
             commands.extend((0..count).map(|_| fair.next(&mut self.random, now_ms())));
+            if self.has_garden {
+                commands.extend((0..count).map(|_| garden::next(&mut self.random)));
+            }
         }
         self.send(commands).await;
         let pause = self.random.random_range(PAUSE_MS);
@@ -135,6 +142,11 @@ impl Keeper {
             for command in Fair::opening() {
                 assert_eq!(self.send(vec![command]).await, 1, "the fair opens");
             }
+            if self.has_garden {
+                for command in garden::opening() {
+                    assert_eq!(self.send(vec![command]).await, 1, "the garden opens");
+                }
+            }
             self.fair = Some(Fair::default());
         }
     }
@@ -144,6 +156,9 @@ impl Keeper {
         self.open_fair().await;
         let commands = self.fair.as_ref().map(Fair::closing).unwrap_or_default();
         self.send(commands).await;
+        if self.has_garden {
+            assert_eq!(self.send(vec![garden::closing()]).await, 1, "the garden closes");
+        }
     }
 
     /// Returns how many were granted.
@@ -230,7 +245,11 @@ impl Keeper {
             fair.note(command, made.then_some(result.revision));
         }
         match command.command {
-            Some(Command::Reserve(reserve)) if made && !reserve.lines[0].scope.starts_with(FAIR) => {
+            Some(Command::Reserve(reserve))
+                if made
+                    && !reserve.lines[0].scope.starts_with(FAIR)
+                    && !garden::contains(&reserve.lines[0].scope) =>
+            {
                 let line = reserve.lines.into_iter().next().expect("it reserves one line");
                 self.holds.push(Held { id: result.revision, scope: line.scope, resource: line.resource });
             }

@@ -8,8 +8,10 @@ use quorate::codec::local;
 use quorate::codec::rejection;
 use quorate::codec::verdict;
 use quorate::ledger::Body;
+use quorate::ledger::Cause;
 use quorate::ledger::Event;
 use quorate::ledger::Rejection;
+use quorate::ledger::automation::AutomationEvent;
 use quorate::ledger::quota::Clock;
 use quorate::ledger::rejection::Blocking;
 use quorate::proto::storage::v1 as storage;
@@ -76,6 +78,23 @@ fn reason(rejection: &Rejection) -> String {
     }
 }
 
+/// What tells events of one kind apart.
+fn detail(event: &AutomationEvent) -> String {
+    match event {
+        AutomationEvent::RuleApplied(applied) => {
+            format!("{} {:?}", applied.rule.is_some(), applied.quotas.first().map(|(_, source)| source))
+        }
+        AutomationEvent::ScanAdvanced(step) => step.done.to_string(),
+        AutomationEvent::LimitScaled(scaled) => {
+            format!("{:?} {}", scaled.limit.cmp(&scaled.previous), scaled.shadow)
+        }
+        AutomationEvent::AlertFired(notice) | AutomationEvent::AlertResolved(notice) => {
+            format!("{:?}", notice.resource.as_ref().map(|_| notice.kind))
+        }
+        _ => String::new(),
+    }
+}
+
 /// Takes note of what happened.
 pub fn note(event: &Event) {
     for touched in &event.touched {
@@ -89,6 +108,8 @@ pub fn note(event: &Event) {
     }
     seen::note(match event.body.plain() {
         Body::AccessChanged(change) => format!("{body} {}", change.name()),
+        Body::Automation(automation) => format!("{} {}", seen::variant(automation), detail(automation)),
+        Body::ScopeCreated { .. } if matches!(event.cause, Cause::Time) => format!("{body} by a rule"),
         Body::BookingEnded { cause, .. } => format!("{body} {cause:?}"),
         Body::Rejected { command, rejection } => {
             format!("{body} {command} {}", reason(rejection))

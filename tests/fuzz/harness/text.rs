@@ -1,16 +1,20 @@
-//! What clients write as text: numbers, names, paths, labels, levels, request ids.
+//! What clients write as text: numbers, names, paths, labels, levels, request ids, selectors, patterns and the
+//! message templates of alerts.
 
 use quorate::codec::command;
 use quorate::codec::number;
 use quorate::ledger::Amount;
 use quorate::ledger::amount::MAX_DECIMALS;
+use quorate::ledger::automation::Alert;
+use quorate::ledger::automation::Pattern;
+use quorate::ledger::automation::Selector;
 use quorate::ledger::tree::Schema;
 
 use super::kind;
 use super::seen;
 
 /// How many kinds there are.
-pub const KINDS: usize = 6;
+pub const KINDS: usize = 9;
 
 /// Reads one.
 pub fn run(bytes: &[u8]) {
@@ -24,7 +28,10 @@ pub fn run(bytes: &[u8]) {
         2 => check(command::name("name", &text), &text),
         3 => check(Schema::parse(&text), &text),
         4 => check_labels(&text),
-        _ => check_request_id(&text),
+        5 => check_request_id(&text),
+        6 => check_selector(&text),
+        7 => check_pattern(&text),
+        _ => check_message(&text),
     }
 }
 
@@ -105,4 +112,76 @@ fn check_request_id(text: &str) {
         }
         Err(problem) => seen::note(seen::problem(&problem)),
     }
+}
+
+fn check_selector(text: &str) {
+    let selector = match Selector::parse(text) {
+        Ok(selector) => selector,
+        Err(problem) => return seen::note(seen::problem(&problem)),
+    };
+    assert_eq!(selector.as_str(), text.trim());
+    assert_eq!(Selector::parse(selector.as_str()).as_ref(), Ok(&selector), "{text} is written as another");
+    for (key, value) in [("env", "prod"), ("env", ""), ("tier", "pro")] {
+        let labels = command::labels("labels", [(key.to_owned(), value.to_owned())].into()).expect("labels");
+        let unmet = selector.unmet(&labels);
+        seen::note(format!("a selector on {key}={value}: {}", unmet.is_none()));
+        if let Some(unmet) = unmet {
+            let alone = Selector::parse(unmet).expect("a requirement is a selector");
+            assert_eq!(
+                alone.unmet(&labels),
+                Some(unmet),
+                "a requirement of {text} is met when it stands alone"
+            );
+        }
+    }
+}
+
+/// A pattern, and a path on the next line.
+fn check_pattern(text: &str) {
+    let (text, path) = text.split_once('\n').unwrap_or((text, "a/b"));
+    let pattern = match Pattern::parse(text) {
+        Ok(pattern) => pattern,
+        Err(problem) => return seen::note(seen::problem(&problem)),
+    };
+    assert_eq!(pattern.as_str(), text);
+    assert!(pattern.matches(&text.replace('*', "x")), "{text} does not match itself");
+    let segment =
+        |wanted: &str, name: &str| glob(wanted.as_bytes(), name.as_bytes(), b'*', |one, other| one == other);
+    let (wanted, names) = (Vec::from_iter(text.split('/')), Vec::from_iter(path.split('/')));
+    let expected = text.is_empty() || glob(&wanted, &names, "**", segment);
+    seen::note(format!("a pattern with {} stars: {expected}", text.matches('*').count().min(8)));
+    assert_eq!(pattern.matches(path), expected, "{text} on {path}");
+}
+
+/// By dynamic programming over the prefixes of the text, where the ledger backtracks.
+fn glob<T: Copy + PartialEq>(pattern: &[T], text: &[T], star: T, fits: impl Fn(T, T) -> bool) -> bool {
+    let mut matched: Vec<bool> = (0..=text.len()).map(|length| length == 0).collect();
+    for &wanted in pattern {
+        let mut next = vec![wanted == star && matched[0]];
+        for (at, &found) in text.iter().enumerate() {
+            next.push(if wanted == star {
+                next[at] || matched[at + 1]
+            } else {
+                matched[at] && fits(wanted, found)
+            });
+        }
+        matched = next;
+    }
+    matched[text.len()]
+}
+
+/// Checking a template renders it.
+fn check_message(text: &str) {
+    let checked = |message: &str| Alert { message: message.into(), ..Alert::default() }.checked();
+    match checked(text) {
+        Ok(alert) => {
+            seen::note(format!("a message with {} braces", text.matches('{').count().min(8)));
+            assert_eq!(alert.message, text);
+            assert_eq!(alert.clone().checked(), Ok(alert), "defaults change when they are filled in again");
+        }
+        Err(problem) => seen::note(seen::problem(&problem)),
+    }
+    let plain: String = text.chars().filter(|c| !c.is_control()).take(256).collect();
+    let escaped = plain.replace('{', "{{").replace('}', "}}");
+    assert!(checked(&escaped).is_ok(), "{escaped} has no placeholder, and is refused");
 }

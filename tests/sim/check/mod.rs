@@ -14,12 +14,14 @@
 //! | `stream`, `proofs` | S7 the stream of events has no gap, its decisions follow, its tree is what nodes sign; of watchers in `../watchers` |
 //! | `stops` | S8 who meets a failed or damaged disk stops, and nobody else does |
 //! | `permission` | S9 no effect without permission |
+//! | `automation/` | S10 rules, autoscaling and alerts do what is called for, at once and only once |
 //! | `heals` | L1 everything heals, for which `../run` waits |
 //! | `progress` | L2 a majority goes on while a fault lasts |
 //!
 //! What must hold of time is in `../deadlines/`.
 
 pub mod agreement;
+mod automation;
 mod bookings;
 mod calendar;
 pub mod clock;
@@ -67,6 +69,7 @@ pub fn check_history(events: &[Event], history: &[Operation]) -> Verdict {
     calendar::check(events)?;
     counted::check(events, history)?;
     bookings::check(events)?;
+    automation::check(events)?;
     let mut ledger = Ledger::default();
     let by_id = operations(history);
     let elsewhere = elsewhere(events, &by_id);
@@ -86,7 +89,7 @@ pub fn fold(state: &mut State, event: &Event) -> Verdict {
     Ok(())
 }
 
-/// Whether nobody asked for an event: it was time.
+/// Whether nobody asked for an event: it was time, or a rule, autoscaling or an alert acted.
 fn is_by_time(event: &Event) -> bool {
     event.request_id.is_empty()
 }
@@ -138,6 +141,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
         let is_dry = matches!(&event.body, Some(Body::BudgetExhausted(dry)) if Some(dry.scope_id) == fair);
         if is_asked
             || is_dry
+            || automation::is_automatic(event)
             || is_outside_history(event)
             || made.is_some_and(|made| elsewhere.contains(&made))
         {

@@ -165,7 +165,9 @@ fn check_order(reply: &Reply, known: &Known, events: &[Event], let_go: &LetGo) -
 /// Nobody sees what nobody has asked for yet.
 fn check_not_before(reply: &Reply, events: &[Event], by_id: &BTreeMap<String, &Operation>) -> Verdict {
     let position = reply.revision().and_then(|revision| usize::try_from(revision).ok()?.checked_sub(1));
-    let Some(last) = position.and_then(|position| events.get(position)) else {
+    // The events of a request may be followed by automatic ones.
+    let shown = position.and_then(|position| events.get(..=position)).unwrap_or_default();
+    let Some(last) = shown.iter().rfind(|event| !event.request_id.is_empty()) else {
         return Ok(());
     };
     match by_id.get(&last.request_id) {

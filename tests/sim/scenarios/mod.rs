@@ -25,7 +25,8 @@ impl Scenario {
     pub fn shape(&self, seed: Option<u64>) -> (u64, Shape) {
         let seed = seed.unwrap_or(self.seed);
         let faults = self.faults.to_vec();
-        let mut shape = Shape { nodes: self.nodes, faults, has_tenants: false, ..Shape::of(seed) };
+        let mut shape =
+            Shape { nodes: self.nodes, faults, has_tenants: false, has_garden: false, ..Shape::of(seed) };
         (self.change)(&mut shape);
         (seed, shape)
     }

@@ -68,7 +68,9 @@ pub fn command(source: &mut Source<'_>, now: LogTime) -> Option<Command> {
         5 | 6 => AccessChange::Revoke(grant),
         7 => {
             let bits = u16::from_le_bytes([source.byte(), source.byte()]).max(1);
-            AccessChange::PutRole(grant.role, Permissions::from_bits(bits.into())?)
+            // There is one permission more than two bytes have bits.
+            let bits = u32::from(bits) | u32::from(choice >= 128) << 16;
+            AccessChange::PutRole(grant.role, Permissions::from_bits(bits)?)
         }
         8 => AccessChange::DeleteRole(grant.role),
         _ => return PlanWithGrants::command(Command::ApplyPlan(Plan::default()), vec![grant]).ok(),

@@ -3,12 +3,13 @@
 //! - Events follow each other without a gap, at the log time of their entry, and mean the same
 //!   when they were encoded. Folding them gives the rows of the ledger that decided.
 //! - A row that changed is told; it means the same when it was encoded.
-//! - What is refused, and what already was, changes nothing but the ledger row and its request.
+//! - What is refused, and what already was, changes nothing but the ledger row and its request. Alerts count denials.
 //! - What is counted is what live holds take at and below, with their cost, and what was spent of budgets.
 //! - Nothing grows under a lock, nor over a limit or a rate that is enforced unless by force. Only the cost of a
 //!   hold that is admitted already does.
 //! - What grows counts in the period that runs, takes its tokens, and leaves the room of bookings.
 //! - A clock runs exactly while use is over its line; limits fit those above them.
+//! - Every rule has reached its scopes, which are few enough for one entry.
 
 use std::collections::BTreeMap;
 
@@ -35,6 +36,8 @@ use quorate::ledger::ScopeId;
 use quorate::ledger::Stamp;
 use quorate::ledger::State;
 use quorate::ledger::access::Identity;
+use quorate::ledger::automation::AutomationEvent;
+use quorate::ledger::automation::EntryKey;
 use quorate::ledger::command::Mode;
 use quorate::ledger::drift::drift;
 use quorate::ledger::event::Overrun;
@@ -108,13 +111,16 @@ impl Follower {
         let late = check_clocks(state);
         assert!(late.is_none() || !requests.is_empty(), "a clock was not told that it has ended");
         let left = state.next_deadline().filter(|deadline| *deadline <= now && Some(*deadline) != late);
-        // A command or an expiry can make an accrual due, or run a budget dry: the next entry tells that.
+        // A command, an expiry or a scaled limit can make an accrual due, or run a budget dry: the next entry tells that.
         let expired = applied.events.iter().any(|event| matches!(event.body.plain(), Body::Expired { .. }));
-        let may_accrue = state.prices_from(None).next().is_some() && (expired || !requests.is_empty());
+        let scaled = applied.events.iter().any(is_scaling);
+        let may_accrue =
+            state.prices_from(None).next().is_some() && (expired || scaled || !requests.is_empty());
         assert!(left.is_none() || may_accrue, "something due at {left:?} was left");
         assert_eq!(state.next_deadline(), self.by_events.next_deadline(), "a deadline was moved");
         self.check_counters(state);
         check_places(state);
+        assert!(!scopes(state).any(|scope| state.is_rule_pending(scope)), "a rule has not reached a scope");
     }
 
     /// Folds an event, and looks at what it changed.
@@ -152,11 +158,15 @@ impl Follower {
         let changes_nothing = matches!(event.body, Body::Rejected { .. } | Body::Unchanged { .. });
         for key in self.by_events.take_changed() {
             let is_account_of_the_request = matches!(key, RowKey::Ledger | RowKey::Request(_));
+            let counts_a_denial = matches!(
+                (&event.body, key),
+                (Body::Rejected { .. }, RowKey::Automation(EntryKey::Condition(_)))
+            );
             let opens_a_minute = key == RowKey::Globals
                 && matches!(self.by_events.row(key), Some(Row::Globals(globals))
                     if globals.recent_minutes.values().last() == Some(&event.revision));
             assert!(
-                !changes_nothing || is_account_of_the_request || opens_a_minute,
+                !changes_nothing || is_account_of_the_request || opens_a_minute || counts_a_denial,
                 "{:?} changes {key:?}",
                 event.body
             );
@@ -242,6 +252,23 @@ fn scopes(state: &State) -> impl Iterator<Item = &Scope> {
 
 fn accounts(state: &State) -> impl Iterator<Item = (&Scope, &Account)> {
     scopes(state).flat_map(|scope| scope.accounts().iter().map(move |account| (scope, account)))
+}
+
+/// Whether it is a change of an autoscaled quota that nobody asked for.
+fn is_scaling(event: &Event) -> bool {
+    matches!((&event.cause, event.body.plain()), (Cause::Time, Body::QuotaSet { policy, .. }) if policy.autoscale().is_some())
+}
+
+/// Whether autoscaling or an alert made it.
+pub fn is_scaling_or_crossing(event: &Event) -> bool {
+    let Body::Automation(body) = &event.body else { return is_scaling(event) };
+    matches!(
+        **body,
+        AutomationEvent::LimitScaled(_)
+            | AutomationEvent::AlertFired(_)
+            | AutomationEvent::AlertResolved(_)
+            | AutomationEvent::AlertChecked(_)
+    )
 }
 
 /// The hold that an event is about.

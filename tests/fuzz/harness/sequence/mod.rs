@@ -3,9 +3,10 @@
 //!
 //! Every entry goes through its encoding, every event is folded from its encoding, and at times the
 //! ledger is loaded anew from its rows. The first byte says whether it stays at the oldest cluster
-//! version, or has periods, rates, prices and bookings, or authentication too.
+//! version, or has periods, rates, prices and bookings, and also automation, authentication or both.
 
 mod access;
+mod automation;
 mod booked;
 mod check;
 mod over_time;
@@ -45,6 +46,9 @@ pub const TIMED: Range<u8> = 144..224;
 /// Those of them that also turn authentication on.
 pub const SIGNED: Range<u8> = 210..TIMED.end;
 
+/// Those that have rules, autoscaling and alerts: without authentication, and with it.
+pub const AUTOMATED: [Range<u8>; 2] = [184..208, 218..SIGNED.end];
+
 /// When sequences begin.
 const BEGIN_MS: u64 = 1_767_225_600_000;
 
@@ -82,6 +86,9 @@ impl Sequence {
         }
         if bytes.first().is_some_and(|first| SIGNED.contains(first)) {
             sequence.ask(access::furniture());
+        }
+        if bytes.first().is_some_and(|first| AUTOMATED.iter().any(|range| range.contains(first))) {
+            sequence.ask(automation::furniture());
         }
         for _ in 0..MOST_STEPS {
             if source.is_empty() || sequence.state.revision() > MOST_EVENTS {
@@ -221,8 +228,13 @@ impl Sequence {
         assert_eq!(self.state.changed_count(), other.changed_count(), "a preview changes rows");
         assert_eq!(self.state.next_deadline(), other.next_deadline(), "a preview moves a deadline");
         assert!(self.state.rows().eq(other.rows()), "a preview leaves something behind");
-        let done = apply(&mut other, self.now, &[request]);
+        let mut done = apply(&mut other, self.now, &[request]);
         assert_eq!(told.outcomes, done.outcomes, "a preview tells another outcome");
+        // A preview shows what rules do, but not the alerts and the autoscaling that follow.
+        if let Some(last) = told.events.last() {
+            done.events
+                .retain(|event| event.revision <= last.revision || !check::is_scaling_or_crossing(event));
+        }
         assert!(done.events.ends_with(&told.events), "a preview tells other events");
     }
 

@@ -181,6 +181,7 @@ impl Asker<'_, '_> {
             timing.rate_burst = says(1 << 6).then(|| self.number());
         }
         timing.count_denials = says(0b11 << 6);
+        timing.autoscale = self.autoscale();
         timing
     }
 

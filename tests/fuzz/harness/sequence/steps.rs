@@ -48,6 +48,7 @@ use quorate::ledger::tree::ChildPolicy;
 use quorate::ledger::tree::Schema;
 use rust_decimal::Decimal;
 
+use super::automation::is_automated;
 use super::source::Source;
 
 pub const PATHS: [&str; 10] = ["a", "a/x", "a/y", "a/x/p", "a/x/q", "a/y/p", "a/y/q", "a/x/p/s", "b", "a/p"];
@@ -235,6 +236,9 @@ pub struct Asker<'a, 'b> {
 impl Asker<'_, '_> {
     /// A command; `None` when what was chosen is malformed.
     pub fn command(&mut self) -> Option<Command> {
+        if is_automated(self.state) && self.source.one_in(4) {
+            return self.automation_command();
+        }
         if self.is_timed() && self.source.one_in(3) {
             return self.timed_command();
         }
@@ -455,7 +459,10 @@ impl Asker<'_, '_> {
         let [high, low] = [self.source.byte(), self.source.byte()];
         // The fields of periods and rates follow the eleven others.
         let timed = if self.is_timed() { self.source.byte() } else { 0 };
-        let mask = u32::from(u16::from_be_bytes([high, low])) & 0x7FF | u32::from(timed) << 11;
+        let scaled = is_automated(self.state) && self.source.one_in(2);
+        let mask = u32::from(u16::from_be_bytes([high, low])) & 0x7FF
+            | u32::from(timed) << 11
+            | u32::from(scaled) << 19;
         let fields = (0..).zip(PolicyField::WITH_TIMING).filter(|(bit, _)| mask & 1 << bit != 0);
         let fields: Vec<PolicyField> = fields.map(|(_, (field, _))| field).collect();
         let effective_at = if self.source.one_in(8) { Some(self.time()) } else { None };
@@ -584,6 +591,7 @@ fn only(fields: &[PolicyField], said: NewPolicy) -> NewPolicy {
             rate: said.timing.rate.filter(|_| keep(PolicyField::Rate)),
             rate_burst: said.timing.rate_burst.filter(|_| keep(PolicyField::RateBurst)),
             count_denials: said.timing.count_denials && keep(PolicyField::CountDenials),
+            autoscale: said.timing.autoscale.filter(|_| keep(PolicyField::Autoscale)),
         },
     }
 }

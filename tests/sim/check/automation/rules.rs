@@ -1,0 +1,90 @@
+//! A scope has the limit of its rule, or as much of it as fits, unless its quota was set or deleted by hand.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use quorate::client::v1::AssignmentRule;
+use quorate::client::v1::Event;
+use quorate::client::v1::Policy;
+use quorate::client::v1::event::Body;
+
+use super::Scope;
+use super::Tree;
+use super::limit;
+use crate::check::Verdict;
+use crate::check::is_by_time;
+
+#[derive(Default)]
+pub(super) struct Rules {
+    /// Their names differ, and so do the priorities of those that can match one scope.
+    by_name: BTreeMap<String, AssignmentRule>,
+    templates: BTreeMap<String, Option<Policy>>,
+    by_hand: BTreeSet<u32>,
+}
+
+impl Rules {
+    pub(super) fn follow(&mut self, tree: &Tree, event: &Event) -> Verdict {
+        match &event.body {
+            Some(Body::RulePut(rule)) => {
+                drop(self.by_name.insert(rule.name.clone(), AssignmentRule::clone(rule)))
+            }
+            Some(Body::RuleDeleted(rule)) => drop(self.by_name.remove(&rule.name)),
+            Some(Body::TemplatePut(put)) => {
+                self.templates
+                    .insert(put.name.clone(), put.quotas.first().and_then(|quota| quota.policy.clone()));
+            }
+            Some(Body::ScopeCreated(created)) if is_by_time(event) => self.check_cap(tree, &created.path)?,
+            Some(Body::QuotaSet(set)) if is_by_time(event) => {
+                let is_scaled = set.previous.as_ref().is_some_and(|policy| policy.autoscale.is_some());
+                if let Some(scope) = tree.0.get(&set.scope_id).filter(|_| !is_scaled)
+                    && (self.by_hand.contains(&set.scope_id) || self.winner(scope).is_none())
+                {
+                    return Err(format!("{scope:?} was set by hand or has no rule, and is changed"));
+                }
+            }
+            Some(Body::QuotaSet(set)) => {
+                self.by_hand.insert(set.scope_id);
+            }
+            Some(Body::QuotaDeleted(deleted)) if !is_by_time(event) => {
+                self.by_hand.insert(deleted.scope_id);
+            }
+            Some(Body::TemplateApplied(applied)) => {
+                let rule = tree.0.get(&applied.scope_id).and_then(|scope| self.winner(scope));
+                if rule.is_some_and(|rule| rule.template == applied.template) {
+                    self.by_hand.remove(&applied.scope_id);
+                } else {
+                    self.by_hand.insert(applied.scope_id);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_settled(&self, tree: &Tree) -> Verdict {
+        for (id, scope) in &tree.0 {
+            let Some(rule) = self.winner(scope).filter(|_| !self.by_hand.contains(id)) else { continue };
+            let wanted =
+                limit(self.templates[&rule.template].as_ref()).map(|limit| limit.min(tree.ceiling(scope)));
+            if scope.limit != wanted {
+                return Err(format!("{scope:?} lacks the limit of its rule {}, {wanted:?}", rule.name));
+            }
+        }
+        Ok(())
+    }
+
+    fn winner(&self, scope: &Scope) -> Option<&AssignmentRule> {
+        let has = |(key, value): (&str, &str)| scope.labels.get(key).is_some_and(|label| label == value);
+        let above = self.by_name.values().filter(|rule| scope.is_below(&rule.scope));
+        above.filter(|rule| rule.selector.split_once('=').is_none_or(has)).max_by_key(|rule| rule.priority)
+    }
+
+    fn check_cap(&self, tree: &Tree, path: &str) -> Verdict {
+        let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
+        let children = tree.0.values().filter(|scope| scope.is_below(parent)).count();
+        if self.by_name.values().any(|rule| rule.scope == parent && children < rule.auto_create as usize) {
+            return Ok(());
+        }
+        Err(format!("no rule lets {path} be made beside {children} others"))
+    }
+}
