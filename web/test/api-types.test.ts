@@ -12,7 +12,7 @@ interface Schema {
   required?: string[];
 }
 
-const FILE = "src/api/types.ts";
+const FILES = ["src/api/types.ts", "src/api/automation-types.ts", "src/api/insight-types.ts"];
 
 test("the API types agree with /openapi.json", async (context) => {
   const node = new Node();
@@ -22,7 +22,7 @@ test("the API types agree with /openapi.json", async (context) => {
     components: { schemas: Record<string, Schema> };
   };
 
-  const program = ts.createProgram([FILE], { strict: true, lib: ["lib.es5.d.ts"], types: [] });
+  const program = ts.createProgram(FILES, { strict: true, lib: ["lib.es5.d.ts"], types: [] });
   const checker = program.getTypeChecker();
   const differences: string[] = [];
 
@@ -58,7 +58,9 @@ test("the API types agree with /openapi.json", async (context) => {
     }
   }
 
-  const interfaces = program.getSourceFile(FILE)?.statements.filter(ts.isInterfaceDeclaration) ?? [];
+  const interfaces = FILES.flatMap(
+    (file) => program.getSourceFile(file)?.statements.filter(ts.isInterfaceDeclaration) ?? assert.fail(file),
+  );
   assert(interfaces.length > 0);
   for (const { name } of interfaces) compare(checker.getTypeAtLocation(name), components.schemas[name.text], name.text);
   assert.deepEqual(differences, []);

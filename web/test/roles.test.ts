@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { createKey, grant, initAuth, menu, signIn } from "./support/auth";
 import { button, card, field, gone, link, sees } from "./support/browser";
-import { acme, allocate, deny, quotaPage, readQuota } from "./support/ledger";
+import { acme, allocate, deny, quotaPage, readQuota, smallTemplate } from "./support/ledger";
 import type { Node } from "./support/node";
 import { scenario } from "./support/scenario";
 
 // The 401 is that of the first visit. A 403 or 404 means that the dashboard asked for what the person may not have.
 const FIRST_VISIT = { expected: /status of 401/ };
-const EDITS = /^(Change limit|Lock|Unlock|Release|Apply)/;
+const EDITS = /^(Change limit|Lock|Unlock|Release|Apply|New|Edit|Delete|Silence|Replay)/;
 
 async function enterAs(page: Page, node: Node, role: string, scope: string, ...others: string[]): Promise<void> {
   await acme(node);
@@ -19,6 +19,12 @@ async function enterAs(page: Page, node: Node, role: string, scope: string, ...o
   await page.goto("/");
   await signIn(page, token);
   await card(page, "Account").waitFor();
+}
+
+async function automate(node: Node, scope: string, name: string): Promise<void> {
+  await smallTemplate(node);
+  await node.call("POST", "/rules", { rule: { scope, name, selector: "trial", template: "small" } });
+  await node.call("POST", "/alerts", { alert: { scope, name } });
 }
 
 const edits = (page: Page) => page.getByRole("button", { name: EDITS }).allInnerTexts();
@@ -45,7 +51,21 @@ async function visitEveryPage(page: Page, check: () => Promise<void>): Promise<v
 
 scenario("a viewer is offered no edits and no events", FIRST_VISIT, async (page, node) => {
   await enterAs(page, node, "viewer", "/");
-  const pages = ["Overview", "Tree", "Quotas", "Jobs", "Cost", "Bookings", "Templates", "Cluster"];
+  await automate(node, "acme", "everyone");
+  await allocate(node, "acme/web", "39", "worth-a-recommendation");
+  const pages = [
+    "Overview",
+    "Tree",
+    "Quotas",
+    "Jobs",
+    "Cost",
+    "Bookings",
+    "Insight",
+    "Alerts",
+    "Rules",
+    "Templates",
+    "Cluster",
+  ];
   assert.deepEqual(await menu(page), pages);
   await visitEveryPage(page, async () => assert.deepEqual(await edits(page), []));
 
@@ -68,6 +88,8 @@ scenario(
     await allocate(node, "acme/web", "40", "other-tenant");
     await allocate(node, "acme", "54", "other-tenant");
     await deny(node, "acme/ml/vision", "2", "train-2");
+    await automate(node, "acme/web", "other-tenant");
+    await automate(node, "acme/ml", "own");
     assert.deepEqual(await menu(page), [
       "Overview",
       "Tree",
@@ -75,12 +97,19 @@ scenario(
       "Jobs",
       "Cost",
       "Bookings",
+      "Insight",
+      "Alerts",
       "Events",
+      "Rules",
       "Templates",
     ]);
     await visitEveryPage(page, async () =>
       assert.doesNotMatch(await page.locator("main").innerText(), /web|other-tenant/),
     );
+
+    await page.goto("/#/alerts");
+    await button(page, "Silence").waitFor();
+    assert.deepEqual(await edits(page), ["New alert", "Silence", "Edit", "Delete"]);
 
     await page.goto("/#/jobs?name=train-2");
     await sees(card(page, "Denials"), "acme vcpus had no room", "its figures are not shown");

@@ -55,7 +55,8 @@ try {
   await visit("tree", "tree");
   await page.getByRole("button", { name: "Children of demo/" }).first().click();
   await shoot("tree");
-  for (const name of ["quotas", "cost", "bookings", "events", "templates", "cluster"]) await visit(name, name);
+  for (const name of ["quotas", "cost", "bookings", "insight", "alerts", "rules", "events", "templates", "cluster"])
+    await visit(name, name);
   await initAuth(node);
   await visit("sign-in", "");
   await signIn(page, node.token);

@@ -108,7 +108,20 @@ scenario(
     await card(page, "Fullest quotas").getByRole("link", { name: /^demo/ }).first().click();
     await card(page, "Usage").waitFor();
     await fits("a quota");
-    for (const name of ["Overview", "Tree", "Quotas", "Jobs", "Cost", "Bookings", "Events", "Templates", "Cluster"]) {
+    for (const name of [
+      "Overview",
+      "Tree",
+      "Quotas",
+      "Jobs",
+      "Cost",
+      "Bookings",
+      "Insight",
+      "Alerts",
+      "Events",
+      "Rules",
+      "Templates",
+      "Cluster",
+    ]) {
       await link(page.getByRole("navigation", { name: "Pages" }), name).click();
       await page.getByRole("heading", { name, level: 1 }).waitFor();
       await fits(name);

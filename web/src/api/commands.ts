@@ -1,4 +1,6 @@
+import type { Named } from "./automation-types";
 import type { Change } from "./http";
+import type { Plan } from "./insight-types";
 import type { Quota, Template } from "./types";
 
 const quotaPath = ({ scope, resource }: Quota) =>
@@ -33,3 +35,17 @@ export const applyTemplate = (scope: string, template: Template): Change => ({
 });
 
 export const releaseHold = (holdId: number): Change => ({ method: "POST", path: `/holds/${holdId}/release`, body: {} });
+
+const post = (path: string, body: Change["body"]): Change => ({ method: "POST", path, body });
+
+export const applyPlan = (plan: Plan) => post("/plans/apply", { plan });
+
+export const putRule = (rule: Change["body"]) => post("/rules", { rule });
+export const deleteRule = ({ scope, name }: Named) => post("/rules/delete", { scope, name });
+
+export const putAlert = (alert: Change["body"]) => post("/alerts", { alert });
+export const deleteAlert = ({ scope, name }: Named) => post("/alerts/delete", { scope, name });
+export const testAlert = ({ scope, name }: Named) => post("/alerts/test", { scope, name });
+export const silenceAlert = ({ scope, name }: Named, span: string) =>
+  post("/alerts/silence", { scope, name, for: span });
+export const endSilence = ({ scope, name }: Named) => post("/alerts/silence", { scope, name });

@@ -2,6 +2,7 @@ import { may } from "../auth/rights";
 import { now } from "../lib/clock";
 import { type Params, queryString } from "../lib/encoding";
 import { lineage } from "../lib/paths";
+import type * as automation from "./automation-types";
 import { ask, get, read } from "./http";
 import type * as api from "./types";
 
@@ -120,3 +121,18 @@ export async function simulatedRoots(signal: AbortSignal): Promise<string[]> {
   const { items } = await tree("")("", 100, signal);
   return items.flatMap(({ scope }) => (scope?.labels.simulated === "true" ? [scope.path] : []));
 }
+
+export const rules = (scope: string) => pager<automation.RuleStatus>("/rules", "rules", { scope });
+
+export const assignment = (scope: string, signal: AbortSignal) =>
+  read<automation.GetAssignmentResponse>("/rules/explain", { scope }, signal);
+
+export const alerts = (scope: string) => pager<automation.AlertStatus>("/alerts", "alerts", { scope });
+
+export const incidents = (scope: string) => pager<automation.AlertNotice>("/alerts/incidents", "incidents", { scope });
+
+export const undelivered = (scope: string) =>
+  pager<automation.Notification>("/alerts/undelivered", "notifications", { scope });
+
+export const channels = async (signal: AbortSignal) =>
+  (await read<{ channels: automation.ChannelStatus[] }>("/alerts/channels", {}, signal)).channels;

@@ -1,5 +1,14 @@
 // The parts of the HTTP API that the dashboard reads. Each interface has the name of its schema in /openapi.json,
 // against which test/api-types.test.ts checks it.
+import type {
+  Alert,
+  AlertNotice,
+  AssignmentRule,
+  Autoscale,
+  LimitScaled,
+  Named,
+  RuleApplied,
+} from "./automation-types";
 
 /** An exact decimal. It is shown as it came; numbers made from it are only for drawing. */
 export type Amount = string;
@@ -76,6 +85,7 @@ export interface Quota {
   carry_overage: boolean;
   rate?: string;
   rate_burst?: Amount;
+  autoscale?: Autoscale;
   current_period?: CurrentPeriod;
   bucket?: TokenBucket;
   accruing?: Amount;
@@ -111,6 +121,7 @@ export interface Policy {
   carry_overage: boolean;
   rate: string;
   rate_burst: Amount;
+  autoscale?: Autoscale;
 }
 
 export interface CurrentPeriod {
@@ -372,6 +383,18 @@ export interface Event {
   events_compacted?: { through_revision: number };
   cluster_upgraded?: { version: number };
   access_changed?: AccessChanged;
+  rule_put?: AssignmentRule;
+  rule_deleted?: Named;
+  rule_applied?: RuleApplied;
+  scan_advanced?: { scope: string; visited: number; done: boolean };
+  limit_scaled?: LimitScaled;
+  alert_put?: Alert;
+  alert_deleted?: Named;
+  alert_silenced?: { scope: string; name: string; until?: Time };
+  alert_fired?: AlertNotice;
+  alert_resolved?: AlertNotice;
+  alert_checked?: { alert_id: number };
+  channel_advanced?: { channel: string; through_revision: number };
 }
 
 export interface AccessChanged {
@@ -390,6 +413,11 @@ export interface ListEventsResponse {
   next_revision: number;
   revision: number;
   compacted_at: number;
+}
+
+export interface ChangeResponse {
+  would_write: Event[];
+  would_write_omitted: number;
 }
 
 export interface ApplyTemplateResponse {

@@ -1,16 +1,19 @@
 import type { ComponentType } from "preact";
 import { may, maySomewhere, type Permission, subtrees } from "../auth/rights";
 import type { IconName } from "../components/Icon";
+import { AlertsPage } from "../pages/alerts/AlertsPage";
 import { AllowancePage } from "../pages/AllowancePage";
 import { BookingsPage } from "../pages/BookingsPage";
 import { ClusterPage } from "../pages/ClusterPage";
 import { CostPage } from "../pages/CostPage";
 import { EventPage } from "../pages/EventPage";
 import { EventsPage } from "../pages/EventsPage";
+import { InsightPage } from "../pages/insight/InsightPage";
 import { JobsPage } from "../pages/JobsPage";
 import { OverviewPage } from "../pages/overview/OverviewPage";
 import { QuotaPage } from "../pages/quota/QuotaPage";
 import { QuotasPage } from "../pages/QuotasPage";
+import { RulesPage } from "../pages/rules/RulesPage";
 import { TemplatesPage } from "../pages/TemplatesPage";
 import { TreePage } from "../pages/tree/TreePage";
 import type { Route } from "./router";
@@ -36,8 +39,11 @@ const PAGES: Page[] = [
   { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
   { path: "cost", component: CostPage, needs: "view", menu: { title: "Cost", icon: "cost", key: "m" } },
   { path: "bookings", component: BookingsPage, needs: "view", menu: { title: "Bookings", icon: "calendar", key: "b" } },
+  { path: "insight", component: InsightPage, needs: "view", menu: { title: "Insight", icon: "trend", key: "i" } },
+  { path: "alerts", component: AlertsPage, needs: "view", menu: { title: "Alerts", icon: "bell", key: "l" } },
   { path: "events", component: EventsPage, needs: "events", menu: { title: "Events", icon: "events", key: "e" } },
   { path: "event", component: EventPage, needs: "events", under: "events" },
+  { path: "rules", component: RulesPage, needs: "view", menu: { title: "Rules", icon: "filter", key: "r" } },
   {
     path: "templates",
     component: TemplatesPage,

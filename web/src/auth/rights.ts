@@ -4,7 +4,7 @@ import type { GetIdentityResponse } from "../api/types";
 import { isWithin, parentOf } from "../lib/paths";
 import { Store, tabValue } from "../lib/store";
 
-export type Permission = "check" | "settle" | "view" | "events" | "scopes" | "quotas" | "own_limit";
+export type Permission = "check" | "settle" | "view" | "events" | "scopes" | "quotas" | "own_limit" | "alerts";
 
 /** Absent until the person is let in. */
 export const identity = new Store<GetIdentityResponse | undefined>(undefined);

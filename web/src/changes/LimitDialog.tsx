@@ -51,6 +51,12 @@ export function LimitDialog({ quota }: { quota: Quota }) {
         {quota.unit && `, in ${quota.unit}`}
       </p>
       {notice}
+      {base.autoscale && (
+        <Notice tone="info">
+          Autoscaling stays on, so the limit must be from {amount(base.autoscale.min)} to {amount(base.autoscale.max)}
+          {!base.autoscale.shadow && ", and may move again"}.
+        </Notice>
+      )}
       <div class="fields">{field("limit", "Limit", "An amount, unlimited or inherit")}</div>
       <div class="fields">
         {field("soft", "Soft limit", "none")}

@@ -38,3 +38,11 @@ export function Dialog({
     </dialog>
   );
 }
+
+export function DialogButton({ dialog, primary, children }: { dialog: VNode; primary?: boolean; children: string }) {
+  return (
+    <button type="button" class={primary ? "primary" : "small"} onClick={() => openDialog(dialog)}>
+      {children}
+    </button>
+  );
+}

@@ -24,8 +24,9 @@ export function Link({ if: allowed, row, children, ...link }: LinkProps) {
   );
 }
 
-/** `row` makes it the link that j and k stop at. */
+/** `row` makes it the link that j and k stop at. Without a resource it leads to the scope. */
 export function QuotaLink({ quota: { scope, resource }, row }: { quota: QuotaName; row?: boolean }) {
+  if (!resource) return <ScopeLink scope={scope} />;
   return (
     <Link class="quota-link" if={may("view", scope)} href={quotaHref(scope, resource)} row={row}>
       {scope} <code>{resource}</code>

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import type { ApiError } from "../api/http";
 import { connection } from "../api/live";
 import type { Query } from "../hooks/useQuery";
@@ -86,4 +87,25 @@ export function List<T>({ query, empty, children }: ListProps<T>) {
       )}
     </Loaded>
   );
+}
+
+const EXCERPT_ROWS = 10;
+
+/** The beginning of a list that came in one answer, and more on request. */
+export function Excerpt<T>({ items, ...list }: { items: T[] } & Omit<ListProps<T>, "query">) {
+  const [wanted, setWanted] = useState(EXCERPT_ROWS);
+  const data = { items: items.slice(0, wanted), more: items.length > wanted };
+  return <List {...list} query={{ data, loading: false, grow: () => setWanted(wanted * 3) }} />;
+}
+
+export function Warnings({ warnings }: { warnings: string[] }) {
+  return warnings.length > 0 ? (
+    <Notice tone="info">
+      {warnings.map((warning) => (
+        <p key={warning} class="sentence">
+          {warning}
+        </p>
+      ))}
+    </Notice>
+  ) : null;
 }

@@ -5,6 +5,7 @@ import { amount, count, dateTime } from "../lib/format";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
+import { describeAutomation } from "./automation";
 import { briefly } from "./Explanation";
 import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
 
@@ -58,7 +59,7 @@ export function Summary({ event }: { event: Event }) {
       </>
     );
 
-  const subject = subjectOf(event);
+  const subject = describeAutomation(event) ?? subjectOf(event);
   if (subject !== undefined) return <>{subject}</>;
   const detail = quotaDetail(event);
   return (

@@ -1,5 +1,6 @@
 import type { DenialCount, Event, HoldLine, Rejection } from "../api/types";
 import type { Tone } from "../components/Layout";
+import { SEVERITY_TONES } from "../lib/automation";
 import { quotaId } from "../lib/encoding";
 import { amount, words } from "../lib/format";
 
@@ -36,10 +37,13 @@ export const reservationsOf = (event: Event) =>
 export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.rejected) return isDenial(event) ? ["Denied", "danger"] : ["Rejected", "warning"];
   if (event.reserved) return [event.reserved.committed ? "Allocated" : "Reserved", "ok"];
+  if (event.alert_fired?.test) return ["Alert tested", "info"];
+  if (event.alert_fired) return ["Alert fired", SEVERITY_TONES[event.alert_fired.severity ?? "warning"]];
+  if (event.alert_resolved) return ["Alert resolved", "ok"];
   const kind = kindOf(event);
   if (["quota_locked", "clock_ended", "schedule_failed", "time_refused", "budget_exhausted"].includes(kind))
     return [words(kind), "warning"];
-  return [words(kind), /^(quota|template|override|access)_/.test(kind) ? "info" : "neutral"];
+  return [words(kind), /^(quota|template|override|access|rule|limit|alert)_/.test(kind) ? "info" : "neutral"];
 }
 
 export function describeLine({ used, held, resource }: HoldLine): string {

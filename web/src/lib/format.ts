@@ -51,3 +51,16 @@ export const dateTime = (time: string | number) =>
 
 /** "quota_set" gives "Quota set". */
 export const words = (name: string) => name.charAt(0).toUpperCase() + name.slice(1).replaceAll("_", " ");
+
+/** For floating-point estimates, whose further digits mean nothing. */
+export const estimate = (value: number) =>
+  value.toLocaleString("en-US", Math.abs(value) < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 });
+
+export const dayAndTime = (time: string | number) =>
+  new Date(time).toLocaleString(undefined, {
+    month: "short",
+    day: "numeric",
+    hour: "2-digit",
+    minute: "2-digit",
+    hourCycle: "h23",
+  });

@@ -4,8 +4,14 @@ import { amount, duration } from "./format";
 /** The settings of a policy by name; "" is not set. A quota has the same fields. */
 export function settings(policy: Partial<Policy>): [name: string, value: string][] {
   const optional = (value: string | undefined) => (value ? amount(value) : "");
+  const auto = policy.autoscale;
   return [
     ["limit", optional(policy.limit)],
+    ["autoscale", auto ? `${amount(auto.min)} to ${amount(auto.max)}${auto.shadow ? " in shadow" : ""}` : ""],
+    ["scales up", auto ? `after ${duration(auto.for_ms)} at ${auto.up_percent}%` : ""],
+    ["scales down", auto ? `after ${duration(auto.for_ms)} below ${auto.down_percent}%` : ""],
+    ["scaling step", optional(auto?.step)],
+    ["scaling cool-down", duration(auto?.cooldown_ms)],
     ["period", policy.period ?? ""],
     ["anchor", policy.anchor ?? ""],
     ["time zone", policy.tz ?? ""],

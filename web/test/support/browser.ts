@@ -89,3 +89,9 @@ export const link = (within: Page | Locator, name: string) => within.getByRole("
 export const field = (within: Page | Locator, name: string) => within.getByLabel(name, { exact: true });
 export const meter = (page: Page, name: string, value: string) =>
   page.getByRole("meter", { name, exact: true }).and(page.locator(`[aria-valuetext="${value}"]`));
+
+/** Confirms the open dialog, and waits until its change is made. */
+export async function confirm(page: Page, name: string): Promise<void> {
+  await button(page.getByRole("dialog"), name).click();
+  await gone(page.getByRole("dialog"));
+}

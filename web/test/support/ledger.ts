@@ -31,3 +31,9 @@ export async function noise(node: Node, events: number): Promise<void> {
   ];
   await node.call("POST", "/plans/apply", { plan: { scopes } });
 }
+
+/** The template "small" has 4 vcpus. */
+export const smallTemplate = (node: Node) =>
+  node.call("POST", "/plans/apply", {
+    plan: { templates: [{ name: "small", quotas: [{ resource: "vcpus", policy: { limit: "4" } }] }] },
+  });

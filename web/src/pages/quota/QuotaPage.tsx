@@ -1,6 +1,6 @@
 import { quota as readQuota } from "../../api/reads";
 import type { Quota } from "../../api/types";
-import type { Route } from "../../app/router";
+import { href, type Route } from "../../app/router";
 import { may, mayChangeQuotas } from "../../auth/rights";
 import { LimitDialog } from "../../changes/LimitDialog";
 import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
@@ -38,6 +38,7 @@ function Details({ quota }: { quota: Quota }) {
   const badges = (
     <>
       <StatusBadge status={usage.status} />
+      {quota.autoscale && <Badge tone="info">Autoscaling{quota.autoscale.shadow && " in shadow"}</Badge>}
       {quota.enforcement && quota.enforcement !== "enforce" && (
         <Badge tone="info">Not enforced: {quota.enforcement}</Badge>
       )}
@@ -51,6 +52,9 @@ function Details({ quota }: { quota: Quota }) {
         above={<Breadcrumbs scope={quota.scope} />}
         badges={badges}
       >
+        <a class="button" href={href("insight", name)}>
+          Forecast
+        </a>
         {mayChangeQuotas(quota.scope) && (
           <>
             <button

@@ -2,6 +2,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import type { Amount } from "../../api/types";
 import { dark } from "../../app/theme";
+import { colorsOf, frame, tick } from "../../lib/chart";
 import { amount } from "../../lib/format";
 import { useStore } from "../../lib/store";
 
@@ -78,33 +79,11 @@ function options(
   lines: ((typeof LINES)[number] & { at: Amount })[],
   samples: () => Sample[],
 ): uPlot.Options {
-  const style = getComputedStyle(container);
-  const color = (name: string) => style.getPropertyValue(name).trim();
-  const axis = { stroke: color("--muted"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
+  const color = colorsOf(container);
   const stepped = { paths: uPlot.paths.stepped?.({ align: 1 }), points: { show: false } };
   const at = (index: number | null) => samples().at(index ?? -1);
-  const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 4 });
   return {
-    width: container.clientWidth,
-    height: HEIGHT,
-    padding: [10, 14, 0, 0],
-    cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
-    scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.08 : 1] } },
-    axes: [
-      {
-        ...axis,
-        grid: { show: false },
-        size: 26,
-        space: 90,
-        values: (_plot, splits, _axis, _space, step) => splits.map((time) => tick(time, step)),
-      },
-      {
-        ...axis,
-        grid: { stroke: color("--line"), width: 1 },
-        size: 48,
-        values: (_plot, splits) => splits.map((value) => compact.format(value)),
-      },
-    ],
+    ...frame(container, HEIGHT),
     series: [
       {
         label: "Time",
@@ -135,12 +114,4 @@ function options(
       })),
     ],
   };
-}
-
-function tick(seconds: number, step: number): string {
-  const format: Intl.DateTimeFormatOptions =
-    step >= 86_400
-      ? { month: "short", day: "numeric" }
-      : { hourCycle: "h23", timeStyle: step < 60 ? "medium" : "short" };
-  return new Date(seconds * 1000).toLocaleString(undefined, format);
 }

@@ -36,6 +36,9 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
           <a class="button" href={href("", { scope: path })}>
             Overview
           </a>
+          <a class="button" href={href("rules", { explain: path })}>
+            Explain rules
+          </a>
           {may("events", path) && (
             <a class="button" href={href("events", { scope: path })}>
               Events

@@ -1,0 +1,88 @@
+import { applyPlan } from "../../api/commands";
+import type { Plan, Recommendation } from "../../api/insight-types";
+import { mayChangeQuotas } from "../../auth/rights";
+import { ChangeDialog } from "../../changes/ChangeDialog";
+import { quotaEffects, showEffects } from "../../changes/Effects";
+import { DialogButton } from "../../components/Dialog";
+import { Badge, Card } from "../../components/Layout";
+import { HoldLink, QuotaLink } from "../../components/Links";
+import { Excerpt } from "../../components/States";
+import { amount, words } from "../../lib/format";
+import { describePolicy } from "../../lib/policy";
+
+export function Recommendations({ recommendations }: { recommendations: Recommendation[] }) {
+  return (
+    <Card title="Recommendations">
+      <Excerpt items={recommendations} empty="There is nothing to recommend.">
+        {(items) =>
+          items.map((advice) => <Advice key={`${advice.kind}:${advice.scope}:${advice.resource}`} advice={advice} />)
+        }
+      </Excerpt>
+    </Card>
+  );
+}
+
+function Advice({ advice }: { advice: Recommendation }) {
+  const { kind, summary, evidence, plan, hold_ids } = advice;
+  return (
+    <article class="advice">
+      <header class="actions">
+        {kind && <Badge tone={kind === "raise_limit" ? "warning" : "info"}>{words(kind)}</Badge>}
+        <QuotaLink quota={advice} row />
+        <span class="muted">{describeSaving(advice)}</span>
+        {plan && mayChangeQuotas(advice.scope) && (
+          <DialogButton dialog={<PlanDialog summary={summary} plan={plan} />}>Apply plan</DialogButton>
+        )}
+      </header>
+      <strong class="sentence">{summary}</strong>
+      <ul>
+        {evidence.map((fact) => (
+          <li key={fact}>{fact}</li>
+        ))}
+      </ul>
+      {hold_ids.length > 0 && (
+        <p class="actions">
+          {hold_ids.map((id) => (
+            <HoldLink key={id} id={id} />
+          ))}
+        </p>
+      )}
+      {plan && <p class="muted">Plan: {describePlan(plan)}</p>}
+    </article>
+  );
+}
+
+function describeSaving({ saving, monthly_saving }: Recommendation): string {
+  const signed = (value: string | undefined, gain: string, loss: string, unit: string) =>
+    value && Number(value) !== 0
+      ? [`${value.startsWith("-") ? loss : gain} ${amount(value.replace("-", ""))}${unit}`]
+      : [];
+  return [
+    ...signed(saving, "frees", "needs another", ""),
+    ...signed(monthly_saving, "saves up to", "costs up to", " USD a month"),
+  ].join(", ");
+}
+
+const describePlan = ({ scopes }: Plan) =>
+  scopes
+    .flatMap(({ template, quotas }) => [
+      template && `template ${template}`,
+      ...quotas.map(({ resource, policy }) => `${resource} with ${describePolicy(policy)}`),
+    ])
+    .filter(Boolean)
+    .join("; ");
+
+function PlanDialog({ summary, plan }: { summary: string; plan: Plan }) {
+  return (
+    <ChangeDialog
+      title="Apply plan"
+      confirm="Apply"
+      done="The plan was applied."
+      change={applyPlan(plan)}
+      effect={quotaEffects}
+      preview={showEffects}
+    >
+      <p class="sentence">{summary}</p>
+    </ChangeDialog>
+  );
+}
