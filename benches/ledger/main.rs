@@ -11,9 +11,11 @@
 //! 2. The quotas of as many children of one scope, each of which must fit what its siblings leave
 //!    of their parent.
 //! 3. Periods, rates and bookings: see `over_time`.
-//! 4. Memory, each part in a process of its own: what a state takes that is loaded from rows, as
+//! 4. Rules and alerts: see `automation`.
+//! 5. Memory, each part in a process of its own: what a state takes that is loaded from rows, as
 //!    after a restart.
 
+mod automation;
 mod memory;
 mod over_time;
 mod tree;
@@ -37,6 +39,9 @@ fn main() {
     let quick = !arguments.iter().any(|argument| argument == "--bench");
     if arguments.iter().any(|argument| argument == "over_time") {
         return over_time::measure(quick);
+    }
+    if arguments.iter().any(|argument| argument == "automation") {
+        return automation::measure(quick);
     }
     let holds = if quick { 2_000 } else { 200_000 };
     let (small, large, rounds) = if quick { (100, 1_000, 1) } else { (1_000, 1_000_000, 7) };
@@ -76,6 +81,9 @@ fn main() {
 
     println!("over time");
     over_time::measure(quick);
+
+    println!("automation");
+    automation::measure(quick);
 
     println!("memory");
     let things = 1_000_000;

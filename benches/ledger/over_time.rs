@@ -21,10 +21,10 @@ const HOUR_MS: u64 = 3_600_000;
 const ENTRY: usize = 1_000;
 const TEAMS: usize = 10;
 const CALLS: &str = "api_calls";
-const GPUS: &str = "concurrent_gpus";
+pub const GPUS: &str = "concurrent_gpus";
 
-struct Ledger {
-    state: State,
+pub struct Ledger {
+    pub state: State,
     now: u64,
     requests: u128,
     users: usize,
@@ -32,7 +32,7 @@ struct Ledger {
 
 impl Ledger {
     /// Three levels, each with a quota.
-    fn new(users: usize, resource: &str, policy: &v1::Policy) -> Self {
+    pub fn new(users: usize, resource: &str, policy: &v1::Policy) -> Self {
         let mut ledger = Self { state: State::default(), now: MIDNIGHT_MS, requests: 0, users };
         ledger.apply([Message::UpgradeCluster(v1::UpgradeClusterRequest {
             version: 13,
@@ -56,7 +56,7 @@ impl Ledger {
         ledger
     }
 
-    fn apply(&mut self, messages: impl IntoIterator<Item = Message>) -> Duration {
+    pub fn apply(&mut self, messages: impl IntoIterator<Item = Message>) -> Duration {
         let request = |message| {
             self.requests += 1;
             let command = decode(message).expect("it is well-formed");
@@ -82,7 +82,7 @@ impl Ledger {
     }
 
     /// One entry, for users all over the tree.
-    fn entry(&mut self, command: impl Fn(String) -> Message) -> Duration {
+    pub fn entry(&mut self, command: impl Fn(String) -> Message) -> Duration {
         self.now += 1;
         let (first, users) = (self.requests as usize, self.users);
         self.apply((first..first + ENTRY).map(|number| command(user(number * 7_919 % users))))
@@ -94,7 +94,7 @@ impl Ledger {
     }
 }
 
-fn user(number: usize) -> String {
+pub fn user(number: usize) -> String {
     format!("org/t{}/u{number}", number % TEAMS)
 }
 
@@ -106,13 +106,13 @@ fn consume(scope: String) -> Message {
     Message::Consume(v1::ConsumeRequest { lines: one(scope, CALLS), ..Default::default() })
 }
 
-fn reserve(scope: String) -> Message {
+pub fn reserve(scope: String) -> Message {
     let line = v1::Line { scope, resource: GPUS.into(), amount: "1".into(), ..Default::default() };
     Message::Reserve(v1::ReserveRequest { lines: vec![line], ..Default::default() })
 }
 
 /// Of alternating pairs, so that a slow moment of the machine hits both sides.
-fn median_ratio(pairs: usize, mut pair: impl FnMut() -> (Duration, Duration)) -> f64 {
+pub fn median_ratio(pairs: usize, mut pair: impl FnMut() -> (Duration, Duration)) -> f64 {
     let mut ratios: Vec<_> =
         (0..pairs).map(|_| pair()).map(|(one, other)| one.div_duration_f64(other)).collect();
     ratios.sort_by(f64::total_cmp);

@@ -7,6 +7,10 @@
 
 use std::collections::BTreeSet;
 
+use quorate::ledger::automation::AlertKind;
+use quorate::ledger::automation::AutomationChange;
+use quorate::ledger::automation::AutomationEvent;
+use quorate::ledger::automation::Source;
 use quorate::ledger::booking::BookingEnd;
 use quorate::ledger::command::Mode;
 use quorate::ledger::event::OverrunReason;
@@ -61,7 +65,7 @@ kinds! {
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants;
+        Access ApplyWithGrants Automation;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -79,7 +83,12 @@ kinds! {
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
-        BookingCreated BookingEnded AccessChanged Annotated;
+        BookingCreated BookingEnded AccessChanged Automation Annotated;
+    AutomationChange: PutRule DeleteRule PutAlert DeleteAlert SilenceAlert TestAlert AdvanceChannel ReportFinding;
+    AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
+        AlertFired AlertResolved AlertChecked ChannelAdvanced;
+    Source: Rule Clamped Blocked Manual;
+    AlertKind: Utilization Budget Grace Denials Forecast Anomaly;
     BookingEnd: Elapsed Lapsed Cancelled;
     ClockKind: Grace Burst;
     Planned: Change Override;
@@ -124,6 +133,7 @@ impl Seen {
         self.note(command);
         match command {
             Command::Reserve(reserve) => self.note(&reserve.mode),
+            Command::Automation(change) => self.note(&**change),
             Command::Keyed(keyed) => self.command(keyed.command()),
             Command::Forced(forced) => self.command(forced.command()),
             Command::Batch(batch) => batch.commands().iter().for_each(|command| self.command(command)),
@@ -155,6 +165,7 @@ impl Seen {
             Body::QuotaScheduled { item, .. } => self.note(&item.plan),
             Body::Annotated(annotated) => self.event(&annotated.body),
             Body::AccessChanged(change) => self.0.extend([("AccessChange", change.name())]),
+            Body::Automation(event) => self.automation(event),
             Body::BookingEnded { cause, .. } => self.note(cause),
             Body::ClockEnded { clock, .. } => self.note(clock),
             Body::Reserved(Reserved { overruns, .. })
@@ -163,6 +174,17 @@ impl Seen {
             | Body::ScopeMoved { overruns, .. } => {
                 overruns.iter().for_each(|overrun| self.note(&overrun.reason));
             }
+            _ => {}
+        }
+    }
+
+    fn automation(&mut self, event: &AutomationEvent) {
+        self.note(event);
+        match event {
+            AutomationEvent::RuleApplied(applied) => {
+                applied.quotas.iter().for_each(|(_, source)| self.note(source))
+            }
+            AutomationEvent::AlertResolved(notice) => self.note(&notice.kind),
             _ => {}
         }
     }

@@ -56,14 +56,21 @@
 //! revoke_key NAME
 //! grant PRINCIPAL ROLE SCOPE; revoke PRINCIPAL ROLE SCOPE
 //! role NAME PERMISSION …; delete_role NAME
+//! rule PATH NAME TEMPLATE [kind=NAME] [path=PATTERN] [selector=TEXT] [priority=N] [auto_create=N]
+//! alert PATH NAME [on=KIND] [resource=NAME] [warning=N] [critical=N] [hysteresis=N] [within=DURATION] [count=N]
+//!   [severity=NAME] [channels=NAME/NAME…] [message=TEXT]
+//! delete_rule PATH NAME; delete_alert PATH NAME; test_alert PATH NAME; silence PATH NAME DURATION
+//! finding PATH NAME QUOTA_PATH RESOURCE [detail=TEXT]     the leader's report; without a detail it ends
+//! advance CHANNEL REVISION
 //! batch, commands, end                                    all or nothing
-//! plan, commands (resource, template, scope, quota, apply_template, grant), end
+//! plan, commands (resource, template, scope, quota, apply_template, grant, rule), end
 //! ```
 //!
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
-//! rate=AMOUNT/DURATION rate_burst= count_denials=true|false`; `patch` changes what it names and takes
+//! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
+//! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
 //! `PATH@RESOURCE=AMOUNT [min=AMOUNT] [if_sequence=N]`. A DURATION is like `1h30m` (`d h m s ms`);
 //! `…_in` counts from now.
@@ -88,7 +95,7 @@
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks and schedule
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
-//! show bookings; show principals
+//! show bookings; show principals; show rules; show explain PATH; show incidents; show outbox
 //! show drift PATH                   where quotas are not what the template of the scope says
 //! show holders PATH RESOURCE N      the holds that take most
 //! ```
@@ -104,6 +111,7 @@ mod coverage;
 mod much;
 mod parse;
 mod parse_access;
+mod parse_automation;
 mod parse_time;
 mod precedence;
 mod print;
@@ -239,6 +247,23 @@ scripts! {
     plans_and_batches_need_the_permission_of_each_part: "auth_plans",
     a_tenant_has_a_limit_on_scopes: "auth_scope_limit",
     the_last_administrator_stays: "auth_last_admin",
+    the_rule_with_precedence_wins_and_says_why: "rule_precedence",
+    rules_follow_labels_and_moves: "rule_reshaping",
+    what_is_set_by_hand_wins_over_a_rule: "rule_by_hand",
+    a_rule_is_clamped_or_blocked_by_other_limits: "rule_hindered",
+    a_changed_rule_reaches_its_subtree_in_bounded_steps: "rule_scans",
+    a_first_reserve_makes_its_scope: "auto_create",
+    plans_have_rules_and_pruning_keeps_their_quotas: "rule_plans",
+    a_limit_follows_use_in_steps_within_its_bounds: "autoscale",
+    autoscaling_respects_other_limits_use_and_bookings: "autoscale_limits",
+    autoscaling_runs_in_shadow_and_pauses: "autoscale_pauses",
+    a_crossing_fires_once_and_resolves_once: "alert_utilization",
+    an_alert_on_a_budget_follows_periods_and_accrual: "alert_budgets",
+    alerts_watch_graces_denials_and_findings: "alert_kinds",
+    a_silence_delays_firing_and_not_resolving: "alert_silence",
+    notifications_wait_until_each_channel_has_taken_them: "alert_outbox",
+    rules_and_alerts_need_their_permissions: "auth_automation",
+    rules_autoscaling_and_alerts_need_version_13: "automation_needs_13",
 }
 
 #[test]

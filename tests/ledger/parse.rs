@@ -23,6 +23,7 @@ use super::arguments::decimal;
 use super::arguments::duration;
 use super::arguments::name_of;
 use super::parse_access;
+use super::parse_automation;
 use super::parse_time;
 
 /// An inner error is what a command refuses when it is made; an outer one, of [`Result`], is a
@@ -30,7 +31,7 @@ use super::parse_time;
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 18] = [
+const TERMS: [(&str, PolicyField); 19] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -49,6 +50,7 @@ const TERMS: [(&str, PolicyField); 18] = [
     ("rate", PolicyField::Rate),
     ("rate_burst", PolicyField::RateBurst),
     ("count_denials", PolicyField::CountDenials),
+    ("autoscale", PolicyField::Autoscale),
 ];
 
 /// What a client would send.
@@ -67,6 +69,8 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "consume" | "refund" => parse_time::spend(name, arguments, now),
         "init_auth" | "api_key" | "rotate_key" | "revoke_key" | "grant" | "revoke" | "role"
         | "delete_role" => Ok(Ok(Command::Access(Box::new(parse_access::change(name, arguments, now)?)))),
+        "rule" | "delete_rule" | "alert" | "delete_alert" | "silence" | "test_alert" | "advance"
+        | "finding" => Ok(parse_automation::change(name, arguments)?.map(Box::new).map(Command::Automation)),
         "price" => parse_time::price(arguments, now),
         "book" => parse_time::booking(arguments, now),
         "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
@@ -267,7 +271,10 @@ fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command
     let known: Vec<&str> = match name {
         "quota" | "patch" => {
             let terms = TERMS.iter().map(|(key, _)| *key);
-            terms.chain(["if_version", "effective_in", "limit"]).collect()
+            terms
+                .chain(parse_automation::AUTOSCALE_KEYS)
+                .chain(["if_version", "effective_in", "limit"])
+                .collect()
         }
         "override" => vec!["if_version", "start_in", "end_in", "reason"],
         "transfer" => vec!["until_in", "if_from_version", "if_to_version"],

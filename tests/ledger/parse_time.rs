@@ -16,6 +16,7 @@ use super::arguments::name_of;
 use super::arguments::off;
 use super::parse::Made;
 use super::parse::tags;
+use super::parse_automation::autoscale;
 
 /// The zones of scripts, with the rules that a node would look up.
 const ZONES: [(&str, &str); 3] =
@@ -44,6 +45,7 @@ pub fn timing(arguments: &Arguments) -> Result<Timing<Decimal>> {
         rate: said("rate").map(rate).transpose()?,
         rate_burst: said("rate_burst").map(decimal).transpose()?,
         count_denials: said("count_denials") == Some("true"),
+        autoscale: said("autoscale").map(|bounds| autoscale(bounds, arguments)).transpose()?.map(Box::new),
     })
 }
 

@@ -8,6 +8,8 @@ use quorate::ledger::access::Assignment;
 use quorate::ledger::access::Identity;
 use quorate::ledger::access::PlanWithGrants;
 use quorate::ledger::apply::RefusedClock;
+use quorate::ledger::automation::AssignmentRule;
+use quorate::ledger::automation::Named;
 use quorate::ledger::epoch::EpochCause;
 use quorate::ledger::*;
 
@@ -21,6 +23,7 @@ use super::check::check_export;
 use super::coverage::Seen;
 use super::parse;
 use super::parse_access;
+use super::parse_automation;
 use super::print;
 use super::print::time;
 use super::requests::request;
@@ -39,6 +42,7 @@ pub struct Script {
     block: Option<Block>,
     /// Those of the plan that is gathered.
     grants: Vec<Assignment>,
+    rules: Vec<(Named, AssignmentRule)>,
     /// An empty actor, signed by who is signed in.
     signature: Arc<str>,
     /// What the last command was answered.
@@ -69,6 +73,7 @@ impl Default for Script {
             named: BTreeMap::new(),
             block: None,
             grants: Vec::new(),
+            rules: Vec::new(),
             signature: "".into(),
             last: None,
             seen: Seen::default(),
@@ -85,6 +90,7 @@ impl goldenscript::Runner for Script {
         let name = if preview { arguments.shift()? } else { command.name.clone() };
         let place = match name.as_str() {
             "commit" | "release" | "renew" | "resize" | "cancel_booking" => Some(0),
+            "advance" => Some(1),
             "cancel" => Some(2),
             "show" if arguments.word(0)? == "hold" => Some(1),
             _ => None,
@@ -253,11 +259,12 @@ impl Script {
 
     fn end(&mut self) -> Result<std::result::Result<Command, Malformed>> {
         let grants = std::mem::take(&mut self.grants);
+        let rules = std::mem::take(&mut self.rules);
         Ok(match self.block.take().ok_or("nothing was begun")? {
             Block::Batch(commands) => command::Batch::new(commands).map(Command::Batch),
-            Block::Plan(plan) => {
-                plan.checked().and_then(|plan| PlanWithGrants::command(Command::ApplyPlan(plan), grants))
-            }
+            Block::Plan(plan) => plan
+                .checked()
+                .and_then(|plan| PlanWithGrants::with_rules(Command::ApplyPlan(plan), grants, rules)),
             Block::Prune(command::ApplyAndPrune { plan, keep_unnamed }) => plan
                 .checked()
                 .map(|plan| Command::ApplyAndPrune(Box::new(command::ApplyAndPrune { plan, keep_unnamed }))),
@@ -273,6 +280,10 @@ impl Script {
             }
             Block::Plan(_) if name == "grant" => {
                 self.grants.push(parse_access::assignment(arguments)?);
+                None
+            }
+            Block::Plan(_) if name == "rule" => {
+                self.rules.push(parse_automation::rule(arguments)?);
                 None
             }
             Block::Plan(plan) => plan_line(plan, name, arguments)?.err(),

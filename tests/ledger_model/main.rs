@@ -20,9 +20,11 @@
 //! | `encoding` | what is written reads back |
 //! | `tally` | what random commands have reached |
 //! | `access/` | permissions, which have an oracle of their own |
+//! | `automation/` | rules, autoscaling and alerts, which have oracles of their own |
 //! | `over_time/` | periods, rates, prices and bookings, which have oracles of their own |
 
 mod access;
+mod automation;
 mod command;
 mod encoding;
 mod find;

@@ -237,6 +237,7 @@ impl World {
             | Command::CancelBooking(_)
             | Command::ReserveBooked(_)
             | Command::Access(_)
+            | Command::Automation(_)
             | Command::ApplyWithGrants(_)
             | Command::Forced(_) => unreachable!("the model has no rule for {}", command.name()),
             Command::UpdateClusterSettings(settings) => {

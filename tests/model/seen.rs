@@ -96,6 +96,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             Row::Price(..) | Row::Billing(..) | Row::Booking(_) => {
                 panic!("nothing was priced or booked: {row:?}")
             }
+            Row::Automation(_) => panic!("there is no rule, autoscaling or alert: {row:?}"),
             Row::Principal(_) | Row::ClosedWithin(..) => panic!("authentication is off: {row:?}"),
         }
     }

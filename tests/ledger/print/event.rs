@@ -15,6 +15,7 @@ use quorate::ledger::*;
 
 use super::super::Result;
 use super::access;
+use super::automation;
 use super::counters;
 use super::joined;
 use super::labelled;
@@ -146,6 +147,7 @@ fn body(state: &State, event: &Event) -> String {
             format!("cluster version {previous} → {version}{raised}{tiers}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
+        Body::Automation(event) => automation::event(event),
         Body::AccessChanged(change) => access::change(change),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),

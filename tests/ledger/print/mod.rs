@@ -6,11 +6,13 @@
 //! | `event` | what happened |
 //! | `over_time` | periods, rates, cost and bookings |
 //! | `access` | API keys, grants and roles |
+//! | `automation` | rules, autoscaling and alerts |
 //! | `show` | what can be looked up |
 //!
 //! What more than one of them speaks of stands here.
 
 mod access;
+mod automation;
 mod event;
 mod outcome;
 mod over_time;
@@ -212,6 +214,7 @@ fn policy_text(policy: &Policy) -> String {
     });
     said.extend(terms.allow_transfer.then(|| "children may transfer".into()));
     said.extend(over_time::timing(policy.timing()));
+    said.extend(policy.autoscale().map(automation::autoscale));
     match said.is_empty() {
         true => limit(policy.limit),
         false => format!("{} ({})", limit(policy.limit), said.join(", ")),

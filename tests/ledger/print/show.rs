@@ -14,6 +14,7 @@ use quorate::ledger::*;
 use super::super::Result;
 use super::super::arguments::Arguments;
 use super::access;
+use super::automation;
 use super::counters;
 use super::deadline;
 use super::labelled;
@@ -31,6 +32,12 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
     match arguments.word(0)? {
         "deadline" => writeln!(output, "{}", deadline(state, now))?,
         "bookings" => output = over_time::bookings(state),
+        "rules" => output = automation::rules(state),
+        "explain" => {
+            output = automation::explain(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?)
+        }
+        "incidents" => output = automation::incidents(state),
+        "outbox" => output = automation::outbox(state),
         "principals" => output = access::principals(state),
         "transfers" => {
             for row in state.rows() {

@@ -10,7 +10,7 @@ use super::wish::Grant;
 use super::wish::TOP;
 use super::wish::Wish;
 
-pub const PERMISSIONS: [&str; 16] = [
+pub const PERMISSIONS: [&str; 17] = [
     "check",
     "reserve",
     "settle",
@@ -27,6 +27,7 @@ pub const PERMISSIONS: [&str; 16] = [
     "resources",
     "cluster",
     "backups",
+    "alerts",
 ];
 
 /// What must come of a wish.
@@ -89,7 +90,7 @@ impl Oracle {
             "consumer" => &["check", "reserve", "settle"],
             "viewer" => &["check", "view"],
             "auditor" => &["view", "events", "export"],
-            "manager" => &["check", "book", "view", "events", "scopes", "quotas"],
+            "manager" => &["check", "book", "view", "events", "scopes", "quotas", "alerts"],
             "admin" => &PERMISSIONS,
             custom => self.roles.get(custom).map_or(&[], Vec::as_slice),
         }

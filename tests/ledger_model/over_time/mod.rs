@@ -13,4 +13,4 @@ mod bookings;
 mod invariants;
 mod periods;
 mod prices;
-mod run;
+pub mod run;
