@@ -2,12 +2,14 @@
 //!
 //! | file | subject |
 //! |---|---|
+//! | `compliance` | the compliance report of a subtree, as HTML, JSON and CSV |
 //! | `export` | the records of an export, as JSON lines or protobuf |
 //! | `replay` | decides everything again, from the first event on |
 //! | `verify` | whether an export is what was decided, and signed |
 //!
-//! Knows nothing of nodes, networks, or how a result is shown.
+//! Knows nothing of nodes or networks.
 
+pub(crate) mod compliance;
 pub mod export;
 pub mod replay;
 #[cfg(test)]

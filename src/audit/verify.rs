@@ -93,6 +93,40 @@ pub(crate) fn follow(
     verification.finish()
 }
 
+/// Verifies an export, which may be a part, and shows `visit` the events of each log entry. Returns the signed note
+/// too. Nothing that was shown is authentic until this returns; but of an export that begins with event 1, an entry
+/// is shown only once it is known to follow from the rules, so that it can be folded into a state.
+pub(super) fn entries(
+    reader: impl BufRead,
+    keys: &[NoteVerifier],
+    mut visit: impl FnMut(Vec<v1::Event>) -> Result<(), AuditError>,
+) -> Result<(Report, String), AuditError> {
+    let mut verification = Verification::new(keys, &[], true, Some(Replay::default()))?;
+    let (mut entry, mut position) = (Vec::new(), None);
+    export::read(reader, |parsed| {
+        let Parsed::Event(exported) = &parsed else { return verification.take(parsed) };
+        let (revision, at) = (exported.event.revision, exported.event.position);
+        let event = block::event(&exported.event.bytes);
+        // The first event of an entry has the one before it decided and compared.
+        verification.take(parsed)?;
+        if position.replace(at).is_some_and(|before| before != at) {
+            visit(std::mem::take(&mut entry))?;
+        }
+        if entry.len() == replay::MOST_OF_AN_ENTRY {
+            return Err(AuditError::event(
+                revision,
+                "too many events claim to stand at its place of the log",
+            ));
+        }
+        entry.push(event.map_err(|corrupt| AuditError::event(revision, corrupt))?);
+        Ok(())
+    })?;
+    let note = verification.trailer.as_ref().map(|trailer| trailer.checkpoint.clone());
+    let report = verification.finish()?;
+    visit(entry)?;
+    Ok((report, note.expect("an export that verifies has a trailer")))
+}
+
 struct Begun {
     origin: String,
     from: Revision,

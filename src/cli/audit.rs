@@ -238,6 +238,20 @@ impl ExportEventsArgs {
     }
 }
 
+/// Writes an export of all events that the cluster has.
+pub(super) async fn export_all(
+    context: &mut Context<'_>,
+    form: ExportForm,
+    sink: impl Write,
+) -> Result<(), Failure> {
+    let checkpoint = context.client.checkpoint().await?;
+    if checkpoint.size == 0 {
+        return Err(Failure::Usage("there are no events yet".to_owned()));
+    }
+    let all = ExportEventsArgs { from: 0, to: None, form, out: None, local: false };
+    all.write(context, &checkpoint, checkpoint.size, sink).await
+}
+
 /// Has the records of a page made on another thread.
 #[expect(clippy::disallowed_methods, reason = "this is the program of a client: no simulation runs it")]
 fn in_words(form: Form, page: Bytes) -> JoinHandle<io::Result<Vec<u8>>> {
