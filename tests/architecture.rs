@@ -88,7 +88,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ),
     ("notify", &["node", "tls", "config", "codec", "describe", "ledger", "proto"]),
     ("client", &["proto", "describe"]),
-    ("audit", &["text_file", "ledger", "codec", "proof", "proto"]),
+    ("audit", &["text_file", "describe", "ledger", "codec", "proof", "proto"]),
     (
         "backup",
         &["raft", "replica", "audit", "ledger", "codec", "proof", "describe", "store", "proto", "config"],

@@ -31,7 +31,7 @@ pub(super) const UNKNOWN: &str = "it has something in it that this program does 
                                   use a newer version";
 
 /// More events than one log entry leads to.
-const MOST_OF_AN_ENTRY: usize = 1 << 20;
+pub(super) const MOST_OF_AN_ENTRY: usize = 1 << 20;
 
 /// About so many events are compared at a time: waking somebody for each of them costs more than comparing.
 const COMPARED_AT_ONCE: usize = 2_000;

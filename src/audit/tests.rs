@@ -2,6 +2,8 @@
 
 #![allow(clippy::cast_possible_truncation)] // Of small numbers.
 
+mod compliance;
+
 use super::AuditError;
 use super::export;
 use super::export::Form;

@@ -53,6 +53,11 @@ pub(super) async fn carry_out(
                 return result;
             }
         }
+        Command::Report(command) => {
+            if let Some(result) = command.run_offline(output) {
+                return result;
+            }
+        }
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
@@ -118,6 +123,7 @@ pub(super) async fn carry_out(
         Command::Events(command) => command.run(&mut context).await,
         Command::Usage(command) => command.run(&mut context).await,
         Command::History(command) => command.run(&mut context).await,
+        Command::Report(command) => Box::pin(command.run(&mut context)).await,
         Command::Projection(command) => command.run(&mut context).await,
         Command::Cluster(command) => command.run(&mut context).await,
         Command::Auth(command) => Box::pin(command.run(&mut context)).await,
@@ -160,7 +166,7 @@ fn discovery_is_on() -> Result<bool, Failure> {
 impl Command {
     /// Whether members may come and go meanwhile. The other verbs end before they would have discovered any.
     fn runs_long(&self) -> bool {
-        matches!(self, Self::Events(_) | Self::Batch(_) | Self::Apply(_))
+        matches!(self, Self::Events(_) | Self::Report(_) | Self::Batch(_) | Self::Apply(_))
     }
 
     pub(super) fn has_request_id(&self) -> bool {
@@ -195,6 +201,7 @@ impl Command {
             | Self::Cost(_)
             | Self::Verify(_)
             | Self::Insight(_)
+            | Self::Report(_)
             | Self::Replay(_)
             | Self::Usage(_)
             | Self::History(_)
@@ -213,7 +220,7 @@ impl Command {
         match self {
             Self::Cluster(command) if command.is_long() => timeout,
             // A checkpoint reads the whole state.
-            Self::Events(_) | Self::Backup(_) => timeout,
+            Self::Events(_) | Self::Report(_) | Self::Backup(_) => timeout,
             // What is large may take long.
             Self::Apply(_) | Self::Diff(_) | Self::Export(_) | Self::Batch(_) => timeout,
             Self::Insight(_) => timeout,

@@ -40,6 +40,7 @@ mod quota;
 mod quota_view;
 mod read;
 mod recover;
+mod report;
 mod request;
 mod reserve;
 mod resource;
@@ -226,6 +227,9 @@ pub enum Command {
     /// Forecasts, anomalies, trends, recommendations and what-if
     #[command(subcommand)]
     Insight(insight::InsightCommand),
+    /// Make reports for auditors
+    #[command(subcommand)]
+    Report(report::ReportCommand),
     /// Show and renew what a node makes of the events
     #[command(subcommand)]
     Projection(usage::ProjectionCommand),

@@ -8,6 +8,7 @@ use super::access::AccessChange;
 use super::access::Permit;
 use super::apply::happened_as;
 use super::automation::AutomationChange;
+use super::automation::AutomationEvent;
 use super::command::ApplyAndPrune;
 use super::command::ApplyTemplate;
 use super::command::Batch;
@@ -46,6 +47,7 @@ use super::resource::Resource;
 use super::resource::ResourceId;
 use super::scope::Scope;
 use super::scope::ScopeId;
+use super::settings::Setting;
 use super::state::State;
 use super::transfer::Transfer;
 use super::tree::ChildPolicy;
@@ -206,12 +208,16 @@ impl Parts<'_> {
         if self.has_reshaped {
             self.state.check_rules_applied(&decision)?;
         }
-        self.has_reshaped |= matches!(
-            decision.body.plain(),
-            Body::ScopeCreated { .. } | Body::ScopeUpdated { .. } | Body::ScopeMoved { .. }
-        );
+        let reshaped = decision.body.reshaped();
+        self.has_reshaped |= reshaped.is_some();
         self.check_room()?;
         self.touched += decision.touched.len();
+        if let Body::Automation(event) = &decision.body
+            && matches!(&**event, AutomationEvent::RulePut(_, rule) if rule.auto_create > 0)
+        {
+            let most = usize::try_from(self.state.settings().get(Setting::ScopeLimit)).unwrap_or(usize::MAX);
+            self.touched += self.state.scope_count().min(most) / VISITS_PER_TOUCH;
+        }
         if let Body::ScopeMoved { scope, .. } = &decision.body {
             // The accounts that go along may be renumbered.
             let renumbered =
@@ -229,6 +235,9 @@ impl Parts<'_> {
             return Err(Rejection::Malformed(Malformed::new(field, problem)));
         }
         self.fold(decision);
+        // Rules add their events to the same entry. A plan that goes in parts has many entries.
+        self.touched +=
+            reshaped.filter(|_| self.most == MAX_BATCH).map_or(0, |scope| self.state.assignment_cost(scope));
         Ok(())
     }
 
@@ -356,7 +365,11 @@ impl Parts<'_> {
     fn set(&mut self, scope: ScopeId, resource: ResourceId, policy: &Policy) -> Done {
         let found = self.state.scope(scope);
         let policy = &*self.state.keeping_scaled_limit(found, resource, policy);
-        if self.state.declared_policy(found, resource).is_some_and(|declared| *declared == *policy) {
+        // Said by hand it stays, also where a rule is about to change it.
+        let is_contested = self.state.is_assigned(scope, resource) && self.state.is_rule_pending(found);
+        if !is_contested
+            && self.state.declared_policy(found, resource).is_some_and(|declared| *declared == *policy)
+        {
             return Ok(());
         }
         let now = match self.state.with_loans(found, resource, policy) {

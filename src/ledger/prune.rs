@@ -50,7 +50,8 @@ fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) 
                     // It stays only because a named scope is below it.
                     delete_quotas(state, child, &BTreeSet::new(), &mut deletions);
                     parents.push(child);
-                } else {
+                } else if state.rules_at(parent.id).all(|rule| rule.value.auto_create == 0) {
+                    // No plan can name the children that a parent makes by itself.
                     let delete = DeleteScope { path: child.path.clone(), recursive: true };
                     deletions.push(Command::DeleteScope(delete));
                 }

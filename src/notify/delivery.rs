@@ -143,16 +143,35 @@ impl Delivery<'_> {
                 error = next;
                 continue;
             }
-            for skipped in &items[..at] {
-                self.discard(
-                    skipped,
-                    if self.covers(skipped) { error.problem.as_str() } else { OUT_OF_SCOPE },
-                );
-            }
-            self.advance(item.revision).await;
-            return Ok(());
+            return self.resend(&items[..at], item).await;
         }
         Err(error)
+    }
+
+    /// The receiver may have recovered just before the probe, so only what it refuses after that is discarded.
+    async fn resend(&self, skipped: &[Item], probe: &Item) -> Result<(), SendError> {
+        for item in skipped {
+            sleep(self.channel.transport.pace()).await;
+            if !self.still_leads().await {
+                return Ok(());
+            }
+            if self.covers(item) {
+                match self.send(std::slice::from_ref(item)).await {
+                    // The probe is sent again in its turn, so that a resolve follows its trigger.
+                    Ok(()) => {
+                        self.advance(item.revision).await;
+                        return Ok(());
+                    }
+                    Err(error) if error.is_refusal => self.discard(item, &error.problem),
+                    Err(error) => return Err(error),
+                }
+            } else {
+                self.discard(item, OUT_OF_SCOPE);
+            }
+            self.advance(item.revision).await;
+        }
+        self.advance(probe.revision).await;
+        Ok(())
     }
 
     async fn send(&self, items: &[Item]) -> Result<(), SendError> {

@@ -3,7 +3,7 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
-use super::automation::rules_at;
+use super::automation::export_rules;
 use super::page;
 use super::size;
 use crate::codec::plan;
@@ -154,7 +154,7 @@ impl Page {
                 cursor.scope = last_below(state, scope).path.to_string();
                 scopes = page::scopes(state, within, &cursor.scope)?;
             }
-            one.rules.extend(rules_at(state, scope));
+            export_rules(state, within, scope, &mut one.scopes[0], &mut one.rules);
             self.add(items + one.rules.len(), one);
         }
         Ok(true)

@@ -3,7 +3,7 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
-use super::automation::rules_at;
+use super::automation::export_rules;
 use super::export::is_cut;
 use super::export::lowest_level;
 use super::page;
@@ -170,8 +170,9 @@ impl Service {
         let (mut plan, lowest) = (plan::encode(&exported), lowest_level(&state, within, depth));
         for (message, planned) in plan.scopes.iter_mut().zip(&exported.scopes) {
             message.keep_unnamed = state.scope_at(&planned.path).is_some_and(|scope| is_cut(scope, lowest));
-            plan.rules
-                .extend(state.scope_at(&planned.path).into_iter().flat_map(|scope| rules_at(&state, scope)));
+            if let Some(scope) = state.scope_at(&planned.path) {
+                export_rules(&state, &request.scope, scope, message, &mut plan.rules);
+            }
         }
         Ok(v1::ExportPlanResponse { plan: Some(plan), revision: state.revision(), ..Default::default() })
     }

@@ -23,6 +23,7 @@ mod bulk;
 mod channels;
 mod clocks;
 mod command_line;
+mod compliance;
 mod deadlines;
 mod dev;
 mod discovery;

@@ -53,9 +53,14 @@ pub(in crate::codec) fn encode_entry(entry: &Entry) -> storage::AutomationRow {
                 Message::Assignment(storage::AssignmentRow { rule_id, template, template_version, quotas }),
             )
         }
-        &Entry::Scan(scope, Scan { turn, ref cursor, pass, changed, hindered }) => {
+        &Entry::Scan(scope, Scan { turn, ref cursor, pass, changed, hindered, assigns }) => {
             let cursor = cursor.as_deref().map(Into::into);
-            row(0, scope, 0, Message::Scan(storage::ScanRow { turn, cursor, pass, changed, hindered }))
+            row(
+                0,
+                scope,
+                0,
+                Message::Scan(storage::ScanRow { turn, cursor, pass, changed, hindered, assigns }),
+            )
         }
         Entry::Scaler(scope, resource, scaler) => {
             row(0, *scope, resource.0, Message::Scaler(encode_scaler(scaler)))
@@ -109,9 +114,10 @@ pub(in crate::codec) fn decode_entry(row: storage::AutomationRow) -> Result<Entr
                 .map(|name| (row.rule_id, name, row.template_version));
             Entry::Assignment(scope, Assignment { rule, quotas: quotas.collect::<Result<_, _>>()? })
         }
-        Message::Scan(storage::ScanRow { turn, cursor, pass, changed, hindered }) => {
-            Entry::Scan(scope, Scan { turn, cursor: cursor.map(Into::into), pass, changed, hindered })
-        }
+        Message::Scan(storage::ScanRow { turn, cursor, pass, changed, hindered, assigns }) => Entry::Scan(
+            scope,
+            Scan { turn, cursor: cursor.map(Into::into), pass, changed, hindered, assigns },
+        ),
         Message::Scaler(row) => Entry::Scaler(scope, resource, decode_scaler(row)?),
         Message::Alert(row) => {
             let message = required("alert", row.alert)?;

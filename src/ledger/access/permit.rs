@@ -17,6 +17,7 @@ use crate::ledger::LogTime;
 use crate::ledger::Path;
 use crate::ledger::Rejection;
 use crate::ledger::State;
+use crate::ledger::automation::AutomationEvent;
 use crate::ledger::booking;
 use crate::ledger::booking::BookingId;
 use crate::ledger::command::ByHoldKey;
@@ -65,6 +66,7 @@ impl<'a> Permit<'a> {
     pub(in crate::ledger) fn decision(self, body: &Body) -> Allowed {
         let overruns = match body.plain() {
             Body::Reserved(reserved) => &reserved.overruns,
+            Body::Automation(event) => return self.automation(event),
             Body::Consumed(spend) => &spend.overruns,
             Body::Committed { overruns, .. }
             | Body::Resized { overruns, .. }
@@ -254,8 +256,30 @@ impl<'a> Permit<'a> {
         self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
     }
 
+    /// A tenant has at most as many rules and alerts as it may have scopes.
+    #[cold]
+    fn automation(self, event: &AutomationEvent) -> Allowed {
+        let (AutomationEvent::RulePut(named, _) | AutomationEvent::AlertPut(named, _)) = event else {
+            return Ok(());
+        };
+        let limit = self.state.settings().get(Setting::ScopeLimit);
+        let root = self.rights.roots().find(|root| self.rights.is_confined() && named.scope.is_within(root));
+        if let Some(root) = root.filter(|root| self.state.has_definitions(root, named, limit)) {
+            let violation = format!(
+                "{root} has {limit} rules and alerts; an administrator can raise that: quorate cluster settings --scope-limit N"
+            );
+            return Err(super::refusal("TOO_MANY_RULES", violation));
+        }
+        match event {
+            AutomationEvent::RulePut(_, rule) if rule.auto_create > 0 => {
+                self.auto_create(&named.scope, rule.auto_create)
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// A tenant's caps on auto-created scopes count against its limit of scopes, since no command makes those.
-    pub(in crate::ledger) fn auto_create(self, parent: &Path, cap: u32) -> Allowed {
+    fn auto_create(self, parent: &Path, cap: u32) -> Allowed {
         let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
         let root = rights.roots().find(|root| parent.is_within(root)).filter(|_| rights.is_confined());
         let Some(root) = root.and_then(|root| self.state.scope_at(root)) else { return Ok(()) };

@@ -11,6 +11,7 @@ use crate::ledger::Name;
 use crate::ledger::Resource;
 use crate::ledger::ResourceKind;
 use crate::ledger::Revision;
+use crate::ledger::ScopeId;
 use crate::ledger::State;
 
 const MAX_CHANNELS: usize = 8;
@@ -164,6 +165,11 @@ impl State {
     /// Alerts by id, from this one on.
     pub fn alerts_from(&self, id: Revision) -> impl Iterator<Item = &Placed<Monitor>> {
         self.automation.alerts.starting(id)
+    }
+
+    /// The alerts that were put at a scope, by name.
+    pub fn alerts_at(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> {
+        self.automation.alerts.at(scope)
     }
 
     /// The alert with this id.

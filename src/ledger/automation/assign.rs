@@ -58,10 +58,6 @@ impl Assignment {
         self.quotas.get(&resource).is_some_and(|source| *source != Source::Manual)
     }
 
-    pub(super) fn is_hindered(&self) -> bool {
-        self.quotas.values().any(|source| matches!(source, Source::Clamped | Source::Blocked))
-    }
-
     /// The template of its rule.
     pub fn template(&self) -> Option<&Name> {
         self.rule.as_ref().map(|(_, template, _)| template)
@@ -79,6 +75,12 @@ impl State {
         self.assignment(scope).is_some_and(|assignment| assignment.owns(resource))
     }
 
+    pub(super) fn is_hindered(&self, scope: ScopeId) -> bool {
+        let mut sources =
+            self.assignment(scope).into_iter().flat_map(|assignment| assignment.quotas.values());
+        sources.any(|source| matches!(source, Source::Clamped | Source::Blocked))
+    }
+
     fn wanted_rule(&self, scope: &Scope) -> Option<(Revision, Name, u64)> {
         let rule = self.winning_rule(scope)?;
         Some((rule.id, rule.value.template.clone(), self.template(&rule.value.template)?.version))
@@ -88,6 +90,14 @@ impl State {
     pub fn is_rule_pending(&self, scope: &Scope) -> bool {
         let applied = self.assignment(scope.id).and_then(|assignment| assignment.rule.as_ref());
         self.wanted_rule(scope).is_some_and(|wanted| Some(&wanted) != applied)
+    }
+
+    /// The most quotas that assigning a scope would change.
+    pub(in crate::ledger) fn assignment_cost(&self, scope: ScopeId) -> usize {
+        let wanted =
+            self.winning_rule(self.scope(scope)).and_then(|rule| self.template(&rule.value.template));
+        wanted.map_or(0, |template| template.quotas.len())
+            + self.assignment(scope).map_or(0, |assignment| assignment.quotas.len())
     }
 
     /// Whether applying this template by hand would give quotas back to the scope's rule.

@@ -113,10 +113,8 @@ impl AutomationChange {
     pub(in crate::ledger) fn permit(&self, may: Permit<'_>) -> Allowed {
         let at = |permission| may.at(permission, self.scope().into_iter());
         match self {
-            Self::PutRule(named, rule) if rule.auto_create > 0 => {
-                at(Permission::Quotas)?;
-                at(Permission::Scopes)?;
-                may.auto_create(&named.scope, rule.auto_create)
+            Self::PutRule(_, rule) if rule.auto_create > 0 => {
+                at(Permission::Quotas).and_then(|()| at(Permission::Scopes))
             }
             Self::PutRule(..) | Self::DeleteRule(_) => at(Permission::Quotas),
             Self::PutAlert(..) | Self::DeleteAlert(_) | Self::SilenceAlert { .. } | Self::TestAlert(_) => {

@@ -13,6 +13,7 @@ use super::Named;
 use super::Placed;
 use super::Scaler;
 use super::Source;
+use super::scan::Purpose;
 use crate::ledger::Body;
 use crate::ledger::Cause;
 use crate::ledger::Event;
@@ -27,12 +28,12 @@ impl State {
     pub(in crate::ledger) fn fold_automation(&mut self, event: &AutomationEvent) {
         match event {
             AutomationEvent::RulePut(Named { scope, name }, rule) => {
-                let scope = self.scanned(scope);
+                let scope = self.scanned(scope, Purpose::Rules);
                 let id = self.automation.rules.named(scope, name).map_or(self.revision, |present| present.id);
                 self.put_entry(Entry::Rule(Placed { id, scope, name: name.clone(), value: rule.clone() }));
             }
             AutomationEvent::RuleDeleted(Named { scope, name }) => {
-                let scope = self.scanned(scope);
+                let scope = self.scanned(scope, Purpose::Rules);
                 self.remove_entry(EntryKey::Rule(
                     self.automation.rules.named(scope, name).expect("a deleted rule existed").id,
                 ));
@@ -68,14 +69,14 @@ impl State {
         }
     }
 
-    fn scanned(&mut self, path: &Path) -> ScopeId {
+    fn scanned(&mut self, path: &Path, purpose: Purpose) -> ScopeId {
         let scope = self.id_of(path);
-        self.begin_scan(scope);
+        self.begin_scan(scope, purpose);
         scope
     }
 
     fn take_alert(&mut self, named: &Named) -> Option<Placed<Monitor>> {
-        let scope = self.scanned(&named.scope);
+        let scope = self.scanned(&named.scope, Purpose::Alerts);
         let monitor = self.automation.alerts.named(scope, &named.name)?.clone();
         self.remove_entry(EntryKey::Alert(monitor.id));
         Some(monitor)
@@ -119,6 +120,15 @@ impl State {
                 self.observe(quota);
             }
         }
+        // A hold that begins to accrue touches no budget yet.
+        if is_watched && let Body::Annotated(annotated) = &event.body {
+            let billing =
+                annotated.cost.iter().flat_map(|cost| &cost.billing).filter(|billing| !billing.prepaid);
+            let budgets = billing
+                .flat_map(|billing| &billing.lines)
+                .flat_map(|line| self.path_up(line.key.scope).map(|above| (above.id, line.key.budget)));
+            budgets.collect::<BTreeSet<_>>().into_iter().for_each(|budget| self.observe(budget));
+        }
     }
 
     fn note_body(&mut self, event: &Event) {
@@ -158,7 +168,7 @@ impl State {
                     .map(|rule| rule.scope)
                     .collect::<BTreeSet<_>>()
                     .into_iter()
-                    .for_each(|scope| self.begin_scan(scope));
+                    .for_each(|scope| self.begin_scan(scope, Purpose::Rules));
             }
             Body::ScopeMoved { scope, from, to, .. } => {
                 let mut above = [from, to]
@@ -172,7 +182,7 @@ impl State {
                 });
                 drop(above);
                 if is_governed {
-                    self.begin_scan(*scope);
+                    self.begin_scan(*scope, Purpose::Rules);
                 }
             }
             Body::ScopeDeleted { scope, below, .. } => {

@@ -8,6 +8,7 @@ use crate::ledger::Body;
 use crate::ledger::Cause;
 use crate::ledger::Event;
 use crate::ledger::LogTime;
+use crate::ledger::ScopeId;
 use crate::ledger::State;
 use crate::ledger::apply::happened_as;
 use crate::ledger::decide::Context;
@@ -47,13 +48,17 @@ impl<'a> Recorder<'a> {
     fn assign_reshaped(&mut self, first: usize) {
         let reshaped = self.events[first..].iter().filter_map(|event| match event.body.plain() {
             Body::ScopeUpdated { .. } if planted(Bug::RelabelSkipsRules) => None,
-            Body::ScopeCreated { scope, .. }
-            | Body::ScopeUpdated { scope, .. }
-            | Body::ScopeMoved { scope, .. } => Some((self.state.find_scope(*scope)?.path.clone(), *scope)),
-            _ => None,
+            body => self.state.find_scope(body.reshaped()?).map(|scope| (scope.path.clone(), scope.id)),
         });
-        for scope in reshaped.collect::<BTreeMap<_, _>>().into_values() {
+        let reshaped: BTreeMap<_, _> = reshaped.collect();
+        for &scope in reshaped.values() {
             self.assign(scope);
+        }
+        // A lower limit may fit now that those below it are lowered.
+        for &scope in reshaped.values().rev() {
+            if self.state.is_hindered(scope) {
+                self.assign(scope);
+            }
         }
     }
 
@@ -121,4 +126,16 @@ impl Reactor {
 #[inline]
 fn is_of_hold(body: &Body) -> bool {
     matches!(body, Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_))
+}
+
+impl Body {
+    /// The scope that it makes, moves or relabels.
+    pub(in crate::ledger) fn reshaped(&self) -> Option<ScopeId> {
+        match self.plain() {
+            Self::ScopeCreated { scope, .. }
+            | Self::ScopeUpdated { scope, .. }
+            | Self::ScopeMoved { scope, .. } => Some(*scope),
+            _ => None,
+        }
+    }
 }

@@ -143,7 +143,9 @@ impl Reading<'_> {
         most(step, grain, |raise| {
             (raise <= grain || self.reaches(self.autoscale.down_percent, raise))
                 && self.effective(raise) <= ceiling
-                && is_allowed(raise)
+                
+// A shadow limit may lie under the real limits below, which is no reason not to raise it.
+&& if self.autoscale.shadow { automatic::clamped(cx.state, self.scope, resource, &self.policy(raise)).is_none() } else { is_allowed(raise) }
         })
     }
 

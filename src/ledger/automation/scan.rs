@@ -2,7 +2,6 @@
 
 use std::ops::Bound;
 
-use super::Assignment;
 use super::AutomationEvent;
 use super::Entry;
 use super::EntryKey;
@@ -18,6 +17,13 @@ use crate::ledger::name::MAX_DEPTH;
 /// Matching this many rules costs about as much as an event.
 const RULES_PER_UNIT: usize = 64;
 
+/// Every scan looks at alerts. One for alerts alone changes no limit, which takes another permission.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Rules,
+    Alerts,
+}
+
 /// The progress of a walk over a subtree.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Scan {
@@ -31,6 +37,8 @@ pub struct Scan {
     pub changed: bool,
     /// Whether this pass has met a clamped or blocked quota.
     pub hindered: bool,
+    /// Whether it applies rules.
+    pub assigns: bool,
 }
 
 impl Scan {
@@ -50,8 +58,10 @@ impl State {
         self.automation.scans.len()
     }
 
-    pub(super) fn begin_scan(&mut self, root: ScopeId) {
-        self.put_entry(Entry::Scan(root, Scan { turn: self.revision, ..Scan::default() }));
+    pub(super) fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {
+        let assigns =
+            purpose == Purpose::Rules || self.automation.scans.get(&root).is_some_and(|scan| scan.assigns);
+        self.put_entry(Entry::Scan(root, Scan { turn: self.revision, assigns, ..Scan::default() }));
     }
 
     /// Moves a cursor to the next scope in pre-order.
@@ -92,7 +102,7 @@ impl State {
                 hindered: scan.hindered || step.hindered,
                 ..scan
             },
-            None => Scan { pass: scan.pass + 1, ..Scan::default() },
+            None => Scan { pass: scan.pass + 1, assigns: true, ..Scan::default() },
         };
         self.put_entry(Entry::Scan(root, Scan { turn: self.revision, ..next }));
     }
@@ -117,10 +127,10 @@ impl Recorder<'_> {
             let looks =
                 1 + scope.accounts().len() + self.state.rules_over(scope.parent).count() / RULES_PER_UNIT;
             let (scope, recorded) = (scope.id, self.events.len());
-            // The root is governed from above, where this scan changes nothing.
-            if scope != root {
+            // The root is governed from above, but may wait for the limits below it to be lowered.
+            if scan.assigns && (scope != root || self.state.is_hindered(root)) {
                 changed |= self.assign(scope);
-                hindered |= self.state.assignment(scope).is_some_and(Assignment::is_hindered);
+                hindered |= self.state.is_hindered(scope);
             }
             visited += 1;
             *budget = budget.saturating_sub(looks + self.events.len() - recorded);

@@ -10,6 +10,7 @@ use super::Condition;
 use super::ConditionKey;
 use super::Cursor;
 use super::Monitor;
+use super::Named;
 use super::Notice;
 use super::Notification;
 use super::QuotaId;
@@ -291,6 +292,19 @@ impl State {
             self.mark(RowKey::Automation(key));
             self.automation.set(key, None);
         }
+    }
+
+    /// Whether a subtree has `least` rules and alerts besides those of one name.
+    pub(in crate::ledger) fn has_definitions(&self, root: &Path, except: &Named, least: u64) -> bool {
+        let Automation { rules, alerts, .. } = &self.automation;
+        let all = rules
+            .starting(0)
+            .map(|rule| (rule.scope, &rule.name))
+            .chain(alerts.starting(0).map(|alert| (alert.scope, &alert.name)));
+        let within = all
+            .map(|(scope, name)| (&self.scope(scope).path, name))
+            .filter(|(path, name)| path.is_within(root) && (*path, *name) != (&except.scope, &except.name));
+        (rules.by_id.len() + alerts.by_id.len()) as u64 >= least && within.count() as u64 >= least
     }
 
     pub(super) fn id_of(&self, path: &Path) -> ScopeId {

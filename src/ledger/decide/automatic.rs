@@ -28,11 +28,19 @@ pub(in crate::ledger) fn clamped(
     resource: ResourceId,
     wanted: &Policy,
 ) -> Option<Policy> {
-    let Limit::Amount(limit) = wanted.limit else { return None };
     let limits = Limits { state, resource, replaced: &[] };
+    if limits.fits_above(scope, wanted) {
+        return None;
+    }
+    let limit = match wanted.limit {
+        Limit::Amount(limit) => limit,
+        Limit::Unlimited => {
+            state.path_up(scope.id).skip(1).find_map(|above| above.quota(resource)?.policy.effective())?
+        }
+        Limit::Inherit => return None,
+    };
     let fits = |units| limits.fits_above(scope, &wanted.with_limit(Limit::Amount(limit.clamped(units))));
-    let lower = limit.clamped(most(limit.units(), 1, fits));
-    (lower < limit).then(|| lowered(wanted, lower))
+    Some(lowered(wanted, limit.clamped(most(limit.units(), 1, fits))))
 }
 
 fn lowered(policy: &Policy, limit: Amount) -> Policy {

@@ -138,7 +138,10 @@ fn dry_run(state: &mut State, time: LogTime, commands: Vec<Command>) -> Result<V
     let mut parts = Vec::new();
     for command in commands {
         let request = Request { command, ..blank() };
-        let changes = run(state, time, &request, super::command::MAX_BATCH)?.len();
+        let mut events = run(state, time, &request, super::command::MAX_BATCH)?;
+        let changes = events.len();
+        // Rules act between the parts, and may take room that a later one needs.
+        Reactor::for_preview().follow(state, time.max(state.time()), &mut events, 0);
         if changes > 0 {
             parts.push(Part { command: request.command, changes });
         }

@@ -8,8 +8,10 @@ use crate::codec::automation::encode_notice;
 use crate::codec::automation::encode_notification;
 use crate::codec::command::Message;
 use crate::ledger::Malformed;
+use crate::ledger::Path;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::ledger::access::Permission;
 use crate::ledger::automation::Named;
 use crate::ledger::automation::Notice;
 use crate::proto::v1;
@@ -28,6 +30,11 @@ impl Service {
         match message {
             Message::PutAlert(v1::PutAlertRequest { alert: Some(alert), .. }) => {
                 self.check_channels(caller, alert)
+            }
+            // Or a tenant could page at will through an alert that an operator has put at its scope.
+            Message::TestAlert(test) if caller.session.rights.at(&test.scope).has(Permission::Alerts) => {
+                let alert = stored(&self.node.state(), test);
+                alert.map_or(Ok(()), |alert| self.check_channels(caller, &alert))
             }
             _ => Ok(()),
         }
@@ -92,6 +99,12 @@ impl Service {
         );
         Ok(v1::ListUndeliveredResponse { notifications, next_page_token, revision: state.revision() })
     }
+}
+
+fn stored(state: &State, test: &v1::TestAlertRequest) -> Option<v1::Alert> {
+    let scope = state.scope_at(&Path::parse(&test.scope).ok()?)?;
+    let monitor = state.alerts_at(scope.id).find(|monitor| monitor.name.as_str() == test.name)?;
+    Some(encode_alert(&Named::of(state, monitor), &monitor.value.alert))
 }
 
 fn by_alert<'a>(notices: impl Iterator<Item = &'a Notice>) -> BTreeMap<Revision, u32> {

@@ -7,7 +7,7 @@ mod rules;
 use prost::Message;
 
 pub(crate) use self::findings::watch_findings;
-pub(super) use self::rules::rules_at;
+pub(super) use self::rules::export_rules;
 use super::Failure;
 use super::page;
 use crate::ledger::Path;

@@ -10,6 +10,7 @@ use crate::ledger::State;
 use crate::ledger::automation::AssignmentRule;
 use crate::ledger::automation::Named;
 use crate::ledger::automation::Placed;
+use crate::ledger::automation::Source;
 use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
@@ -23,8 +24,26 @@ fn encode(state: &State, rule: &Placed<AssignmentRule>) -> v1::AssignmentRule {
     encode_rule(&Named::of(state, rule), &rule.value)
 }
 
-pub(in crate::service) fn rules_at(state: &State, scope: &Scope) -> impl Iterator<Item = v1::AssignmentRule> {
-    state.rules_at(scope.id).map(|rule| encode(state, rule))
+/// Adds the rules at a scope to an export of the subtree `within`, and takes out the quotas that an exported rule gives
+/// it: applied elsewhere, they would count as set by hand.
+pub(in crate::service) fn export_rules(
+    state: &State,
+    within: &str,
+    scope: &Scope,
+    planned: &mut v1::PlannedScope,
+    rules: &mut Vec<v1::AssignmentRule>,
+) {
+    rules.extend(state.rules_at(scope.id).map(|rule| encode(state, rule)));
+    let Some(assignment) = state.assignment(scope.id) else { return };
+    if state
+        .winning_rule(scope)
+        .is_some_and(|rule| state.scope(rule.scope).path.as_str().len() >= within.len())
+    {
+        let given = || assignment.quotas.iter().filter(|(_, source)| **source == Source::Rule);
+        planned
+            .quotas
+            .retain(|quota| given().all(|(id, _)| state.resource(*id).name.as_str() != quota.resource));
+    }
 }
 
 impl Service {

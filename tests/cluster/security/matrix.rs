@@ -123,7 +123,11 @@ impl Place {
             ),
             ("$API_KEY", "CreateApiKey", r#"{"name": "$API_KEY", "role": "viewer", "scope": "$TEAM"}"#),
             ("$GROUP", "GrantRole", r#"{"principal": "$GROUP", "role": "viewer", "scope": "$TEAM"}"#),
-            ("$RULE", "PutRule", r#"{"rule": {"scope": "$TEAM", "name": "$RULE", "kind": "bot", "template": "small"}}"#),
+            (
+                "$RULE",
+                "PutRule",
+                r#"{"rule": {"scope": "$TEAM", "name": "$RULE", "kind": "bot", "template": "small"}}"#,
+            ),
             ("$ALERT", "PutAlert", r#"{"alert": {"scope": "$TEAM", "name": "$ALERT"}}"#),
             ("$ROLE", "PutRole", r#"{"name": "$ROLE", "permissions": ["view"]}"#),
             (
@@ -281,7 +285,9 @@ async fn check_row(admin: &Api, row: &Row, cells: &[Cell<'_>]) -> Vec<String> {
         }
     }
     // That a key names no hold is an outcome, and the grants and rules of a plan are checked as they are made.
-    let is_recorded = row.request.contains("$OWN_KEY") || row.request.contains("\"grants\"") || row.request.contains("\"rules\"");
+    let is_recorded = row.request.contains("$OWN_KEY")
+        || row.request.contains("\"grants\"")
+        || row.request.contains("\"rules\"");
     let written = admin.ok("ListEvents", json!({"from_revision": before + 1})).await;
     for event in written["events"].as_array().into_iter().flatten() {
         if !is_recorded || event["rejected"].is_null() || event.to_string().contains(OTHER) {

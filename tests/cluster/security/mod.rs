@@ -14,11 +14,11 @@
 //! | `migration` | the steps of docs/security.md from an open cluster to a closed one |
 
 pub mod api;
+mod insight;
 mod keys;
 mod limits;
 mod matrix;
 mod migration;
-mod insight;
 mod past;
 mod provisioned;
 mod streams;
