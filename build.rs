@@ -87,6 +87,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(".")
         // Large and rare in what comes by the thousand.
         .boxed(".quorate.v1.BatchCommand.command.set_quota")
+        .boxed(".quorate.v1.BatchCommand.command.put_rule")
+        .boxed(".quorate.v1.BatchCommand.command.put_alert")
+        .boxed(".quorate.v1.Policy.autoscale")
         .boxed(".quorate.v1.BatchResult.result.quota")
         .boxed(".quorate.v1.BatchResult.result.rejection")
         // Payloads pass through the log untouched; zero-copy where that pays.

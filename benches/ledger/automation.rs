@@ -42,7 +42,7 @@ fn govern(ledger: &mut Ledger, users: usize) {
     let alert = v1::Alert { scope: "org".into(), name: "full".into(), ..Default::default() };
     ledger.apply([
         Message::PutTemplate(v1::PutTemplateRequest { name: "tier".into(), quotas, ..Default::default() }),
-        Message::PutAlert(v1::PutAlertRequest { alert: Some(alert), ..Default::default() }),
+        Message::PutAlert(Box::new(v1::PutAlertRequest { alert: Some(alert), ..Default::default() })),
     ]);
     ledger.apply((0..users).map(|number| {
         let rule = v1::AssignmentRule {
@@ -53,7 +53,7 @@ fn govern(ledger: &mut Ledger, users: usize) {
             selector: "!suspended".into(),
             ..Default::default()
         };
-        Message::PutRule(v1::PutRuleRequest { rule: Some(rule), ..Default::default() })
+        Message::PutRule(Box::new(v1::PutRuleRequest { rule: Some(rule), ..Default::default() }))
     }));
     while ledger.state.next_deadline().is_some() {
         ledger.apply([]);

@@ -80,7 +80,7 @@ pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
         rate: timing.rate.map(rate).unwrap_or_default(),
         rate_burst: timing.rate_burst.map(number::write).unwrap_or_default(),
         count_denials: timing.count_denials,
-        autoscale: timing.autoscale.as_deref().map(encode_autoscale),
+        autoscale: timing.autoscale.as_deref().map(encode_autoscale).map(Box::new),
         ..Default::default()
     }
 }

@@ -182,7 +182,7 @@ impl Seen {
         self.note(event);
         match event {
             AutomationEvent::RuleApplied(applied) => {
-                applied.quotas.iter().for_each(|(_, source)| self.note(source))
+                applied.quotas.iter().for_each(|(_, source)| self.note(source));
             }
             AutomationEvent::AlertResolved(notice) => self.note(&notice.kind),
             _ => {}

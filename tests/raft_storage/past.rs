@@ -374,7 +374,7 @@ async fn rows_stay_as_they_are_while_the_past_is_made_of_them(subject: Subject) 
         apply(&applied, vec![felled(1)]).await;
         assert!(!applied.checkpoint().unwrap(), "rows were written while they were read");
     };
-    assert!(past_while(&applied, TREES, changed).await == expected);
+    assert!(Box::pin(past_while(&applied, TREES, changed)).await == expected);
     assert!(applied.checkpoint().unwrap(), "they are written later");
     assert!(past(&applied, TREES).await == expected);
 }
@@ -408,5 +408,5 @@ async fn events_that_are_removed_in_the_middle_are_not_missed(subject: Subject) 
         change(&**applied.store(), |batch| batch.delete_range(Space::Events, vec![], kept));
         assert_eq!(applied.removed_through().unwrap(), last);
     };
-    assert!(past_while(&applied, last, removed).await == expected);
+    assert!(Box::pin(past_while(&applied, last, removed)).await == expected);
 }

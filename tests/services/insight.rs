@@ -324,6 +324,41 @@ async fn a_cheaper_tier_and_old_holds_are_found() {
 }
 
 #[tokio::test]
+async fn a_tier_that_a_rule_gave_is_advised_on() {
+    let mut days = Days::new(vec![scope("acme", "instances", policy("10000"))]).await;
+    let rules = vec![v1::AssignmentRule {
+        scope: "acme".into(),
+        name: "all".into(),
+        template: "startup".into(),
+        ..Default::default()
+    }];
+    let scopes = vec![v1::PlannedScope { path: "acme/ml".into(), ..Default::default() }];
+    days.apply(Some(v1::Plan { scopes, rules, ..Default::default() })).await;
+    for day in [0, 8] {
+        days.go_to(24 * day);
+        days.peak("acme/ml", 6).await;
+    }
+    let tier = days.advice("acme").await.into_iter().find(|it| it.kind() == Kind::Tier).expect("a tier");
+    assert_eq!((&*tier.scope, &*tier.template, tier.monthly_saving()), ("acme/ml", "developer", "70"));
+    assert!(tier.evidence.iter().any(|fact| fact.contains("what a rule gave")), "{tier:?}");
+    days.apply(tier.plan).await;
+    assert!(days.advice("acme").await.iter().all(|it| it.kind() != Kind::Tier));
+}
+
+#[tokio::test]
+async fn a_soft_limit_with_a_grace_is_not_lowered_under_the_peak() {
+    let graced = v1::Policy { soft: "50".into(), grace_ms: HOUR_MS, ..policy("100") };
+    let mut days = Days::new(vec![scope("acme", "instances", graced)]).await;
+    for day in 0..8 {
+        days.go_to(24 * day);
+        days.peak("acme", 16).await;
+    }
+    let advice = days.advice("acme").await.remove(0);
+    assert!(advice.evidence.iter().any(|fact| fact.ends_with("from 50 to 16")), "{advice:?}");
+    days.apply(advice.plan).await;
+}
+
+#[tokio::test]
 async fn bad_questions_are_refused_and_extreme_spans_are_answered() {
     let mut days = Days::new(vec![scope("acme", "instances", policy("10"))]).await;
     for (scope, resource, horizon, expected) in [

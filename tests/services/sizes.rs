@@ -187,6 +187,7 @@ async fn many_quotas(bench: &mut Bench) -> (String, Vec<String>) {
         bench
             .apply(v1::Plan {
                 grants: Vec::new(),
+                rules: Vec::new(),
                 resources: names.iter().map(resource).collect(),
                 scopes,
                 templates: vec![],

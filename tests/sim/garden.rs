@@ -176,7 +176,7 @@ fn autoscale(min: u64, max: u64) -> Command {
         cooldown_ms: 500,
         shadow: false,
     };
-    set(POND, v1::Policy { autoscale: Some(autoscale), ..up_to(12) })
+    set(POND, v1::Policy { autoscale: Some(Box::new(autoscale)), ..up_to(12) })
 }
 
 fn put_template(name: &str, limit: u64) -> Command {
@@ -188,7 +188,7 @@ fn put_template(name: &str, limit: u64) -> Command {
 fn put_rule(scope: &str, template: &str, rule: v1::AssignmentRule) -> Command {
     let rule =
         v1::AssignmentRule { scope: scope.into(), name: template.into(), template: template.into(), ..rule };
-    Command::PutRule(v1::PutRuleRequest { rule: Some(rule), ..Default::default() })
+    Command::PutRule(Box::new(v1::PutRuleRequest { rule: Some(rule), ..Default::default() }))
 }
 
 fn rule_for_roses() -> Command {
@@ -201,5 +201,5 @@ fn rule_for_roses() -> Command {
 
 fn put_alert(name: &str, alert: v1::Alert) -> Command {
     let alert = v1::Alert { scope: GARDEN.into(), name: name.into(), ..alert };
-    Command::PutAlert(v1::PutAlertRequest { alert: Some(alert), ..Default::default() })
+    Command::PutAlert(Box::new(v1::PutAlertRequest { alert: Some(alert), ..Default::default() }))
 }

@@ -147,7 +147,7 @@ impl<'a> Timeline<'a> {
             Body::ScopeMoved { scope, from, to, .. }
                 if query.concerns(from.as_str()) || query.concerns(to.as_str()) =>
             {
-                reshaped.extend(subtree(*scope))
+                reshaped.extend(subtree(*scope));
             }
             Body::ScopeDeleted { scope, path, below } if query.concerns(path.as_str()) => {
                 reshaped.extend(below.iter().chain([scope]).copied().map(Subject::Scope));

@@ -107,7 +107,7 @@ impl AutoscaleArgs {
         mut message: v1::SetQuotaRequest,
     ) -> Result<v1::QuotaChangeResponse, Failure> {
         if message.update_mask.is_none() || !self.is_given() || self.autoscale == Some(Bounds::Off) {
-            message.policy.get_or_insert_default().autoscale = self.over(None)?;
+            message.policy.get_or_insert_default().autoscale = self.over(None)?.map(Box::new);
             return Ok(context.send(message, Client::set_quota).await?);
         }
         if context.key.is_some() {
@@ -138,7 +138,7 @@ impl AutoscaleArgs {
         // A concurrent change is a conflict, and is not overwritten.
         message.if_version = message.if_version.or(Some(quota.version));
         let (present, policy) = (quota.policy.unwrap_or_default(), message.policy.get_or_insert_default());
-        policy.autoscale = self.over(present.autoscale)?;
+        policy.autoscale = self.over(present.autoscale.map(|present| *present))?.map(Box::new);
         if let (None, Some(Bounds::Range(min, max))) = (&policy.limit, &self.autoscale) {
             let bound = match quota.lasting_limit.map(Limit::Amount).or(present.limit.and_then(|it| it.limit))
             {

@@ -90,7 +90,7 @@ impl DefaultRuleArgs {
             }
             (Some(update), put) => {
                 let update = Command::UpdateScope(v1::UpdateScopeRequest { validate_only: false, ..update });
-                let both = [update, put.map_or(Command::DeleteRule(delete), Command::PutRule)];
+                let both = [update, put.map(Box::new).map_or(Command::DeleteRule(delete), Command::PutRule)];
                 let commands = both.map(|command| v1::BatchCommand { tag: 0, command: Some(command) }).into();
                 let batch = v1::BatchRequest { atomic: true, commands, validate_only, ..Default::default() };
                 outcome(context.send(batch, Client::batch).await?)

@@ -194,7 +194,7 @@ fn rules_and_autoscaling_are_read_as_they_were_written() {
          {limit: 1, autoscale: {min: 1, max: 9, up_percent: 70%, for: 1m, step: 10%, cooldown: 1h, shadow: yes}}}]}]",
     );
     let [short, long] =
-        [0, 1].map(|at: usize| given.scopes[0].quotas[at].policy.clone().unwrap().autoscale.unwrap());
+        [0, 1].map(|at: usize| *given.scopes[0].quotas[at].policy.clone().unwrap().autoscale.unwrap());
     assert_eq!((short.min.as_str(), short.max.as_str()), ("0.5", "2Gi"));
     assert_eq!((long.up_percent, long.for_ms, given.rules[0].auto_create), (70, 60_000, 3));
     assert_eq!(plan(&yaml(&given).unwrap()), given);

@@ -73,7 +73,7 @@ pub(super) async fn complete(
     // A cell that says `none` has left empty settings.
     let scopes = loaded.plan.scopes.iter_mut().filter(|scope| rows.scopes.contains(&canonical(&scope.path)));
     for policy in scopes.flat_map(|scope| &mut scope.quotas).filter_map(|quota| quota.policy.as_mut()) {
-        policy.autoscale.take_if(|autoscale| *autoscale == v1::Autoscale::default());
+        policy.autoscale.take_if(|autoscale| **autoscale == v1::Autoscale::default());
     }
     Ok(())
 }
@@ -216,7 +216,7 @@ fn inherit_settings(
     keep(&mut policy.rate_burst, rate_burst, has(19) || policy.rate.is_empty());
     keep(&mut policy.count_denials, count_denials, has(20));
     match (&mut policy.autoscale, autoscale) {
-        (Some(settings), Some(present)) => inherit_autoscale(settings, present, of_autoscale),
+        (Some(settings), Some(present)) => inherit_autoscale(settings, *present, of_autoscale),
         (settings, present) => keep(settings, present, has(AUTOSCALE)),
     }
     *policy != before

@@ -57,18 +57,18 @@ pub(in crate::codec) fn decode_command(message: Message) -> Result<Command, Malf
 
 pub(in crate::codec) fn encode_command(change: &Change) -> Message {
     match change {
-        Change::PutRule(named, rule) => Message::PutRule(v1::PutRuleRequest {
+        Change::PutRule(named, rule) => Message::PutRule(Box::new(v1::PutRuleRequest {
             rule: Some(encode_rule(named, rule)),
             ..Default::default()
-        }),
+        })),
         Change::DeleteRule(named) => {
             let (scope, name) = texts(named);
             Message::DeleteRule(v1::DeleteRuleRequest { scope, name, ..Default::default() })
         }
-        Change::PutAlert(named, alert) => Message::PutAlert(v1::PutAlertRequest {
+        Change::PutAlert(named, alert) => Message::PutAlert(Box::new(v1::PutAlertRequest {
             alert: Some(encode_alert(named, alert)),
             ..Default::default()
-        }),
+        })),
         Change::DeleteAlert(named) => {
             let (scope, name) = texts(named);
             Message::DeleteAlert(v1::DeleteAlertRequest { scope, name, ..Default::default() })

@@ -51,7 +51,7 @@ impl State {
             AutomationEvent::AlertFired(notice) => {
                 if notice.resource.is_some() {
                     self.change_condition(notice.key, |condition| {
-                        condition.incidents.push(Arc::new(notice.clone()))
+                        condition.incidents.push(Arc::new(notice.clone()));
                     });
                     self.reschedule(notice.key);
                 }
@@ -59,7 +59,7 @@ impl State {
             }
             AutomationEvent::AlertResolved(notice) => {
                 self.change_condition(notice.key, |condition| {
-                    condition.incidents.retain(|fired| fired.incident != notice.incident)
+                    condition.incidents.retain(|fired| fired.incident != notice.incident);
                 });
                 self.reschedule(notice.key);
                 self.enqueue(notice, true);
@@ -145,7 +145,7 @@ impl State {
                 }
             }
             Body::QuotaDeleted { scope, resource, .. } if by_hand => {
-                self.set_source(*scope, *resource, Source::Manual)
+                self.set_source(*scope, *resource, Source::Manual);
             }
             Body::QuotaTransferred { from, to, resource, until: None, .. } => {
                 self.set_source(from.scope, *resource, Source::Manual);
@@ -186,10 +186,10 @@ impl State {
                 }
             }
             Body::ScopeDeleted { scope, below, .. } => {
-                below.iter().chain([scope]).for_each(|gone| self.forget_scope(*gone))
+                below.iter().chain([scope]).for_each(|gone| self.forget_scope(*gone));
             }
             Body::Rejected { rejection, .. } if !self.automation.alerts.is_empty() => {
-                self.note_rejection(rejection)
+                self.note_rejection(rejection);
             }
             Body::DenialsCounted { counts } => {
                 for (touched, (_, count)) in event.touched.iter().zip(counts) {

@@ -140,12 +140,15 @@ impl Reading<'_> {
             .skip(1)
             .filter_map(|above| above.quota(resource)?.policy.effective());
         let ceiling = above.min().map_or(i128::MAX, Amount::units);
+        // A shadow limit may lie under the real limits below, which is no reason not to raise it.
+        let fits = |raise| match self.autoscale.shadow {
+            true => automatic::clamped(cx.state, self.scope, resource, &self.policy(raise)).is_none(),
+            false => is_allowed(raise),
+        };
         most(step, grain, |raise| {
             (raise <= grain || self.reaches(self.autoscale.down_percent, raise))
                 && self.effective(raise) <= ceiling
-                
-// A shadow limit may lie under the real limits below, which is no reason not to raise it.
-&& if self.autoscale.shadow { automatic::clamped(cx.state, self.scope, resource, &self.policy(raise)).is_none() } else { is_allowed(raise) }
+                && fits(raise)
         })
     }
 

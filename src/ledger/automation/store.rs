@@ -258,10 +258,10 @@ impl Automation {
             EntryKey::Assignment(scope) => drop(self.assignments.remove(&scope)),
             EntryKey::Scan(scope) => drop(self.turns.remove(&(self.scans.remove(&scope)?.turn, scope))),
             EntryKey::Scaler(scope, resource) => {
-                drop(self.deadlines.remove(&(self.scalers.remove(&(scope, resource))?.due?, key)))
+                self.deadlines.remove(&(self.scalers.remove(&(scope, resource))?.due?, key));
             }
             EntryKey::Alert(id) => {
-                drop(self.thresholds.remove(&(self.alerts.remove(id)?.value.alert.lowest_threshold()?, id)))
+                self.thresholds.remove(&(self.alerts.remove(id)?.value.alert.lowest_threshold()?, id));
             }
             EntryKey::Condition(at) => {
                 let condition = self.conditions.remove(&at)?;

@@ -20,7 +20,6 @@ use crate::ledger::automation::AssignmentRule;
 use crate::ledger::automation::AutomationChange;
 use crate::ledger::automation::Named;
 use crate::ledger::command::NewPolicy;
-use crate::ledger::command::Plan;
 use crate::ledger::command::PlannedScope;
 use crate::ledger::command::PutTemplate;
 use crate::ledger::command::TemplateQuota;
@@ -53,23 +52,25 @@ impl Overlay {
         };
         let Command::ApplyPlan(plan) = command else { unreachable!("a what-if does not prune") };
         let mut overlay = Self { is_stale: true, ..Self::default() };
+        let planned: BTreeSet<&Name> = plan.resources.iter().map(|resource| &resource.name).collect();
         for (position, template) in plan.templates.iter().enumerate() {
             let quotas = template.quotas.iter().map(|quota| (&quota.resource, &quota.policy));
-            overlay.add_resources(present, plan, &format!("templates[{position}]"), quotas)?;
+            overlay.add_resources(present, &planned, &format!("templates[{position}]"), quotas)?;
             overlay
                 .templates
                 .insert(template.name.clone(), PutTemplate { if_version: None, ..template.clone() });
         }
         for (position, scope) in plan.scopes.iter().enumerate() {
             let quotas = scope.quotas.iter().map(|quota| (&quota.resource, &quota.policy));
-            overlay.add_resources(present, plan, &format!("scopes[{position}]"), quotas)?;
+            overlay.add_resources(present, &planned, &format!("scopes[{position}]"), quotas)?;
             overlay.scopes.insert(scope.path.clone(), scope.clone());
         }
         for (named, rule) in rules {
             overlay.rules.entry(named.scope.clone()).or_default().insert(named.name.clone(), rule.clone());
         }
         let of_scopes = plan.scopes.iter().filter_map(|scope| scope.template.as_ref());
-        for name in of_scopes.chain(rules.iter().map(|(_, rule)| &rule.template)) {
+        let names: BTreeSet<&Name> = of_scopes.chain(rules.iter().map(|(_, rule)| &rule.template)).collect();
+        for name in names {
             if !overlay.has_template(name) && present.template(name).is_none() {
                 return Err(Rejection::UnknownTemplate(name.clone()));
             }
@@ -84,7 +85,7 @@ impl Overlay {
     fn add_resources<'a>(
         &mut self,
         present: &State,
-        plan: &Plan,
+        planned: &BTreeSet<&Name>,
         place: &str,
         quotas: impl Iterator<Item = (&'a Name, &'a NewPolicy)>,
     ) -> Result<(), Rejection> {
@@ -96,7 +97,7 @@ impl Overlay {
                         problem,
                     ))
                 })?;
-            } else if !plan.resources.iter().any(|resource| resource.name == *name) {
+            } else if !planned.contains(name) {
                 return Err(Rejection::UnknownResources(vec![name.clone()]));
             }
             self.unseen_resources.insert(name.clone());

@@ -137,7 +137,7 @@ impl Sight {
             }
             Body::AlertFired(notice) | Body::AlertResolved(notice) => return self.sees(&notice.alert_scope),
             Body::RuleApplied(applied) if !self.sees(&applied.rule_scope) => {
-                (applied.rule_scope, applied.rule) = Default::default()
+                (applied.rule_scope, applied.rule) = Default::default();
             }
             Body::DenialsCounted(counted) => counted.counts.retain(|count| self.sees(&count.scope)),
             Body::PriceSet(set) => set.zero_limits.retain(|quota| self.sees(&quota.scope)),

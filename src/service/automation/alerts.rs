@@ -28,8 +28,8 @@ impl Service {
         message: &Message,
     ) -> Result<(), Malformed> {
         match message {
-            Message::PutAlert(v1::PutAlertRequest { alert: Some(alert), .. }) => {
-                self.check_channels(caller, alert)
+            Message::PutAlert(put) => {
+                put.alert.iter().try_for_each(|alert| self.check_channels(caller, alert))
             }
             // Or a tenant could page at will through an alert that an operator has put at its scope.
             Message::TestAlert(test) if caller.session.rights.at(&test.scope).has(Permission::Alerts) => {

@@ -110,6 +110,7 @@ impl Group {
             plan.is_some()
                 .then(|| "the plan releases nothing: it lets later holds expire after a day".to_owned()),
         );
+        evidence.extend(place.leaves_rule(resource).filter(|_| plan.is_some()));
         let advice = v1::Recommendation {
             kind: kind.into(),
             scope: path.to_string(),

@@ -108,6 +108,7 @@ impl Proposal {
         let after = self.policy.effective_of(Limit::Amount(hard))?.number();
         let said = v1::Policy { limit: Some(encode_limit(Limit::Amount(hard))), ..said };
         let said = self.with_valid_terms(said, [before, after], &mut evidence)?;
+        evidence.extend(place.leaves_rule(resource).filter(|_| !is_blocked));
         let (kind, verb) = match is_raise {
             true => (v1::RecommendationKind::RaiseLimit, "raise"),
             false => (v1::RecommendationKind::LowerLimit, "lower"),
@@ -133,18 +134,21 @@ impl Proposal {
         [before, after]: [Decimal; 2],
         evidence: &mut Vec<String>,
     ) -> Option<v1::Policy> {
-        let scaled = |term: Amount| {
+        let scaled = |term: Amount, least: Decimal| {
             let exact = term.number().checked_div(before)?.checked_mul(after)?;
             let cut = exact.round_dp(term.scale().into()).max(Decimal::new(1, term.scale().into()));
-            Some(Amount::new(cut.normalize(), term.scale()).ok()?.to_string())
+            let least = least.round_dp_with_strategy(term.scale().into(), AwayFromZero);
+            Some(Amount::new(cut.max(least).normalize(), term.scale()).ok()?.to_string())
         };
         let terms = self.policy.terms();
         if let Some(soft) = terms.soft.filter(|soft| soft.number() > after) {
-            said.soft = scaled(soft)?;
+            // It denies when its grace ends, so then it must cover the need.
+            let need = after / Decimal::try_from(HEADROOM).ok()?;
+            said.soft = scaled(soft, if terms.grace_ms.is_some() { need } else { Decimal::ZERO })?;
             evidence.push(format!("the soft limit moves with it, from {soft} to {}", said.soft));
         }
         if let Some(burst) = terms.burst.filter(|burst| burst.number() < after) {
-            said.burst = scaled(burst)?;
+            said.burst = scaled(burst, after)?;
             evidence.push(format!("the burst moves with it, from {burst} to {}", said.burst));
         }
         Some(said)

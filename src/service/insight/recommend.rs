@@ -62,9 +62,11 @@ impl Demand<'_> {
             _ if !subject.is_budget() => (hours.iter().copied().fold(taken, f64::max), "the peak".to_owned()),
             Some(length) => {
                 let so_far = if period == own_period { taken } else { 0.0 };
+                let is_seen = length.is_multiple_of(HOUR_MS) && length <= hours.len() as u64 * HOUR_MS;
+                let which = if is_seen { "highest" } else { "estimated" };
                 (
                     most_per_period(hours, length).max(so_far),
-                    format!("the highest spend per {}", span_text(length)),
+                    format!("the {which} spend per {}", span_text(length)),
                 )
             }
             None => {
@@ -122,6 +124,13 @@ impl<'a> Place<'a> {
     pub(super) fn caveat(&self) -> Option<String> {
         (!self.sight.sees(self.scope.path.tree()))
             .then(|| "limits above the caller's subtree were not considered".to_owned())
+    }
+
+    /// For a plan that sets a quota which a rule has given.
+    pub(super) fn leaves_rule(&self, resource: ResourceId) -> Option<String> {
+        self.state
+            .is_assigned(self.scope.id, resource)
+            .then(|| "the plan sets by hand what a rule gave, so rules will no longer change it".to_owned())
     }
 
     /// The cost of holding capacity for 30 days, or of spending an amount once or in each period of 30 days.

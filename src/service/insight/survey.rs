@@ -82,6 +82,12 @@ pub(super) fn period_ms(policy: &Policy, now: LogTime) -> Option<u64> {
     Some(window.end.saturating_sub(window.start).max(1))
 }
 
+/// The template that was applied to a scope by hand, or else by a rule.
+pub(super) fn template_of<'a>(state: &'a State, scope: &'a Scope) -> Option<&'a Name> {
+    let by_hand = scope.template.as_ref().map(|applied| &applied.template);
+    by_hand.or_else(|| state.assignment(scope.id)?.template())
+}
+
 /// The accounts to examine at and below a scope.
 #[derive(Clone, Copy)]
 pub(super) enum Selection<'a> {
@@ -127,7 +133,7 @@ impl Survey {
         for (seen, scope) in page::scopes(state, top, "")?.enumerate() {
             let (is_tiered, is_top) = match selection {
                 Selection::Quotas { .. } => (false, false),
-                Selection::Advice => (scope.template.is_some(), seen == 0),
+                Selection::Advice => (template_of(state, scope).is_some(), seen == 0),
                 Selection::Tier if seen == 0 => (true, true),
                 Selection::Tier => break,
             };

@@ -13,9 +13,11 @@ use super::recommend::WEEK_HOURS;
 use super::recommend::per_month;
 use super::survey::Survey;
 use super::survey::period_ms;
+use super::survey::template_of;
 use crate::codec::number;
 use crate::ledger::Amount;
 use crate::ledger::Limit;
+use crate::ledger::Policy;
 use crate::ledger::ScopeId;
 use crate::ledger::State;
 use crate::ledger::calendar::Every;
@@ -82,7 +84,11 @@ impl Tiers {
                 }
                 continue;
             };
-            let Some(limit) = policy.effective() else { continue };
+            // A quota that already scales as the tier says can reach its upper bound.
+            let own = demand.subject.policy.as_ref().and_then(Policy::autoscale);
+            let scaling = policy.autoscale().filter(|it| !it.shadow && own == Some(*it));
+            let most = scaling.map_or(policy.limit, |it| Limit::Amount(it.max));
+            let Some(limit) = policy.effective_of(most) else { continue };
             let (need, reason) = demand.under(policy);
             let reason = format!("{reason}; the tier allows {limit}");
             if need > float(limit.number()) {
@@ -94,8 +100,8 @@ impl Tiers {
     }
 
     fn present(&self, place: &Place<'_>) -> Option<usize> {
-        let applied = place.scope.template.as_ref()?;
-        self.all.iter().position(|tier| tier.template.name == applied.template)
+        let name = template_of(place.state, place.scope)?;
+        self.all.iter().position(|tier| tier.template.name == *name)
     }
 
     /// Another tier for a scope that has outgrown its own, or has needed less for a week.
@@ -125,6 +131,9 @@ impl Tiers {
             evidence
                 .extend((fit.hours < WEEK_HOURS).then(|| "the history is shorter than a week".to_owned()));
             evidence.extend(place.caveat());
+            if present != Some(at) {
+                evidence.extend(tier.template.quotas.iter().find_map(|(id, _)| place.leaves_rule(*id)));
+            }
             let verb = if present == Some(at) { "keep" } else { "put" };
             let advice = v1::Recommendation {
                 kind: v1::RecommendationKind::Tier.into(),

@@ -302,7 +302,7 @@ impl<'a> Found<'a> {
         else {
             return;
         };
-        if let Some(v1::Autoscale { min, max, step, .. }) = autoscale {
+        if let Some(v1::Autoscale { min, max, step, .. }) = autoscale.as_deref_mut() {
             for (name, text) in [("min", min), ("max", max), ("step", step)] {
                 if !text.ends_with('%') {
                     self.amount(text, Some(resource), || format!("{}policy.autoscale.{name}", prefix()));

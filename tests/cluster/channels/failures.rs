@@ -1,5 +1,8 @@
 //! Receivers that fail, and leaders that die.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering;
+
 use super::receiver::PATH;
 use super::receiver::Post;
 use super::*;
@@ -97,4 +100,23 @@ async fn a_new_leader_goes_on_from_the_cursor_in_order_and_under_the_same_ids() 
     assert_eq!(types, ["alert.fired", "alert.resolved"].repeat(4));
     assert!(events.is_sorted_by_key(|event| event["data"]["revision"].as_u64()));
     assert_eq!(events[2], failed.json());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_discarded_when_a_refusing_receiver_recovers_at_the_probe() {
+    static RECOVERED: AtomicBool = AtomicBool::new(false);
+    let receiver = Receiver::start(None, |body| {
+        RECOVERED.fetch_or(body.contains("alert.test"), Ordering::SeqCst);
+        if RECOVERED.load(Ordering::SeqCst) { 200 } else { 422 }
+    })
+    .await;
+    let (_cluster, api) = cluster_with(1, &[webhook("hook", &receiver.url, "")]).await;
+    api.ok("PutAlert", alert("acme", &["hook"], "")).await;
+    fire_and_resolve(&api).await;
+    send_test(&api, "acme").await;
+
+    drained(&api, "hook").await;
+    let accepted = receiver.accepted(1).await;
+    let is_test: Vec<_> = accepted.iter().map(|post| post.json()["type"] == "alert.test").collect();
+    assert_eq!(is_test, [true, false, false, true]);
 }

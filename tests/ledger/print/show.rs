@@ -34,7 +34,7 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
         "bookings" => output = over_time::bookings(state),
         "rules" => output = automation::rules(state),
         "explain" => {
-            output = automation::explain(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?)
+            output = automation::explain(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?);
         }
         "incidents" => output = automation::incidents(state),
         "outbox" => output = automation::outbox(state),

@@ -265,12 +265,12 @@ impl World<'_> {
             3 | 4 => self.stop_alert(),
             5..9 => self.change_quota(scope),
             9..15 => self.send("use", reserve(scope, amount, v1::Mode::Strict), |oracle, id| {
-                oracle.holds.extend([(id, (scope, amount))])
+                oracle.holds.extend([(id, (scope, amount))]);
             }),
             15..19 if !self.oracle.holds.is_empty() => {
                 let hold_id = self.run.pick(&Vec::from_iter(self.oracle.holds.keys().copied()));
                 self.send("use", message!(Release ReleaseRequest { hold_id }), |oracle, _| {
-                    oracle.holds.retain(|id, _| *id != hold_id)
+                    oracle.holds.retain(|id, _| *id != hold_id);
                 });
             }
             19..24 => {

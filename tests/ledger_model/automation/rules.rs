@@ -351,7 +351,7 @@ impl World<'_> {
         match outcome.verdict.err().as_deref() {
             Some(Rejection::UnknownScopes(_)) if cap == 0 => self.tally.count("unknown"),
             Some(Rejection::PreconditionFailed { reason, .. }) if cap > 0 && siblings >= cap => {
-                self.tally.count(&**reason)
+                self.tally.count(&**reason);
             }
             None if siblings < cap => {
                 self.run.must(message!(Release ReleaseRequest { hold_id: outcome.revision }));

@@ -69,7 +69,7 @@ impl Settings {
             cooldown_ms: self.cooldown_ms,
             shadow: self.shadow,
         };
-        set(scope, GPUS, limit, v1::Policy { autoscale: Some(autoscale), ..Default::default() })
+        set(scope, GPUS, limit, v1::Policy { autoscale: Some(Box::new(autoscale)), ..Default::default() })
     }
 
     pub fn direction(&self, taken: u64, limit: u64) -> Option<Direction> {
@@ -261,13 +261,13 @@ impl World<'_> {
                 let free = self.quotas[scope].limit.saturating_sub(total(self.holds.values(), scope));
                 let amount = self.run.between(free / 2, free).max(1);
                 self.send(reserve(scope, amount, v1::Mode::Strict), |world, id| {
-                    world.holds.extend([(id, (scope, amount))])
+                    world.holds.extend([(id, (scope, amount))]);
                 });
             }
             15..22 if !self.holds.is_empty() => {
                 let hold_id = self.run.pick(&Vec::from_iter(self.holds.keys().copied()));
                 self.send(message!(Release ReleaseRequest { hold_id }), |world, _| {
-                    world.holds.retain(|id, _| *id != hold_id)
+                    world.holds.retain(|id, _| *id != hold_id);
                 });
             }
             _ => {

@@ -78,7 +78,7 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         carry_overage: policy.carry_overage,
         rate: text(policy.rate),
         rate_burst: text(policy.rate_burst),
-        autoscale: policy.autoscale,
+        autoscale: policy.autoscale.map(|autoscale| *autoscale),
         count_denials: policy.count_denials,
         used: counters.used,
         held: counters.held,

@@ -31,7 +31,8 @@ pub fn furniture() -> Vec<Command> {
         ..Default::default()
     };
     let limit = v1::Limit { limit: Some(v1::limit::Limit::Amount("8".into())) };
-    let policy = v1::Policy { limit: Some(limit), autoscale: Some(autoscale), ..Default::default() };
+    let policy =
+        v1::Policy { limit: Some(limit), autoscale: Some(Box::new(autoscale)), ..Default::default() };
     let quotas = vec![v1::ResourcePolicy { resource: "memory_gb".into(), policy: Some(policy) }];
     let rule = v1::AssignmentRule {
         scope: "a".into(),
@@ -152,9 +153,9 @@ fn alert(source: &mut Source<'_>, scope: String, name: String) -> v1::Alert {
 }
 
 fn put_rule(rule: v1::AssignmentRule) -> Message {
-    Message::PutRule(v1::PutRuleRequest { rule: Some(rule), ..Default::default() })
+    Message::PutRule(Box::new(v1::PutRuleRequest { rule: Some(rule), ..Default::default() }))
 }
 
 fn put_alert(alert: v1::Alert) -> Message {
-    Message::PutAlert(v1::PutAlertRequest { alert: Some(alert), ..Default::default() })
+    Message::PutAlert(Box::new(v1::PutAlertRequest { alert: Some(alert), ..Default::default() }))
 }

@@ -26,7 +26,7 @@ impl Alerts {
                     .insert(alert.name.clone(), Monitor { alert: Alert::clone(alert), ..Monitor::default() });
             }
             Some(Body::AlertSilenced(silenced)) => {
-                self.named(&silenced.name)?.silenced_until = silenced.until_ms
+                self.named(&silenced.name)?.silenced_until = silenced.until_ms;
             }
             Some(Body::AlertFired(notice)) => self.named(&notice.alert)?.fire(tree, notice, event)?,
             Some(Body::AlertResolved(notice)) => self.named(&notice.alert)?.resolve(tree, notice, event)?,

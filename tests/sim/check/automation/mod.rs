@@ -101,19 +101,19 @@ impl Tree {
                 );
             }
             Some(Body::ScopeUpdated(it)) => {
-                self.change(it.scope_id, |scope| scope.labels.clone_from(&it.labels))
+                self.change(it.scope_id, |scope| scope.labels.clone_from(&it.labels));
             }
             Some(Body::ScopeMoved(it)) => self.change(it.scope_id, |scope| scope.path.clone_from(&it.to)),
             Some(Body::ScopeDeleted(it)) => drop(self.0.remove(&it.scope_id)),
             Some(Body::QuotaSet(it)) => {
-                self.change(it.scope_id, |scope| scope.limit = limit(it.policy.as_ref()))
+                self.change(it.scope_id, |scope| scope.limit = limit(it.policy.as_ref()));
             }
             Some(Body::QuotaDeleted(it)) => self.change(it.scope_id, |scope| scope.limit = None),
             _ => {}
         }
         for touched in &event.touched {
             self.change(touched.scope_id, |scope| {
-                scope.taken = number(&touched.used) + number(&touched.held)
+                scope.taken = number(&touched.used) + number(&touched.held);
             });
         }
     }

@@ -26,7 +26,7 @@ impl Rules {
     pub(super) fn follow(&mut self, tree: &Tree, event: &Event) -> Verdict {
         match &event.body {
             Some(Body::RulePut(rule)) => {
-                drop(self.by_name.insert(rule.name.clone(), AssignmentRule::clone(rule)))
+                drop(self.by_name.insert(rule.name.clone(), AssignmentRule::clone(rule)));
             }
             Some(Body::RuleDeleted(rule)) => drop(self.by_name.remove(&rule.name)),
             Some(Body::TemplatePut(put)) => {
