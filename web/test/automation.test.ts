@@ -71,7 +71,7 @@ scenario(
     await field(page, "Name").fill("full");
     await field(page, "Message").fill("<b>{scope}</b> has {used}");
     await field(page, "ops").check();
-    await sees(card(page, "Preview"), "warning at 80%, critical at 95%", "Alert fired");
+    await sees(card(page, "Preview"), "warning at 80%, critical at 95%");
     await confirm(page, "Save");
     await sees(card(page, "Firing"), "Warning", "<b>acme/ml</b> has 17");
     await button(page, "Test").click();
@@ -109,7 +109,7 @@ scenario("autoscaling shows with its decisions, and a new limit keeps it", {}, a
   await allocate(node, "acme/ml", "18", "train-1");
   await page.goto(quotaPage("acme/ml"));
   await sees(card(page, "Policy"), /Autoscale\s*20 to 40/, /cool-down\s*1h/);
-  await sees(card(page, "History"), /Limit scaled\s*acme\/ml vcpus: limit 20 → 25/);
+
   await sees(card(page, "Policy"), /Limit\s*25/);
   const before = await readQuota(node, "acme/ml");
   await button(page, "Change limit").click();
@@ -118,4 +118,6 @@ scenario("autoscaling shows with its decisions, and a new limit keeps it", {}, a
   await confirm(page, "Apply");
   const after = await readQuota(node, "acme/ml");
   assert.deepEqual([after.limit, after.autoscale], ["30", before.autoscale]);
+  await link(page, "Scaling decisions").click();
+  await sees(card(page, "Feed"), /Limit scaled\s*acme\/ml vcpus: limit 20 → 25/, "90%");
 });

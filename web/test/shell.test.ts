@@ -73,7 +73,7 @@ scenario("a limit can be found and changed with the keyboard alone", {}, async (
   await link(page, "acme/web").waitFor();
   await press("ArrowDown", "Tab", "Enter");
   await button(page, "Change limit").waitFor();
-  await press("Tab", "Tab", "Tab", "Tab", "Tab", "Enter");
+  await press("Tab", "Tab", "Tab", "Tab", "Tab", "Tab", "Enter");
   await field(page, "Limit").and(focused).waitFor();
   await press("Control+a", "5", "0");
   await sees(card(page, "Preview"), /Limit\s*40\s*50/);

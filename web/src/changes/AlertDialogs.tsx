@@ -54,7 +54,7 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
       confirm="Save"
       done="The alert was saved."
       change={text("scope") && text("name") ? change : undefined}
-      hint="Give a scope and a name to see what would fire."
+      hint="Give a scope and a name."
       preview={showEffects}
     >
       {!alert && (
@@ -84,6 +84,7 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
         </div>
       )}
       <div class="fields">{field("message", "Message", "Optional, such as {scope} has used {used} of {limit}")}</div>
+      <p class="muted">A quota that meets the condition already fires once this is saved.</p>
       <ChannelChoice initial={alert?.channels ?? []} chosen={chosen} onChange={setChosen} />
     </ChangeDialog>
   );

@@ -41,7 +41,7 @@ export function describeAutomation(event: Event): ComponentChildren {
   if (notice)
     return (
       <>
-        {notice.alert} on <QuotaLink quota={notice} />: {notice.message}
+        {notice.alert} on <QuotaLink quota={notice} /> <span class="muted">“{notice.message}”</span>
       </>
     );
   if (event.alert_checked) return "an alert was due to change, and had not";

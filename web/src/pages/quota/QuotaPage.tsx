@@ -52,6 +52,11 @@ function Details({ quota }: { quota: Quota }) {
         above={<Breadcrumbs scope={quota.scope} />}
         badges={badges}
       >
+        {quota.autoscale && hasEvents && (
+          <a class="button" href={href("events", { ...name, kind: "autoscaling" })}>
+            Scaling decisions
+          </a>
+        )}
         <a class="button" href={href("insight", name)}>
           Forecast
         </a>
