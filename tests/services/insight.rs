@@ -53,7 +53,8 @@ impl Days {
             if let Ok(channel) = endpoint.connect().await {
                 break channel;
             }
-            assert!(Instant::now() < deadline && !node.is_finished(), "the node does not listen");
+            assert!(!node.is_finished(), "the node has ended: {:?}", node.await);
+            assert!(Instant::now() < deadline, "the node does not listen");
             tokio::time::sleep(Duration::from_millis(20)).await;
         };
         Self { clock, start_ms, insight: InsightClient::new(channel.clone()), channel, stop, node }

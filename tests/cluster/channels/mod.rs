@@ -96,7 +96,17 @@ async fn a_tenant_has_only_its_own_channels_and_loses_them_when_it_moves() {
     );
 
     admin.ok("MoveScope", json!({"path": "acme/ml", "to": "acme/ml2"})).await;
-    send_test(&admin, "acme/ml2").await;
+    let test = tenant.call("TestAlert", json!({"scope": "acme/ml2", "name": "full"})).await;
+    assert_eq!(test.code, Code::InvalidArgument);
+    admin
+        .ok(
+            "SetQuota",
+            json!({"scope": "acme/ml2", "resource": "memory_gb", "policy": {"limit": {"amount": "10"}}}),
+        )
+        .await;
+    admin
+        .ok("Reserve", json!({"lines": [{"scope": "acme/ml2", "resource": "memory_gb", "amount": "9"}]}))
+        .await;
     fails_with(&admin, "ml", "outside the channel's scopes").await;
     drained(&admin, "ml").await;
     assert_eq!(receiver.posts().len(), 1);

@@ -45,7 +45,7 @@ use crate::encoding;
 use crate::model::variant;
 use crate::tally::Tally;
 
-const SEEDS: u64 = 64;
+const SEEDS: u64 = 128;
 const ENTRIES: usize = 40;
 
 const LEADER: Caller = Caller { principal: SYSTEM, token: 0, group: None };

@@ -358,6 +358,11 @@ impl World<'_> {
                 self.nodes.insert(path.into(), Node::default());
                 self.assign_after("auto-created", path);
             }
+            // The scope stays, although no quota lets the reserve pass.
+            Some(Rejection::UnknownQuotas(_)) if siblings < cap => {
+                self.nodes.insert(path.into(), Node::default());
+                self.assign_after("auto-created", path);
+            }
             other => panic!("{path} beside {siblings} of {cap}: {other:?}"),
         }
     }
