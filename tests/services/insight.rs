@@ -396,6 +396,12 @@ async fn hours_are_kept_as_configured_and_a_longer_retention_invents_none() {
 
     let (clock, start_ms) = (Arc::clone(&days.clock), days.start_ms);
     days.end().await;
+    // The node's last tasks let go of the directory a moment after it has stopped.
+    let deadline = Instant::now() + PATIENCE;
+    while std::fs::File::open(directory.path().join("LOCK")).expect("a lock file").try_lock().is_err() {
+        assert!(Instant::now() < deadline, "the directory stays locked");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     settings.usage = UsageSettings::default();
     let mut days = Days::start(settings, store(), clock, start_ms).await;
     for day in [5, 9] {
