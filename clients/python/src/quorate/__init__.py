@@ -1,0 +1,31 @@
+"""Client of Quorate, a replicated quota ledger: `Client` for threads, `AsyncClient` for asyncio."""
+
+from . import rpc, v1
+from ._amounts import Line, Shortage, Usage
+from ._blocking import Client, Hold, Watch
+from ._breaker import CircuitBreaker
+from ._client import AsyncClient
+from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
+from ._hold import AsyncHold
+from ._watch import AsyncWatch
+
+__all__ = [
+    "AsyncClient",
+    "AsyncHold",
+    "AsyncWatch",
+    "CircuitBreaker",
+    "Client",
+    "Denied",
+    "Fault",
+    "Hold",
+    "HoldLost",
+    "Line",
+    "OutcomeUnknown",
+    "QuorateError",
+    "Rejected",
+    "Shortage",
+    "Usage",
+    "Watch",
+    "rpc",
+    "v1",
+]

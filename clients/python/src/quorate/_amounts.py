@@ -1,0 +1,71 @@
+"""Exact amounts, and their conversion from and to the protocol's text."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Self, TypeVar
+
+from . import v1
+
+LineMessage = TypeVar("LineMessage", v1.Line, v1.HoldAmount)
+
+
+@dataclass(frozen=True)
+class Line:
+    """An amount of a resource at a scope. Text may have a unit, such as "3Gi"."""
+
+    scope: str
+    resource: str
+    amount: Decimal | int | str
+
+    def __post_init__(self) -> None:
+        if isinstance(self.amount, bool) or not isinstance(self.amount, Decimal | int | str):
+            raise TypeError(f"amount {self.amount!r} is not exact: give a Decimal, an int or a str")
+
+
+def encode(kind: type[LineMessage], lines: Iterable[Line]) -> list[LineMessage]:
+    return [kind(scope=line.scope, resource=line.resource, amount=str(line.amount)) for line in lines]
+
+
+def _optional(text: str) -> Decimal | None:
+    return Decimal(text) if text else None
+
+
+@dataclass(frozen=True)
+class Usage:
+    """The counters of a quota. `limit` and `available` are None if it has no limit of its own."""
+
+    used: Decimal
+    held: Decimal
+    limit: Decimal | None
+    available: Decimal | None
+
+    @classmethod
+    def decode(cls, counters: v1.Counters) -> Self:
+        limit, available = _optional(counters.effective_limit), _optional(counters.available)
+        return cls(Decimal(counters.used), Decimal(counters.held), limit, available)
+
+
+@dataclass(frozen=True)
+class Shortage:
+    """A quota that blocks a request. Figures are None where they are hidden from a tenant."""
+
+    scope: str
+    resource: str
+    limit: Decimal | None
+    requested: Decimal | None
+    shortfall: Decimal | None
+    waiting_can_help: bool
+    fits_at_ms: int | None
+
+    @classmethod
+    def decode(cls, blocking: v1.Blocking) -> Self:
+        return cls(
+            blocking.scope,
+            blocking.resource,
+            _optional(blocking.limit),
+            _optional(blocking.requested),
+            _optional(blocking.shortfall),
+            blocking.waiting_can_help,
+            blocking.fits_at_ms or None,
+        )

@@ -1,0 +1,83 @@
+"""Sends unary calls, and gives each command the id that all its attempts share."""
+
+import copy
+import secrets
+import time
+import uuid
+from typing import Any
+
+import grpc
+from google.protobuf.message import DecodeError
+
+from . import rpc, v1
+from ._errors import Fault, Rejected
+from ._method import Method, Request, Response
+from ._retry import retry
+from ._status import AttemptError, Kind
+from ._transport import Transport
+
+
+def uuid7(time_ms: int) -> str:
+    return str(uuid.UUID(int=time_ms << 80 | 7 << 76 | secrets.randbits(12) << 64 | 2 << 62 | secrets.randbits(62)))
+
+
+class Caller:
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._clock_offset_ms = 0
+
+    async def call(
+        self, method: Method[Request, Response], request: Request, attempt_timeout: float = float("inf")
+    ) -> Response:
+        if not isinstance(request, method.request):
+            raise TypeError(f"{method.path} takes a {method.request.__name__}")
+        # The caller's message gets no id, so that sending it again is a new command.
+        message: Any = copy.deepcopy(request)
+        if isinstance(message, v1.BatchRequest) and not message.atomic:
+            # Its commands are decided one by one, so no id can be replaced afterwards.
+            await self._synchronize_clock()
+            for command in message.commands:
+                if name := command.WhichOneof("command"):
+                    self._identify(getattr(command, name))
+        elif method.is_command and self._identify(message):
+            try:
+                return await self._send(method, message, attempt_timeout)
+            except Rejected as error:
+                if error.reason != "REQUEST_ID_EXPIRED" and error.rejection.malformed.field != "request_id":
+                    raise
+            # A new id is safe: had any attempt been ambiguous, the error would have been OutcomeUnknown.
+            await self._synchronize_clock()
+            message.request_id = ""
+            self._identify(message)
+        return await self._send(method, message, attempt_timeout)
+
+    def _identify(self, command: Any) -> bool:
+        """A key goes without an id, so that a node too old for keys refuses it instead of ignoring it."""
+        if command.request_id or getattr(command, "key", ""):
+            return False
+        command.request_id = uuid7(time.time_ns() // 1_000_000 + self._clock_offset_ms)
+        return True
+
+    async def _synchronize_clock(self) -> None:
+        answer = await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())
+        self._clock_offset_ms = answer.request_time_ms - time.time_ns() // 1_000_000
+
+    async def _send(self, method: Method[Request, Response], request: Request, attempt_timeout: float) -> Response:
+        payload, metadata = request.SerializeToString(), self._transport.metadata()
+
+        async def attempt(address: str, channel: grpc.aio.Channel, timeout: float) -> Response:
+            call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(method.path)
+            answer = await call(payload, timeout=timeout, metadata=metadata)
+            try:
+                return method.response.FromString(answer)
+            except DecodeError as error:
+                raise AttemptError(Kind.FOREIGN, Fault(f"{address}: {error}", "UNREADABLE")) from None
+
+        is_read = method.is_read or getattr(request, "validate_only", False)
+        return await retry(
+            self._transport,
+            attempt,
+            change=None if is_read else request,
+            is_repeatable=method.is_command,
+            attempt_timeout=attempt_timeout,
+        )

@@ -1,0 +1,122 @@
+"""The asyncio client: turns arguments into messages."""
+
+from collections.abc import Mapping, Sequence
+from typing import Self, TypedDict, Unpack
+
+from . import rpc, v1
+from ._amounts import Line, Usage, encode
+from ._breaker import CircuitBreaker
+from ._caller import Caller
+from ._hold import AsyncHold
+from ._method import Method, Request, Response
+from ._transport import Options, Transport
+from ._watch import AsyncWatch
+
+
+class Identity(TypedDict, total=False):
+    """Makes a command safe to repeat in a later call. Without either, the client makes a request id."""
+
+    key: str
+    request_id: str
+
+
+class Tags(Identity, total=False):
+    """Says what a reservation or a spend is for."""
+
+    job: str
+    consumer: str
+    labels: Mapping[str, str]
+
+
+def _milliseconds(ttl: float) -> int:
+    if not 0.001 <= ttl < float("inf"):
+        raise ValueError(f"ttl {ttl!r}: give a number of seconds, from 0.001")
+    return round(ttl * 1000)
+
+
+class AsyncClient:
+    """A client for one event loop. Calls raise `Rejected`, `Fault` or `OutcomeUnknown`. Times are in seconds."""
+
+    def __init__(self, endpoints: str | Sequence[str], **options: Unpack[Options]) -> None:
+        self.breaker = options.get("breaker") or CircuitBreaker()
+        self._transport = Transport(endpoints, options)
+        self._caller = Caller(self._transport)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Closes the connections. Calls in flight fail."""
+        await self._transport.close()
+
+    async def call(self, method: Method[Request, Response], request: Request) -> Response:
+        """Calls any method of `quorate.rpc`, with failover and retries."""
+        with self.breaker.guard():
+            return await self._caller.call(method, request)
+
+    async def reserve(
+        self, *lines: Line, ttl: float | None = None, commit: bool = False, **tags: Unpack[Tags]
+    ) -> v1.ReserveResponse:
+        """Takes all lines or none. Nothing renews the hold."""
+        ttl_ms = None if ttl is None else _milliseconds(ttl)
+        request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=ttl_ms, commit=commit, **tags)
+        return await self.call(rpc.Ledger.Reserve, request)
+
+    async def commit(
+        self, hold_id: int, *lines: Line, close: bool = False, force: bool = False, **identity: Unpack[Identity]
+    ) -> v1.CommitResponse:
+        """Commits `lines`, or everything, and gives back the rest."""
+        amounts = encode(v1.HoldAmount, lines)
+        request = v1.CommitRequest(hold_id=hold_id, lines=amounts, close=close, force=force, **identity)
+        return await self.call(rpc.Ledger.Commit, request)
+
+    async def release(self, hold_id: int, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:
+        """Gives back `lines`, or everything."""
+        request = v1.ReleaseRequest(hold_id=hold_id, lines=encode(v1.HoldAmount, lines), **identity)
+        return await self.call(rpc.Ledger.Release, request)
+
+    async def renew(self, hold_id: int, ttl: float, **identity: Unpack[Identity]) -> v1.RenewResponse:
+        """Lets a hold live for `ttl` from now."""
+        request = v1.RenewRequest(hold_id=hold_id, ttl_ms=_milliseconds(ttl), **identity)
+        return await self.call(rpc.Ledger.Renew, request)
+
+    async def consume(self, *lines: Line, force: bool = False, **tags: Unpack[Tags]) -> v1.ConsumeResponse:
+        """Spends budgets, and leaves no hold."""
+        request = v1.ConsumeRequest(lines=encode(v1.HoldAmount, lines), force=force, **tags)
+        return await self.call(rpc.Ledger.Consume, request)
+
+    async def check(self, *lines: Line) -> v1.CheckAllocationResponse:
+        """Says whether the lines would be granted, and takes nothing."""
+        return await self.call(rpc.Ledger.CheckAllocation, v1.CheckAllocationRequest(lines=encode(v1.Line, lines)))
+
+    async def usage(self, scope: str, resource: str) -> Usage:
+        """Reads the counters of a quota, linearizably."""
+        response = await self.call(rpc.Query.GetQuota, v1.GetQuotaRequest(scope=scope, resource=resource))
+        return Usage.decode(response.quota.counters)
+
+    def hold(self, *lines: Line, ttl: float = 60, **tags: Unpack[Tags]) -> AsyncHold:
+        """A context manager that reserves, renews and releases."""
+        request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=_milliseconds(ttl), **tags)
+        return AsyncHold(self._caller, self.breaker, request)
+
+    def watch(
+        self,
+        *,
+        scope: str = "",
+        resource: str = "",
+        kinds: Sequence[str] = (),
+        hold_id: int = 0,
+        from_revision: int | None = None,
+        epoch_id: int | None = None,
+    ) -> AsyncWatch:
+        """A context manager that iterates over events, from `from_revision` or else from now."""
+        wanted = v1.EventFilter(scope=scope, resource=resource, kinds=kinds, hold_id=hold_id)
+        request = v1.WatchRequest(filter=wanted, epoch_id=epoch_id)
+        if from_revision is None:
+            request.now = True
+        else:
+            request.from_revision = from_revision
+        return AsyncWatch(self._transport, request)

@@ -1,0 +1,33 @@
+"""Runs the example and the guide as programs."""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from quorate import Line
+
+ROOT = Path(__file__).parents[3]
+
+
+def test_the_guide_prints_what_it_says(cluster):
+    code = "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.DOTALL))
+    output = subprocess.check_output([sys.executable, "-c", code], env=cluster.environment, text=True, timeout=60)
+    assert output.splitlines() == re.findall(r"print\(.*\)  # (.*)", code) != []
+
+
+def test_the_scheduler_waits_for_gpus_and_refuses_what_never_fits(cluster, client):
+    scope = cluster.scope(concurrent_gpus=4)
+    other = client.reserve(Line(scope, "concurrent_gpus", 4))
+    command = [sys.executable, ROOT / "clients/python/examples/gpu_scheduler.py", scope, "3:true", "3:true", "5:true"]
+    with subprocess.Popen(command, env=cluster.environment, stdout=subprocess.PIPE, text=True) as scheduler:
+        try:
+            reports = (line.split()[:2] for line in scheduler.stdout if line.startswith("job-"))
+            first = dict(next(reports) for _ in range(3))
+            assert first == {"job-1:": "waiting", "job-2:": "waiting", "job-3:": "denied:"}
+            client.release(other.hold_id)
+            assert scheduler.wait(30) == 1
+            assert scheduler.stdout.read().count("exited with 0") == 2
+        finally:
+            scheduler.kill()
+    assert client.usage(scope, "concurrent_gpus").held == 0
