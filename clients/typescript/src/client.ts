@@ -1,0 +1,116 @@
+// The public client: the generated services behind a circuit breaker, holds and watches.
+import type { DescService, MessageInitShape } from "@bufbuild/protobuf";
+import { Breaker, type BreakerState, isOutage } from "./breaker.js";
+import { HoldLostError } from "./errors.js";
+import { Mode } from "./gen/quorate/v1/command_pb.js";
+import { type Event, WatchRequestSchema, type WatchResponse } from "./gen/quorate/v1/events_pb.js";
+import { Ledger } from "./gen/quorate/v1/ledger_pb.js";
+import { Query } from "./gen/quorate/v1/query_pb.js";
+import { Quotas } from "./gen/quorate/v1/quotas_pb.js";
+import { GrantedHold, type Hold, type HoldRequest, UngrantedHold } from "./hold.js";
+import { Nodes } from "./nodes.js";
+import { type ClientOptions, positiveInteger } from "./options.js";
+import { bind, Caller, type Methods, validated } from "./rpc.js";
+import { watch } from "./watch.js";
+
+type WatchInit = MessageInitShape<typeof WatchRequestSchema>;
+
+/** A client of one cluster. It connects on first use, and is meant to be shared. */
+export class Client implements Disposable {
+  readonly ledger: Methods<typeof Ledger> = this.service(Ledger);
+  readonly quotas: Methods<typeof Quotas> = this.service(Quotas);
+  readonly query: Methods<typeof Query> = this.service(Query);
+  readonly #nodes: Nodes;
+  readonly #caller: Caller;
+  readonly #breaker: Breaker;
+  readonly #failOpen: boolean;
+  // Granted holds bypass the breaker, whose cooldown could outlast them.
+  readonly #holdLedger = bind(Ledger, (method, request) => this.#caller.call(method, request));
+
+  constructor(options: ClientOptions) {
+    this.#breaker = new Breaker(options.breaker);
+    this.#failOpen = options.breaker?.failOpen === true;
+    this.#nodes = new Nodes(options);
+    this.#caller = new Caller(this.#nodes);
+  }
+
+  get breakerState(): BreakerState {
+    return this.#breaker.state;
+  }
+
+  /** The unary methods of any generated service, with failover and retries. */
+  service<Service extends DescService>(service: Service): Methods<Service> {
+    return bind(service, (method, request) => {
+      this.#nodes.closed.throwIfAborted();
+      return this.#breaker.run(() => this.#caller.call(method, request));
+    });
+  }
+
+  /** An id with the cluster's time, to store before its command is sent. */
+  newRequestId(): Promise<string> {
+    return this.#caller.newRequestId();
+  }
+
+  /** Reserves, and renews the hold until it is committed or closed. */
+  async hold(request: HoldRequest): Promise<Hold> {
+    const ttlMs = positiveInteger("ttlMs", Number(request.ttlMs ?? 30_000));
+    if (request.mode === Mode.CHECK) throw new TypeError("a check makes no hold: use ledger.check");
+    let sentAt = performance.now();
+    let reservation;
+    try {
+      reservation = await this.ledger.reserve({ ...request, ttlMs: BigInt(ttlMs) });
+    } catch (error) {
+      if (this.#failOpen && isOutage(error)) return new UngrantedHold(error);
+      throw error;
+    }
+    // A replayed or late grant may have expired already.
+    if (reservation.replayed || performance.now() - sentAt > ttlMs / 2) {
+      sentAt = performance.now();
+      try {
+        await this.#holdLedger.renew({ holdId: reservation.holdId, ttlMs: BigInt(ttlMs) });
+      } catch (error) {
+        throw new HoldLostError(reservation.holdId, error);
+      }
+    }
+    return new GrantedHold(reservation, this.#holdLedger, this.#nodes.closed, ttlMs, sentAt);
+  }
+
+  /** Runs `work` under a hold and closes it. If both fail, an AggregateError has both errors. */
+  async withHold<T>(request: HoldRequest, work: (hold: Hold) => T | Promise<T>): Promise<T> {
+    const hold = await this.hold(request);
+    let result: T;
+    try {
+      result = await work(hold);
+    } catch (error) {
+      await hold.close().catch((closing: Error) => {
+        const sameFailure =
+          closing === error || closing.cause === error || (error instanceof Error && error.cause === closing);
+        throw sameFailure ? closing : new AggregateError([error, closing], "the work and closing its hold both failed");
+      });
+      throw error;
+    }
+    await hold.close();
+    return result;
+  }
+
+  /** Every message of a watch, resumed across failovers. It begins when the first one is awaited. */
+  watch(request: WatchInit, signal?: AbortSignal): AsyncGenerator<WatchResponse, void> {
+    return watch(this.#nodes, validated(WatchRequestSchema, request), signal);
+  }
+
+  /** Only the events of a watch, in order and each once. */
+  async *events(request: WatchInit, signal?: AbortSignal): AsyncGenerator<Event, void> {
+    for await (const { item } of this.watch(request, signal)) {
+      if (item.case === "events") yield* item.value.events;
+    }
+  }
+
+  /** Closes the connections. Watches fail, and open holds are lost and left to expire. */
+  close(): void {
+    this.#nodes.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}

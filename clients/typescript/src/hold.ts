@@ -1,0 +1,150 @@
+// A hold that renews itself until it is committed, closed or lost.
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { HoldLostError, type QuorateError, RejectionError, UnknownOutcomeError } from "./errors.js";
+import type { CommitRequestSchema, ReserveRequestSchema } from "./gen/quorate/v1/command_pb.js";
+import type { CommitResponse, Ledger, ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
+import type { Methods } from "./rpc.js";
+
+type Plain<Init> = Extract<Init, { $typeName?: undefined }>;
+
+export type HoldRequest = Omit<Plain<MessageInitShape<typeof ReserveRequestSchema>>, "ttlMs" | "commit"> & {
+  /** 30,000 by default. */
+  ttlMs?: number | bigint;
+};
+export type HoldCommit = Omit<
+  Plain<MessageInitShape<typeof CommitRequestSchema>>,
+  "holdId" | "holdKey" | "final" | "validateOnly"
+>;
+export type Hold = GrantedHold | UngrantedHold;
+
+/** The result of failing open. The ledger has not granted it, so it has no id and cannot be committed. */
+export class UngrantedHold implements AsyncDisposable {
+  readonly granted = false;
+  /** Never aborts. */
+  readonly signal: AbortSignal = new AbortController().signal;
+
+  constructor(readonly cause: QuorateError) {}
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+export class GrantedHold implements AsyncDisposable {
+  readonly granted = true;
+  readonly id: bigint;
+  readonly #lost = new AbortController();
+  /** Aborts with a HoldLostError when the hold is lost. */
+  readonly signal: AbortSignal = this.#lost.signal;
+  readonly #onClientClosed = () => this.#lose(this.clientClosed.reason);
+  #active = true;
+  #renewal?: NodeJS.Timeout;
+  #expiry?: NodeJS.Timeout;
+  #renewalError: unknown;
+  #commits: Promise<unknown> = Promise.resolve();
+  #unknownCommitId?: string;
+
+  constructor(
+    readonly reservation: ReserveResponse,
+    private readonly ledger: Methods<typeof Ledger>,
+    private readonly clientClosed: AbortSignal,
+    private readonly ttlMs: number,
+    sentAt: number,
+  ) {
+    this.id = reservation.holdId;
+    this.#schedule(sentAt);
+    clientClosed.addEventListener("abort", this.#onClientClosed);
+    if (clientClosed.aborted) this.#onClientClosed();
+  }
+
+  /** Makes the hold final and ends its renewal. After an unknown outcome, calling it again repeats the same id. */
+  commit(request: HoldCommit = {}): Promise<CommitResponse> {
+    const result = this.#commits.then(() => this.#commit(request));
+    this.#commits = Promise.allSettled([result]);
+    return result;
+  }
+
+  /** Releases the hold, unless it was or may have been committed. Throws HoldLostError if it was lost. */
+  async close(): Promise<void> {
+    await this.#commits;
+    this.signal.throwIfAborted();
+    if (!this.#active) return;
+    this.#stop();
+    try {
+      await this.ledger.release({ holdId: this.id });
+    } catch (error) {
+      if (isGone(error)) this.#lose(error);
+      this.signal.throwIfAborted();
+      throw error;
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #commit(request: HoldCommit): Promise<CommitResponse> {
+    try {
+      const requestId = request.requestId || this.#unknownCommitId;
+      const response = await this.ledger.commit({ ...request, requestId, holdId: this.id, final: true });
+      this.#stop();
+      return response;
+    } catch (error) {
+      if (error instanceof UnknownOutcomeError) {
+        // A release could overtake or undo the commit. If there was none, the hold expires.
+        this.#unknownCommitId = error.requestId;
+        this.#stop();
+      } else if (this.#active && isGone(error)) {
+        this.#lose(error);
+      }
+      throw error;
+    }
+  }
+
+  /** Counts from when the request was sent, so the local deadline is never later than the ledger's. */
+  #schedule(sentAt: number): void {
+    const until = (offsetMs: number) => Math.max(0, sentAt + offsetMs - performance.now());
+    clearTimeout(this.#expiry);
+    this.#expiry = setTimeout(() => void this.#loseUnlessCommitted(this.#renewalError), until(this.ttlMs));
+    this.#renewal = setTimeout(() => void this.#renew(), until(this.ttlMs / 3));
+  }
+
+  async #renew(): Promise<void> {
+    const sentAt = performance.now();
+    try {
+      await this.ledger.renew({ holdId: this.id, ttlMs: BigInt(this.ttlMs) });
+      this.#renewalError = undefined;
+      if (this.#active) this.#schedule(sentAt);
+    } catch (error) {
+      this.#renewalError = error;
+      if (error instanceof RejectionError) await this.#loseUnlessCommitted(error);
+      else if (this.#active) this.#renewal = setTimeout(() => void this.#renew(), Math.min(this.ttlMs / 10, 1000));
+    }
+  }
+
+  /** A renewal is also rejected when the holder's own commit overtakes it. */
+  async #loseUnlessCommitted(cause: unknown): Promise<void> {
+    await this.#commits;
+    if (this.#active) this.#lose(cause);
+  }
+
+  #lose(cause: unknown): void {
+    this.#stop();
+    this.#lost.abort(new HoldLostError(this.id, cause));
+  }
+
+  #stop(): void {
+    this.#active = false;
+    clearTimeout(this.#renewal);
+    clearTimeout(this.#expiry);
+    this.clientClosed.removeEventListener("abort", this.#onClientClosed);
+  }
+}
+
+function isGone(error: unknown): boolean {
+  return error instanceof RejectionError && (error.reason === "HOLD_CLOSED" || error.reason === "UNKNOWN_HOLD");
+}

@@ -1,0 +1,72 @@
+// The connections of a client, and which of them is asked next.
+import { setMaxListeners } from "node:events";
+import { credentials, Metadata } from "@grpc/grpc-js";
+import { Connection } from "./connection.js";
+import { FaultError } from "./errors.js";
+import { type ClientOptions, positiveInteger } from "./options.js";
+
+export class Nodes {
+  readonly timeoutMs: number;
+  readonly attemptTimeoutMs: number;
+  readonly #connections: Connection[];
+  readonly #closed = new AbortController();
+  #index = 0;
+
+  constructor(options: ClientOptions) {
+    const { endpoints, tls, token } = options;
+    this.timeoutMs = positiveInteger("timeoutMs", options.timeoutMs ?? 10_000);
+    this.attemptTimeoutMs = positiveInteger("attemptTimeoutMs", options.attemptTimeoutMs ?? 3000);
+    if (endpoints.length === 0) throw new TypeError("endpoints is empty");
+    if (typeof token === "string") bearer(token);
+    const pem = (contents?: string | Uint8Array) => (contents === undefined ? null : Buffer.from(contents));
+    const secure = tls !== undefined || endpoints.some((endpoint) => /^\s*https:\/\//i.test(endpoint));
+    const channel = secure
+      ? credentials.createSsl(pem(tls?.ca), pem(tls?.key), pem(tls?.cert))
+      : credentials.createInsecure();
+    this.#connections = endpoints
+      .map(addressOf)
+      .map((address) => new Connection(address, channel, () => metadataOf(options)));
+    // Every hold and watch listens.
+    setMaxListeners(0, this.closed);
+  }
+
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  get current(): Connection {
+    return this.#connections[this.#index] as Connection;
+  }
+
+  /** Concurrent calls that fail at one node move on by one node together. */
+  failOver(from: Connection): void {
+    if (from === this.current) this.#index = (this.#index + 1) % this.#connections.length;
+  }
+
+  close(): void {
+    if (this.closed.aborted) return;
+    this.#closed.abort(new FaultError("CLIENT_CLOSED", "the client is closed"));
+    for (const connection of this.#connections) connection.close();
+  }
+}
+
+function addressOf(endpoint: string, index: number): string {
+  const [, address, port] = /^(?:https?:\/\/)?((?:[\w.-]+|\[[\da-f:.]+\]):(\d+))\/?$/i.exec(endpoint.trim()) ?? [];
+  if (address && Number(port) > 0 && Number(port) < 65_536) return address;
+  // Not quoted: a URL can contain a secret.
+  throw new TypeError(`endpoints[${index}] must be HOST:PORT, optionally after http:// or https://`);
+}
+
+function bearer(token: string): string {
+  // grpc-js would quote the token in its error.
+  if (!/^[!-~]+$/.test(token.trim())) throw new TypeError("the token is empty or has invalid characters");
+  return `Bearer ${token.trim()}`;
+}
+
+function metadataOf({ token, actor, reason }: ClientOptions): Metadata {
+  const metadata = new Metadata();
+  if (token !== undefined) metadata.set("authorization", bearer(typeof token === "string" ? token : token()));
+  if (actor) metadata.set("quorate-actor-bin", Buffer.from(actor));
+  if (reason) metadata.set("quorate-reason-bin", Buffer.from(reason));
+  return metadata;
+}

@@ -1,0 +1,95 @@
+// Turns the generated service descriptors into methods, and gives each command its request id.
+import {
+  clone,
+  create,
+  type DescMessage,
+  type DescMethod,
+  type DescService,
+  isMessage,
+  type Message,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+  toJson,
+} from "@bufbuild/protobuf";
+import { Cluster, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
+import { BatchRequestSchema } from "./gen/quorate/v1/command_pb.js";
+import type { Nodes } from "./nodes.js";
+import { numberedId, refusesTimestamp, RequestIds } from "./request-id.js";
+import { send } from "./retry.js";
+
+/** The unary methods of a service. */
+export type Methods<Service extends DescService> = {
+  [Name in keyof Service["method"] as Service["method"][Name]["methodKind"] extends "unary" ? Name : never]: (
+    request: MessageInitShape<Service["method"][Name]["input"]>,
+  ) => Promise<MessageShape<Service["method"][Name]["output"]>>;
+};
+
+type Request = Message & { requestId?: string; validateOnly?: boolean };
+
+const READ = /^(Get|List|Check|Export|Status$)/;
+
+export function bind<Service extends DescService>(
+  service: Service,
+  call: (method: DescMethod, request: Message) => Promise<Message>,
+): Methods<Service> {
+  const entries = service.methods
+    .filter((method) => method.methodKind === "unary")
+    .map((method) => [method.localName, async (init: Message) => call(method, validated(method.input, init))]);
+  return Object.fromEntries(entries) as Methods<Service>;
+}
+
+/** Returns a copy, so that the caller's message never gets an id. */
+export function validated<Schema extends DescMessage>(schema: Schema, init: MessageInitShape<Schema>) {
+  try {
+    const message = create(schema, init);
+    // Unlike the binary encoder this checks types, so a floating-point amount is refused.
+    toJson(schema, message);
+    return clone(schema, message);
+  } catch (cause) {
+    throw new TypeError(cause instanceof Error ? cause.message : `invalid ${schema.name}`, { cause });
+  }
+}
+
+export class Caller {
+  readonly #ids = new RequestIds();
+
+  constructor(private readonly nodes: Nodes) {}
+
+  async call(method: DescMethod, request: Request): Promise<Message> {
+    const read = READ.test(method.name) || request.validateOnly;
+    if (read || request.requestId === undefined) {
+      return send(this.nodes, method, toBinary(method.input, request), read ? "read" : "once");
+    }
+    const sendAs = (id: string, requestId = id) =>
+      send(this.nodes, method, toBinary(method.input, { ...request, requestId } as Request), "command", id);
+
+    if (isMessage(request, BatchRequestSchema) && !request.atomic) {
+      const base = request.requestId || (await this.newRequestId());
+      request.commands.forEach(({ command: { value } }, position) => {
+        if (value && "requestId" in value) value.requestId ||= numberedId(base, position);
+      });
+      return sendAs(base, "");
+    }
+    // The caller's id may have been sent before, and so is never replaced.
+    if (request.requestId) return sendAs(request.requestId);
+    try {
+      return await sendAs(this.#ids.next());
+    } catch (error) {
+      if (!refusesTimestamp(error)) throw error;
+      await this.#synchronize();
+      return sendAs(this.#ids.next());
+    }
+  }
+
+  async newRequestId(): Promise<string> {
+    if (!this.#ids.synchronized) await this.#synchronize();
+    return this.#ids.next();
+  }
+
+  async #synchronize(): Promise<void> {
+    this.#ids.synchronize(
+      (await send(this.nodes, Cluster.method.getTime, new Uint8Array(), "read")) as GetTimeResponse,
+    );
+  }
+}

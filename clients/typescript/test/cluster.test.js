@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { execPath } from "node:process";
+import { after, before, describe, test } from "node:test";
+import { inspect, promisify } from "node:util";
+import { Gateway } from "../examples/llm-gateway.js";
+import { Cluster, CONFORMANCE } from "./cluster.js";
+import { runScenario } from "./scenario.js";
+
+describe("three real nodes", () => {
+  const cluster = new Cluster();
+  before(() => cluster.start());
+  after(() => cluster.stop());
+
+  async function budget(t, scope, limit) {
+    await cluster.command(`quota ${scope} cost_usd ${limit}`);
+    const client = cluster.client(t);
+    const usage = async () => {
+      const { held, used } = (await client.query.getQuota({ scope, resource: "cost_usd" })).quota.counters;
+      return { held, used };
+    };
+    return { client, usage, lines: [{ scope, resource: "cost_usd", amount: "1" }] };
+  }
+
+  test("the guide prints what its comments say", async () => {
+    await cluster.command("quota acme cost_usd 10");
+    const env = { QUORATE_ENDPOINTS: cluster.grpc.join(), QUORATE_TOKEN: cluster.token, QUORATE_CA_CERT: cluster.ca };
+    const { stdout } = await promisify(execFile)(execPath, ["examples/guide.js"], { env, timeout: 60_000 });
+    assert.deepEqual(stdout.trim().split("\n"), readFileSync("examples/guide.ts", "utf8").match(/(?<=\); \/\/ ).*/g));
+  });
+
+  test("the gateway holds the estimate and commits the real cost, even above the limit", async (t) => {
+    const { client, usage } = await budget(t, "gateway", "0.02");
+    const inputs = [2, 10_000];
+    const gateway = new Gateway(client, async () => {
+      assert.equal((await usage()).held, "0.015003");
+      return { text: "pong", inputTokens: inputs.shift(), outputTokens: 10 };
+    });
+    const ask = () => gateway.complete("gateway", "ping", 1000);
+    assert.deepEqual(await ask(), { status: 200, text: "pong", costUsd: "0.000156", billed: true });
+    await ask();
+    assert.deepEqual(await usage(), { held: "0", used: "0.030306" });
+    assert.match((await ask()).explanation, /short by/);
+  });
+
+  test("the gateway charges nothing when the model fails", async (t) => {
+    const { client, usage } = await budget(t, "failing", "1");
+    const gateway = new Gateway(client, () => Promise.reject(new Error("model down")));
+    await assert.rejects(gateway.complete("failing", "ping", 10), /model down/);
+    assert.deepEqual(await usage(), { held: "0", used: "0" });
+  });
+
+  for (const skewDays of [-800, 1]) {
+    test(`a clock that is off by ${skewDays} days gives way to the cluster's`, async (t) => {
+      const { client, usage, lines } = await budget(t, `clock${skewDays}`, "5");
+      t.mock.method(Date, "now", () => new Date().getTime() + skewDays * 86_400_000, { times: 1 });
+      await client.ledger.consume({ lines });
+      assert.equal((await usage()).used, "1");
+    });
+  }
+
+  test("a repeated batch takes effect once", async (t) => {
+    const { client, usage, lines } = await budget(t, "batch", "50");
+    const command = { command: { case: "consume", value: { lines } } };
+    for (const atomic of [false, true]) {
+      const batch = { atomic, requestId: await client.newRequestId(), commands: [command, command] };
+      await client.ledger.batch(batch);
+      await client.ledger.batch(batch);
+    }
+    assert.equal((await usage()).used, "4");
+  });
+
+  test("the key of a closed hold grants nothing", async (t) => {
+    const { client, lines } = await budget(t, "replay", "5");
+    await (await client.hold({ lines, key: "replay" })).close();
+    await assert.rejects(client.hold({ lines, key: "replay" }), { name: "HoldLostError" });
+  });
+
+  test("an untrusted certificate does not fail open", async (t) => {
+    const client = cluster.client(t, { tls: {}, timeoutMs: 1000, breaker: { threshold: 1, failOpen: true } });
+    await assert.rejects(client.hold({}), { name: "FaultError", reason: "TLS_FAILED" });
+    assert.equal(client.breakerState, "closed");
+  });
+
+  test("no client, hold or error shows the token", async (t) => {
+    const { client, lines } = await budget(t, "secret", "1");
+    const values = [client, await client.hold({ lines }), await client.hold({ lines }).catch((error) => error)];
+    assert.doesNotMatch(inspect(values, { depth: null, showHidden: true }), /qrt_/);
+    assert.throws(
+      () => cluster.client(t, { token: "qrt_a\nb" }),
+      (error) => !inspect(error).includes("qrt_"),
+    );
+  });
+
+  JSON.parse(readFileSync(`${CONFORMANCE}/scenarios.json`, "utf8")).forEach((scenario, index) => {
+    test(scenario.name, (t) => runScenario(t, cluster, `scenario${index}`, scenario));
+  });
+});
