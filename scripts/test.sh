@@ -109,6 +109,8 @@ step "build" cargo test --locked --workspace --no-run
 step "suites" suites
 step "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+step "Python client" scripts/clients/python.sh "$CARGO_TARGET_DIR/debug/quorate"
+step "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"
 step "patched crate" cargo test --locked --manifest-path patches/base2histogram/Cargo.toml
 if [[ -z $full ]]; then
     step "simulation: 4 seeds, 2 of them twice" scripts/sim.sh --seeds 4 --twice 2

@@ -3,7 +3,7 @@ import uuid
 import pytest
 from scripted import BROKEN, DENIED, GRANTED, PROXY, failure
 
-from quorate import Denied, Fault, Line, OutcomeUnknown, QuorateError, Rejected, rpc, v1
+from quorate import Client, Denied, Fault, Line, OutcomeUnknown, QuorateError, Rejected, rpc, v1
 
 LINE = Line("acme", "vcpus", 1)
 OVERLOADED = failure("UNAVAILABLE", "OVERLOADED")
@@ -81,3 +81,12 @@ def test_each_command_of_a_batch_keeps_an_id_of_its_own(node):
     first, second = node.requests["Batch"]
     assert first == second
     assert len({command.reserve.request_id for command in first.commands}) == 2
+
+
+def test_overload_is_no_outage_even_if_a_later_attempt_breaks(node):
+    node.answers["Reserve"] = [GRANTED, OVERLOADED, BROKEN]
+    with Client(node.address, timeout=2) as client:
+        client.reserve(LINE)
+        with pytest.raises(QuorateError) as raised:
+            client.reserve(LINE)
+    assert not raised.value.is_outage

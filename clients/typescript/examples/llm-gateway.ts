@@ -36,7 +36,14 @@ export class Gateway {
       const { text, inputTokens, outputTokens } = await this.model(prompt, maxTokens, hold.signal);
       const costUsd = cost(inputTokens, outputTokens);
       // Forced, because the money is spent even if the estimate was too low.
-      if (hold.granted && costUsd !== "0") await hold.commit({ lines: lines(costUsd), force: true, close: true });
+      const spend = { lines: lines(costUsd), force: true };
+      if (hold.granted && costUsd !== "0") {
+        await hold.commit({ ...spend, close: true }).catch((error: unknown) => {
+          const isGone = error instanceof RejectionError && ["HOLD_CLOSED", "UNKNOWN_HOLD"].includes(error.reason);
+          if (!isGone) throw error;
+          return this.client.ledger.consume(spend);
+        });
+      }
       return { status: 200, text, costUsd, billed: hold.granted };
     } catch (error) {
       if (error instanceof RejectionError && error.reason === "DENIED")

@@ -6,7 +6,8 @@ export type BreakerState = "closed" | "open" | "half-open";
 
 export function isOutage(error: unknown): error is QuorateError {
   if (!(error instanceof QuorateError) || error instanceof RejectionError) return false;
-  return ["UNAVAILABLE", "OVERLOADED", "CIRCUIT_OPEN"].includes(error.reason);
+  // Backpressure is no outage, or a client that floods would fail open.
+  return ["UNAVAILABLE", "CIRCUIT_OPEN"].includes(error.reason);
 }
 
 export class Breaker {

@@ -71,7 +71,7 @@ export class GrantedHold implements AsyncDisposable {
   /** Releases the hold, unless it was or may have been committed. Throws HoldLostError if it was lost. */
   async close(): Promise<void> {
     await this.#commits;
-    this.signal.throwIfAborted();
+    if (this.#unknownCommitId === undefined) this.signal.throwIfAborted();
     if (!this.#active) return;
     this.#stop();
     try {
@@ -97,7 +97,7 @@ export class GrantedHold implements AsyncDisposable {
       if (error instanceof UnknownOutcomeError) {
         // A release could overtake or undo the commit. If there was none, the hold expires.
         this.#unknownCommitId = error.requestId;
-        this.#stop();
+        if (this.#active) this.#lose(error);
       } else if (this.#active && isGone(error)) {
         this.#lose(error);
       }

@@ -33,8 +33,8 @@ test("a granted hold is released while the breaker is open", async (t) => {
   assert.equal(requests.release.length, 1);
 });
 
-test("lasting overload fails open, with a hold that cannot pass for a grant", async (t) => {
-  const reserve = [failure("UNAVAILABLE", "OVERLOADED")];
+test("an outage fails open, with a hold that cannot pass for a grant", async (t) => {
+  const reserve = [failure("UNAVAILABLE", "NOT_TRIED")];
   const { client } = await fakeNode(t, { reserve }, { timeoutMs: 500, breaker: { failOpen: true } });
   const hold = await client.hold({});
   assert.deepEqual([hold.granted, hold.id, hold.commit], [false, undefined, undefined]);

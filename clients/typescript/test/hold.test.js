@@ -46,3 +46,10 @@ test("a failed release does not hide the failure of the work", async (t) => {
     ["RangeError", "UnknownOutcomeError"],
   );
 });
+
+test("the signal aborts when the outcome of a commit is unknown", async (t) => {
+  const { client } = await fakeNode(t, { commit: [failure("UNAVAILABLE")] }, { timeoutMs: 2000 });
+  const hold = await client.hold({});
+  await assert.rejects(hold.commit(), { name: "UnknownOutcomeError" });
+  assert.equal(hold.signal.aborted, true);
+});

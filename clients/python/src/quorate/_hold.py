@@ -113,7 +113,8 @@ class AsyncHold:
                     async with asyncio.timeout_at(self._renewed_at + self._ttl), self._lock:
                         await self._renew(hold_id)
                 except (Fault, OutcomeUnknown) as error:
-                    if not error.is_outage:
+                    is_backpressure = "OVERLOADED" in (error.reason, getattr(error.__cause__, "reason", ""))
+                    if not error.is_outage and not is_backpressure:
                         raise
         except TimeoutError as error:
             self._lose("it could not be renewed within its time to live", error)

@@ -32,6 +32,7 @@ async def retry(
     deadline = time.monotonic() + transport.timeout
     pause, maybe_applied = FIRST_PAUSE_SECONDS, False
     tls_error: QuorateError | None = None
+    overloaded: QuorateError | None = None
     was_connected = False
 
     def timeout() -> float:
@@ -56,6 +57,8 @@ async def retry(
             break
         if error.reason == "TLS":
             tls_error = error
+        if error.reason == "OVERLOADED":
+            overloaded = error
         await asyncio.sleep(min(pause * random.uniform(0.5, 1), deadline - time.monotonic()))
         # An attempt with hardly any time would leave unknown what is known now.
         if time.monotonic() + min(pause, transport.timeout / 4) >= deadline:
@@ -64,6 +67,8 @@ async def retry(
             pause = min(pause * 3, LONGEST_OVERLOADED_PAUSE_SECONDS)
         else:
             pause = min(pause * 2, LONGEST_PAUSE_SECONDS)
+    if overloaded and error.is_outage:
+        error = overloaded
     if maybe_applied:
         raise OutcomeUnknown(f"the outcome is unknown: {error}", change, is_outage=error.is_outage) from error
     # A node that is down must not make a wrong certificate look like an outage, which may fail open.

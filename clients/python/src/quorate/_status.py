@@ -60,7 +60,8 @@ def classify(address: str, status: AioRpcError) -> AttemptError:
     message = f"{address}: {code.name}: {status.details()}"
     if reason in ("OVERLOADED", "NOT_TRIED"):
         pause = retry.retry_delay.ToMilliseconds() / 1000
-        return AttemptError(Kind.NOT_TRIED, Fault(message, reason, is_outage=True), pause)
+        # Backpressure is no outage, or a client that floods would fail open.
+        return AttemptError(Kind.NOT_TRIED, Fault(message, reason, is_outage=reason == "NOT_TRIED"), pause)
     if code in AMBIGUOUS_CODES:
         return unavailable(Kind.AMBIGUOUS, message)
     if code == StatusCode.UNIMPLEMENTED or reason in ("DISK_NEARLY_FULL", "KEY_TABLE_FULL"):

@@ -67,7 +67,7 @@ class AsyncWatch:
             with translate_errors(self._address):
                 await self._read(LONGEST_SILENCE_SECONDS)
         except AttemptError as failure:
-            if not failure.error.is_outage:
+            if not failure.error.is_outage and failure.kind != Kind.NOT_TRIED:
                 raise failure.error from None
             self._transport.fail_over(self._address)
             await asyncio.sleep(FIRST_PAUSE_SECONDS)
