@@ -1,10 +1,18 @@
 //! Server reflection, in both versions of its protocol: Python's client speaks only `v1alpha`.
 
+use std::sync::Arc;
+use std::sync::LazyLock;
+use std::task::Context;
+use std::task::Poll;
+
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use tonic::codec::CompressionEncoding::Gzip;
+use tonic::server::NamedService;
 use tonic::service::Routes;
 use tonic_reflection::server::Builder;
+use tower::Service;
+use tower::util::Oneshot;
 
 use super::QUESTION_BYTES;
 use crate::proto::v1;
@@ -31,14 +39,59 @@ fn with_standard_paths(descriptors: &[u8]) -> FileDescriptorSet {
 
 /// Adds both services.
 pub(super) fn add_to(routes: Routes) -> Routes {
-    let builder = || {
-        let ours = Builder::configure()
-            .include_reflection_service(false)
-            .register_encoded_file_descriptor_set(v1::DESCRIPTORS);
-        STANDARD.into_iter().map(with_standard_paths).fold(ours, Builder::register_file_descriptor_set)
-    };
-    let (v1, v1alpha) = (builder().build_v1().expect(COMPILED), builder().build_v1alpha().expect(COMPILED));
-    routes
-        .add_service(v1.accept_compressed(Gzip).max_decoding_message_size(QUESTION_BYTES))
-        .add_service(v1alpha.accept_compressed(Gzip).max_decoding_message_size(QUESTION_BYTES))
+    let v1 = Lazy::new(|| {
+        builder()
+            .build_v1()
+            .expect(COMPILED)
+            .accept_compressed(Gzip)
+            .max_decoding_message_size(QUESTION_BYTES)
+    });
+    let v1alpha = Lazy::new(|| {
+        builder()
+            .build_v1alpha()
+            .expect(COMPILED)
+            .accept_compressed(Gzip)
+            .max_decoding_message_size(QUESTION_BYTES)
+    });
+    routes.add_service(v1).add_service(v1alpha)
+}
+
+fn builder() -> Builder<'static> {
+    let ours = Builder::configure()
+        .include_reflection_service(false)
+        .register_encoded_file_descriptor_set(v1::DESCRIPTORS);
+    STANDARD.into_iter().map(with_standard_paths).fold(ours, Builder::register_file_descriptor_set)
+}
+
+/// Built at its first call: the decoded descriptors take megabytes, and most nodes are never asked.
+struct Lazy<S>(Arc<LazyLock<S>>);
+
+impl<S> Lazy<S> {
+    fn new(build: fn() -> S) -> Self {
+        Self(Arc::new(LazyLock::new(build)))
+    }
+}
+
+impl<S> Clone for Lazy<S> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<S: NamedService> NamedService for Lazy<S> {
+    const NAME: &'static str = S::NAME;
+}
+
+impl<R, S: Service<R> + Clone> Service<R> for Lazy<S> {
+    type Response = S::Response;
+    type Error = S::Error;
+    type Future = Oneshot<S, R>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: R) -> Self::Future {
+        Oneshot::new(S::clone(&self.0), request)
+    }
 }
