@@ -1,0 +1,33 @@
+"""Shared fixtures. Run the tests with scripts/test-integrations.sh."""
+
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from apiserver import ApiServer, start_apiserver
+from nodes import Nodes, start_nodes
+
+# Unwinds as Ctrl-C does, so that the fixtures end their processes.
+signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[Nodes]:
+    """An empty, open cluster of one node."""
+    with start_nodes(tmp_path / "node") as started:
+        yield started
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[Nodes]:
+    """An empty, open cluster of three nodes."""
+    with start_nodes(tmp_path / "cluster", 3) as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
+    """Shared, since it takes seconds to start: use namespaces of your own, and leave no webhook registered."""
+    with start_apiserver(tmp_path_factory.mktemp("apiserver")) as started:
+        yield started
