@@ -70,8 +70,9 @@ scenario("a limit can be found and changed with the keyboard alone", {}, async (
   await press("/");
   await field(page, "Search scopes").and(focused).waitFor();
   await page.keyboard.type("web");
-  await link(page, "acme/web").waitFor();
-  await press("ArrowDown", "Tab", "Enter");
+  await press("ArrowDown");
+  await link(page, "acme/web").and(focused).waitFor();
+  await press("Tab", "Enter");
   await button(page, "Change limit").waitFor();
   await press("Tab", "Tab", "Tab", "Tab", "Tab", "Tab", "Enter");
   await field(page, "Limit").and(focused).waitFor();
@@ -80,6 +81,18 @@ scenario("a limit can be found and changed with the keyboard alone", {}, async (
   await press("Enter");
   await button(page, "Change limit").and(focused).waitFor();
   assert.equal((await readQuota(node, "acme/web")).limit, "50");
+});
+
+scenario("the focus moves to the results of the whole search, not of its beginning", {}, async (page, node) => {
+  await acme(node);
+  await page.goto("/#/tree?q=we");
+  await link(page, "acme/web").waitFor();
+  await field(page, "Search scopes").press("End");
+  const searched = page.waitForResponse(/search=web/);
+  await page.keyboard.press("b");
+  await page.keyboard.press("ArrowDown");
+  await searched;
+  await link(page, "acme/web").and(page.locator(":focus")).waitFor();
 });
 
 scenario("the theme follows the system until one is chosen", { browser: { colorScheme: "dark" } }, async (page) => {

@@ -15,6 +15,13 @@ function moveFocus(by: number): void {
   rows[current < 0 ? 0 : current + by]?.focus();
 }
 
+/** Moves from a search field to its first result once that has loaded, unless the user has gone on meanwhile. */
+function focusResults(field: HTMLInputElement, search = field.value): void {
+  if (document.activeElement !== field || field.value !== search) return;
+  if (document.querySelector("main [data-row]")) moveFocus(1);
+  else if (document.querySelector("main .loading")) requestAnimationFrame(() => focusResults(field, search));
+}
+
 /** Focuses the search field of the page, or else that of the tree. */
 function focusSearch(): void {
   const field = () => document.querySelector<HTMLInputElement>("main input[type=search]");
@@ -48,7 +55,7 @@ export function onKey(event: KeyboardEvent): void {
   if (target.matches("input, select, textarea")) {
     if (event.key === "ArrowDown" && target.matches("[type=search]")) {
       event.preventDefault();
-      moveFocus(1);
+      focusResults(target as HTMLInputElement);
     }
     return;
   }

@@ -10,9 +10,10 @@ interface FieldProps {
   onChange: (value: string) => void;
   placeholder?: string;
   type?: "text" | "search";
+  onKeyDown?: (event: KeyboardEvent) => void;
 }
 
-export function Field({ label, value, onChange, placeholder, type = "text" }: FieldProps) {
+export function Field({ label, value, onChange, onKeyDown, placeholder, type = "text" }: FieldProps) {
   return (
     <label class={`field ${type}`}>
       <span>{label}</span>
@@ -23,6 +24,7 @@ export function Field({ label, value, onChange, placeholder, type = "text" }: Fi
         placeholder={placeholder}
         autocomplete="off"
         spellcheck={false}
+        onKeyDown={onKeyDown}
         onInput={(event) => onChange(event.currentTarget.value)}
       />
     </label>
@@ -51,15 +53,20 @@ const TYPING_PAUSE_MS = 250;
 /** A text field that is kept in the URL. */
 export function Filter({ name, ...field }: { name: string } & Omit<FieldProps, "value" | "onChange">) {
   const [typed, setTyped] = useState<string>();
+  const apply = () => {
+    if (typed !== undefined) setParams({ [name]: typed });
+    setTyped(undefined);
+  };
   useLayoutEffect(() => {
     if (typed === undefined) return;
-    const timer = setTimeout(() => {
-      setParams({ [name]: typed });
-      setTyped(undefined);
-    }, TYPING_PAUSE_MS);
+    const timer = setTimeout(apply, TYPING_PAUSE_MS);
     return () => clearTimeout(timer);
   }, [name, typed]);
-  return <Field {...field} value={typed ?? param(name)} onChange={setTyped} />;
+  // Applied after the pause, the filter would replace the rows that the focus has moved to.
+  const onKeyDown = ({ key }: KeyboardEvent) => {
+    if (["ArrowDown", "Tab", "Enter"].includes(key)) apply();
+  };
+  return <Field {...field} onKeyDown={onKeyDown} value={typed ?? param(name)} onChange={setTyped} />;
 }
 
 /** The node reads one subtree at a time, so a person with several picks one. */
