@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::Path;
 use std::path::PathBuf;
+use std::process::Command;
 
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
@@ -51,6 +52,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut compiler = protox::Compiler::new(["proto"])?;
     compiler.include_source_info(true).include_imports(true).open_files(PROTOS)?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
+    order_code(&out)?;
 
     // Reflection shows what clients can call, not how nodes talk to each other.
     let pool = compiler.descriptor_pool();
@@ -116,6 +118,28 @@ fn check_rocksdb() -> Result<(), Box<dyn Error>> {
     let folder = folder.display();
     Err(format!("Cargo.lock names another RocksDB than {folder}; run: source scripts/env.sh && set_up")
         .into())
+}
+
+/// Links a release with `src/layout.ld`, if the linker takes it: GNU ld and LLD do, gold and mold do not.
+fn order_code(out: &Path) -> Result<(), Box<dyn Error>> {
+    const SCRIPT: &str = "src/layout.ld";
+    println!("cargo:rerun-if-changed={SCRIPT}");
+    let var = |name| std::env::var(name).unwrap_or_default();
+    if var("PROFILE") != "release" || var("CARGO_CFG_TARGET_OS") != "linux" || !cfg!(feature = "server") {
+        return Ok(());
+    }
+    // A copy, since checkouts may share the build directory.
+    std::fs::copy(SCRIPT, out.join("layout.ld"))?;
+    let argument = format!("-T{}", out.join("layout.ld").display());
+    std::fs::write(out.join("probe.rs"), "fn main() {}")?;
+    let mut probe = Command::new(var("RUSTC"));
+    probe.arg(out.join("probe.rs")).arg("--out-dir").arg(out).args(["--target", &var("TARGET")]);
+    probe.args(var("CARGO_ENCODED_RUSTFLAGS").split_terminator('\x1f'));
+    probe.args(std::env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
+    if probe.arg(format!("-Clink-arg={argument}")).output()?.status.success() {
+        println!("cargo:rustc-link-arg-bins={argument}");
+    }
+    Ok(())
 }
 
 /// What pbjson reads numbers with tries one form after the other, and makes up an error, with its text, for
