@@ -210,11 +210,11 @@ fn begin(request: &Request) -> (Vec<u8>, Range<usize>) {
 
 /// The field of a request with its command. Its digest is the fingerprint.
 fn write_command(bytes: &mut Vec<u8>, command: &Command) {
-    match command::plain_reserve(command) {
-        Some(reserve) => {
+    match command {
+        Command::Reserve(reserve) => {
             Writer(bytes).message(ONE, |bytes| command::write_plain_reserve(bytes, reserve));
         }
-        None => Writer(bytes).fields(&with_command(command::encode_logged(command))),
+        _ => Writer(bytes).fields(&with_command(command::encode_logged(command))),
     }
 }
 
@@ -375,7 +375,7 @@ impl<'a> Reader<'a> {
 }
 
 /// About so many bytes a request has…
-const USUAL: usize = 128;
+const USUAL: usize = 192;
 
 /// … and most have at least so many.
 const LEAST: usize = 64;

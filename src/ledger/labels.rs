@@ -1,5 +1,6 @@
 //! Labels: what clients attach to scopes and holds, to find them again.
 
+use std::fmt;
 use std::sync::Arc;
 
 use super::rejection::Malformed;
@@ -12,40 +13,75 @@ pub const MAX_LABELS: usize = 16;
 /// Most characters of a key or a value at cluster version 12; later ones take 255 bytes.
 pub const MAX_LABEL: usize = 63;
 
-/// Sorted by key, each key once. Cloning shares them. They take one word where they stand: every scope has them, mostly
-/// none, and with two it would get a seventh more from the allocator.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Labels(Option<Arc<Box<[Label]>>>);
+/// Ends each key and value. No label has a control character.
+const END: u8 = 0;
 
-/// A key and a value.
-type Label = (Box<str>, Box<str>);
+/// Sorted by key, each key once. They are packed into one string, which clones share. The pointer is thin: every scope
+/// has one, and with a word more it would get a seventh more from the allocator.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct Labels(Option<Arc<Box<str>>>);
+
+impl fmt::Debug for Labels {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pairs = self.0.as_ref().map(|_| self.iter().collect::<Vec<_>>());
+        formatter.debug_tuple("Labels").field(&pairs).finish()
+    }
+}
 
 impl Labels {
     /// Checks labels; `field` names them in the error.
     pub fn new(field: &str, labels: impl IntoIterator<Item = (String, String)>) -> Result<Self, Malformed> {
-        let mut sorted: Vec<Label> = Vec::new();
-        for (key, value) in labels {
-            let malformed = |problem: String| Malformed::new(format!("{field}[{key:?}]"), problem);
-            check_key(&key).map_err(&malformed)?;
-            check_text(&value).map_err(|problem| malformed(format!("has a value that {problem}")))?;
-            sorted.push((key.into(), value.into()));
+        let owned: Vec<_> = labels.into_iter().collect();
+        let mut pairs: Vec<_> = owned.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        Self::from_pairs(field, &mut pairs)
+    }
+
+    /// As [`Self::new`], from borrowed text.
+    pub(crate) fn from_pairs(field: &str, pairs: &mut [(&str, &str)]) -> Result<Self, Malformed> {
+        if pairs.is_empty() {
+            return Ok(Self(None));
         }
-        if sorted.len() > MAX_LABELS {
+        for (key, value) in &*pairs {
+            let malformed = |problem: String| Malformed::new(format!("{field}[{key:?}]"), problem);
+            check_key(key).map_err(malformed)?;
+            check_text(value).map_err(|problem| malformed(format!("has a value that {problem}")))?;
+        }
+        if pairs.len() > MAX_LABELS {
             return Err(Malformed::new(
                 field,
-                format!("has {}; at most {MAX_LABELS} are allowed", sorted.len()),
+                format!("has {}; at most {MAX_LABELS} are allowed", pairs.len()),
             ));
         }
-        sorted.sort();
-        if let Some(pair) = sorted.windows(2).find(|pair| pair[0].0 == pair[1].0) {
+        pairs.sort_unstable();
+        if let Some(pair) = pairs.windows(2).find(|pair| pair[0].0 == pair[1].0) {
             return Err(Malformed::new(field, format!("has the key {:?} twice", pair[0].0)));
         }
-        Ok(if sorted.is_empty() { Self(None) } else { Self(Some(Arc::new(sorted.into()))) })
+        let texts = || pairs.iter().flat_map(|&(key, value)| [key, value]);
+        let mut packed = String::with_capacity(texts().map(|text| text.len() + 1).sum());
+        for text in texts() {
+            packed.push_str(text);
+            packed.push(END.into());
+        }
+        Ok(Self(Some(Arc::new(packed.into()))))
     }
 
     /// All of them, by key.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().flat_map(|labels| labels.iter().map(|(key, value)| (&**key, &**value)))
+        let mut rest = self.packed();
+        let mut next = move || {
+            let (text, after) = rest.split_at(rest.bytes().position(|byte| byte == END)?);
+            rest = &after[1..];
+            Some(text)
+        };
+        std::iter::from_fn(move || Some((next()?, next()?)))
+    }
+
+    pub(crate) fn is_ascii(&self) -> bool {
+        self.packed().is_ascii()
+    }
+
+    fn packed(&self) -> &str {
+        self.0.as_deref().map_or("", |packed| &**packed)
     }
 
     /// The value under a key.
@@ -79,6 +115,10 @@ pub(super) fn check_key(key: &str) -> Result<(), String> {
 /// Checks what clients attach: short, and without characters that upset a terminal.
 pub(super) fn check_text(text: &str) -> Result<(), String> {
     check_length(text)?;
+    // Without an early exit, so that it is vectorised.
+    if text.bytes().fold(true, |printable, byte| printable & matches!(byte, b' '..=b'~')) {
+        return Ok(());
+    }
     if text.chars().any(char::is_control) {
         return Err("has a control character".into());
     }
@@ -107,9 +147,24 @@ mod tests {
     }
 
     #[test]
+    fn packed_labels_come_back_as_they_were() {
+        let pairs = [("a", ""), ("b", "gr\u{fc}n"), ("c", "")];
+        assert_eq!(labels(&pairs).expect("labels").iter().collect::<Vec<_>>(), pairs);
+    }
+
+    #[test]
     fn bad_labels_are_refused() {
         let long = "a".repeat(256);
-        for bad in [("", "x"), ("-a", "x"), ("a b", "x"), (&long, "x"), ("a", &long), ("a", "\n")] {
+        for bad in [
+            ("", "x"),
+            ("-a", "x"),
+            ("a b", "x"),
+            (&long, "x"),
+            ("a", &long),
+            ("a", "\n"),
+            ("a", "\0"),
+            ("a", "\x7f"),
+        ] {
             assert!(labels(&[bad]).is_err(), "{bad:?} was accepted");
         }
         assert!(labels(&[("a", "1"), ("a", "2")]).is_err());

@@ -44,7 +44,6 @@ pub(super) use crate::proto::storage::v1::request::Command as Logged;
 use crate::proto::v1;
 use crate::proto::v1::access_changed::Change;
 pub use crate::proto::v1::batch_command::Command as Message;
-pub(super) use plain::plain_reserve;
 pub(super) use plain::read_plain_reserve;
 pub(super) use plain::write_plain_reserve;
 pub(super) use template::encode_planned_template;

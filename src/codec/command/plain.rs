@@ -6,9 +6,12 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::hold;
 use crate::codec::fields::Fields;
 use crate::codec::fields::Writer;
+use crate::codec::hold::write_tags;
 use crate::ledger::Command;
 use crate::ledger::Labels;
 use crate::ledger::Name;
@@ -18,20 +21,14 @@ use crate::ledger::command::MAX_LINES;
 use crate::ledger::command::Mode;
 use crate::ledger::command::Reserve;
 use crate::ledger::hold::Tags;
+use crate::ledger::labels::MAX_LABELS;
 
 const WHAT: &str = "a reservation";
 
 /// The field of `BatchCommand` with a reservation.
 pub(super) const RESERVE: u32 = 16;
 
-/// A reservation that can be written here: without labels.
-pub(in crate::codec) fn plain_reserve(command: &Command) -> Option<&Reserve> {
-    let Command::Reserve(reserve) = command else { return None };
-    let has_labels = reserve.tags.as_deref().is_some_and(|tags| tags.labels != Labels::default());
-    (!has_labels).then_some(reserve)
-}
-
-/// The fields of the `BatchCommand` with a [`plain_reserve`], canonical.
+/// The fields of the `BatchCommand` with a reservation, canonical.
 pub(in crate::codec) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
     bytes.message(RESERVE, |message| {
         for Line { scope, resource, amount, minimum, if_sequence } in reserve.lines() {
@@ -52,15 +49,11 @@ pub(in crate::codec) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Re
         if let Some(ttl) = reserve.ttl_ms {
             message.chosen(5, ttl);
         }
-        // Whatever is new in them must be written too: none of it is left out here.
-        if let Some(Tags { job, consumer, labels: _ }) = reserve.tags.as_deref() {
-            message.text(6, job.as_deref().unwrap_or_default());
-            message.text(7, consumer.as_deref().unwrap_or_default());
-        }
+        write_tags(message, 6, reserve.tags.as_deref());
     });
 }
 
-/// A reservation from the bytes of a `BatchCommand`. `None` when it is something else, has labels, or is
+/// A reservation from the bytes of a `BatchCommand`. `None` when it is something else, is unusual, or is
 /// wrong. `resource` is that of the line before: it mostly is the same.
 pub(in crate::codec) fn read_plain_reserve(command: &[u8], resource: &mut Option<Name>) -> Option<Command> {
     let mut fields = Fields::new(WHAT, command);
@@ -78,6 +71,7 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
     let (mut first, mut more) = (None, Vec::new());
     let (mut mode, mut commit, mut ttl_ms) = (Mode::Strict, false, None);
     let (mut job, mut consumer) = ("", "");
+    let mut labels = SmallVec::<[_; 4]>::new();
     let mut fields = Fields::new(WHAT, message);
     while let Some(field) = fields.next().ok()? {
         match field {
@@ -88,18 +82,33 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
             5 => ttl_ms = Some(fields.number().ok()?),
             6 => job = fields.text().ok()?,
             7 => consumer = fields.text().ok()?,
+            8 if labels.len() < MAX_LABELS => labels.push(label(fields.bytes().ok()?)?),
             _ => return None,
         }
     }
+    let labels = Labels::from_pairs("labels", &mut labels).ok()?;
     let tags = match (job, consumer) {
-        ("", "") => None,
-        (job, consumer) => Some(Arc::new(Tags::new(job, consumer, Labels::default()).ok()?)),
+        ("", "") if labels.is_empty() => None,
+        (job, consumer) => Some(Arc::new(Tags::new(job, consumer, labels).ok()?)),
     };
     let lines: Arc<[Line]> = match first? {
         only if more.is_empty() => Arc::new([only]),
         first => std::iter::once(first).chain(more).collect(),
     };
     Reserve::with(lines, mode, commit, ttl_ms, tags).ok().map(Command::Reserve)
+}
+
+fn label(entry: &[u8]) -> Option<(&str, &str)> {
+    let (mut key, mut value) = ("", "");
+    let mut fields = Fields::new(WHAT, entry);
+    while let Some(field) = fields.next().ok()? {
+        match field {
+            1 => key = fields.text().ok()?,
+            2 => value = fields.text().ok()?,
+            _ => return None,
+        }
+    }
+    Some((key, value))
 }
 
 fn line(message: &[u8], last: &mut Option<Name>) -> Option<Line> {
@@ -146,6 +155,11 @@ mod tests {
         v1::Line { scope: scope.into(), resource: "gpu".into(), amount: amount.into(), ..Default::default() }
     }
 
+    fn label(key: &str, value: &str) -> Vec<u8> {
+        v1::ReserveRequest { labels: [(key.into(), value.into())].into(), ..Default::default() }
+            .encode_to_vec()
+    }
+
     /// Reservations of all kinds that are read here.
     fn plain() -> Vec<Vec<u8>> {
         let one = || vec![line("acme/ml", "2.50")];
@@ -163,6 +177,11 @@ mod tests {
             v1::ReserveRequest { lines: one(), job: "j-1".into(), ..Default::default() },
             v1::ReserveRequest { lines: one(), consumer: "train".into(), ..Default::default() },
             v1::ReserveRequest {
+                lines: one(),
+                labels: [("b".into(), String::new()), ("c".into(), "gr\u{fc}n".into())].into(),
+                ..Default::default()
+            },
+            v1::ReserveRequest {
                 lines: vec![line(&["long"; 12].join("/"), "1")],
                 job: "j-2".repeat(20),
                 consumer: "anna".into(),
@@ -173,6 +192,8 @@ mod tests {
         // Strict, also when it is said; and of what is said twice the last counts.
         let twice = [all[0].as_slice(), &[0x18, 1, 0x28, 7, 0x28, 9]].concat();
         all.push(with_length(twice));
+        // Other languages send the entries of a map in any order.
+        all.push(with_length([all[0].clone(), label("b", "1"), label("a", "2")].concat()));
         all
     }
 
@@ -183,8 +204,9 @@ mod tests {
     }
 
     fn written(command: &Command) -> Option<Vec<u8>> {
+        let Command::Reserve(reserve) = command else { return None };
         let mut bytes = Vec::new();
-        write_plain_reserve(&mut Writer(&mut bytes), plain_reserve(command)?);
+        write_plain_reserve(&mut Writer(&mut bytes), reserve);
         Some(bytes)
     }
 
@@ -213,14 +235,13 @@ mod tests {
         };
         let plain = of(v1::ReserveRequest::default());
         let behind = |more: &[u8]| [plain.as_slice(), more].concat();
-        let labels = [("team".to_owned(), "ml".to_owned())].into();
         let empty_minimum = [line("acme", "1").encode_to_vec().as_slice(), &[0x2A, 0]].concat();
         let mut partial = plain[..3].to_vec();
         Writer(&mut partial).encoded(2, &empty_minimum);
         Writer(&mut partial).number(3, 2u8);
         let unusual = [
             with_length(partial),
-            of(v1::ReserveRequest { labels, ..Default::default() }),
+            with_length(behind(&[label("a", "1"), label("a", "2")].concat())),
             of(v1::ReserveRequest { largest_holders: 1, ..Default::default() }),
             of(v1::ReserveRequest { request_id: "one".into(), ..Default::default() }),
             // A tag, the reservation once more, a field of a newer version, and a mode of more than 32 bits.
@@ -241,13 +262,13 @@ mod tests {
             let entry = batch::join(&Stamp::from(0), std::iter::once(request.as_slice()));
             let decoded = batch::decode(&entry).expect("an entry");
             assert_eq!((&decoded.requests[0].command, decoded.commands[0]), (&command, bytes.as_slice()));
-            assert_eq!(written(&command).is_none(), bytes.windows(4).any(|part| part == b"team"));
         }
         // A line that says its resource twice, at first with what is no text.
         let line_of_two = [&[0x12, 1, 0xFF], line("acme", "1").encode_to_vec().as_slice()].concat();
         let length = u8::try_from(line_of_two.len()).expect("a short one");
         let wrong = [
             with_length([&plain[..3], &[0x12, length], &line_of_two].concat()),
+            with_length(behind(&label("a", "\n"))),
             encoded(v1::ReserveRequest::default()),
             encoded(v1::ReserveRequest { lines: vec![line("acme", "1e3")], ..Default::default() }),
             encoded(v1::ReserveRequest { lines: vec![line("acme//b", "1")], ..Default::default() }),

@@ -167,6 +167,7 @@ fn is_ascii(command: &Command) -> bool {
     reserve.lines().iter().all(|line| {
         (line.scope.is_basic() || line.scope.as_str().is_ascii()) && line.resource.as_str().is_ascii()
     }) && tags.all(|tag| tag.is_ascii())
+        && reserve.tags.iter().all(|tags| tags.labels.is_ascii())
 }
 
 /// The tag of a reservation, its request id, and what follows that.
@@ -222,6 +223,7 @@ mod tests {
             lines: vec![line("acme/ml"), line("acme")],
             ttl_ms: Some(9_000),
             job: "train".into(),
+            labels: [("team".into(), "ml".into())].into(),
             ..Default::default()
         };
         v1::BatchCommand { tag, command: Some(Message::Reserve(reserve)) }
@@ -294,6 +296,15 @@ mod tests {
             }
         }
         assert!(read > 1_000, "{read} were read: little was compared");
+    }
+
+    #[test]
+    fn a_label_that_may_need_normalising_is_left_to_the_message() {
+        let mut command = reservation(1);
+        let Some(Message::Reserve(reserve)) = &mut command.command else { panic!("a reservation") };
+        reserve.labels.insert("city".into(), "Zu\u{308}rich".into());
+        let mut reader = Reader::new(SentBefore::default(), "anna".into(), "why".into());
+        assert_eq!(plain(&mut reader, &command.encode_to_vec()), None);
     }
 
     #[test]
