@@ -1,0 +1,99 @@
+{{- define "quorate.name" -}}
+{{ .Release.Name }}{{ if not (contains "quorate" .Release.Name) }}-quorate{{ end }}
+{{- end }}
+
+{{/* The next three take (list $ COMPONENT). */}}
+{{- define "quorate.selector" -}}
+app.kubernetes.io/name: quorate
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "quorate.metadata" -}}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels: {{- include "quorate.selector" . | nindent 2 }}
+{{- end }}
+
+{{- define "quorate.antiAffinity" -}}
+podAntiAffinity:
+  preferredDuringSchedulingIgnoredDuringExecution:
+    - weight: 100
+      podAffinityTerm:
+        topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels: {{- include "quorate.selector" . | nindent 12 }}
+{{- end }}
+
+{{/* A pod's DNS name. Takes (list $ ORDINAL). */}}
+{{- define "quorate.host" -}}
+{{- $root := first . }}
+{{- $name := include "quorate.name" $root -}}
+{{ $name }}-{{ last . }}.{{ $name }}-members.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{- end }}
+
+{{/* The names that lead to any node, as JSON. */}}
+{{- define "quorate.serviceHosts" -}}
+{{- $name := include "quorate.name" . }}
+{{- $short := print $name "." .Release.Namespace }}
+{{- concat (list $name $short (print $short ".svc") (print $short ".svc." .Values.clusterDomain)) .Values.tls.hosts | toJson }}
+{{- end }}
+
+{{- define "quorate.endpoints" -}}
+{{- range $ordinal, $_ := .Values.nodes }}{{ if $ordinal }},{{ end }}{{ include "quorate.host" (list $ $ordinal) }}:7101{{ end }}
+{{- end }}
+
+{{- define "quorate.tlsSecret" -}}
+{{ .Values.tls.existingSecret | default (print (include "quorate.name" .) "-tls") }}
+{{- end }}
+
+{{- define "quorate.tokenSecret" -}}
+{{ .Values.auth.existingSecret | default (print (include "quorate.name" .) "-tokens") }}
+{{- end }}
+
+{{/* Sets .Values.generated to the CA and the tokens: the installed ones, or else new ones, once for all templates. */}}
+{{- define "quorate.generate" -}}
+{{- if not .Values.generated }}
+  {{- $name := include "quorate.name" . }}
+  {{- $generated := dict "tokens" dict }}
+  {{- if or (and .Values.nodes (not .Values.tls.existingSecret)) (and .Values.webhook.enabled (not .Values.webhook.existingSecret)) }}
+    {{- with (lookup "v1" "Secret" .Release.Namespace (print $name "-ca")).data }}
+      {{- $_ := set $generated "ca" (buildCustomCert (get . "ca.pem") (get . "ca.key")) }}
+    {{- else }}
+      {{- $_ := set $generated "ca" (genCAWithKey (print $name " CA") 3650 (genPrivateKey "ecdsa")) }}
+    {{- end }}
+  {{- end }}
+  {{- if and .Values.nodes (not .Values.auth.existingSecret) }}
+    {{- $installed := (lookup "v1" "Secret" .Release.Namespace (print $name "-tokens")).data | default dict }}
+    {{- range list "admin" "metrics" "kube" }}
+      {{- $_ := set $generated.tokens . (get $installed . | b64dec | default (print "qrt_" (randBytes 32 | sha256sum))) }}
+    {{- end }}
+  {{- end }}
+  {{- $_ := set .Values "generated" $generated }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.pod" -}}
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+{{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}

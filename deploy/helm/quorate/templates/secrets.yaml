@@ -1,0 +1,65 @@
+{{- include "quorate.generate" . }}
+{{- $name := include "quorate.name" . }}
+{{- $ca := .Values.generated.ca }}
+{{- $days := int .Values.tls.days }}
+{{- with $ca }}
+---
+# No pod mounts it.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-ca
+  {{- include "quorate.metadata" (list $ "node") | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  ca.pem: {{ b64enc .Cert }}
+  ca.key: {{ b64enc .Key }}
+{{- end }}
+{{- with .Values.generated.tokens }}
+---
+# It outlives the release, as the volumes do whose ledger it opens.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-tokens
+  {{- include "quorate.metadata" (list $ "node") | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  {{- range $key, $token := . }}
+  {{ $key }}: {{ b64enc $token }}
+  {{- end }}
+{{- end }}
+{{- if and .Values.nodes (not .Values.tls.existingSecret) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-tls
+  {{- include "quorate.metadata" (list $ "node") | nindent 2 }}
+data:
+  ca.pem: {{ b64enc $ca.Cert }}
+  {{- range $ordinal, $id := .Values.nodes }}
+  {{- $identity := printf "node-%d.%s.quorate.internal" (int $id) $.Values.cluster }}
+  {{- $own := list $identity (include "quorate.host" (list $ $ordinal)) "localhost" }}
+  {{- $hosts := concat $own (include "quorate.serviceHosts" $ | fromJsonArray) }}
+  {{- $issued := genSignedCertWithKey (print "node-" (int $id)) (list "127.0.0.1") $hosts $days $ca (genPrivateKey "ecdsa") }}
+  node{{ int $id }}.pem: {{ b64enc $issued.Cert }}
+  node{{ int $id }}.key: {{ b64enc $issued.Key }}
+  {{- end }}
+{{- end }}
+{{- if and .Values.webhook.enabled (not .Values.webhook.existingSecret) }}
+{{- $hosts := list (printf "%s-kube.%s.svc" $name .Release.Namespace) }}
+{{- $issued := genSignedCertWithKey "webhook" (list "127.0.0.1") $hosts $days $ca (genPrivateKey "ecdsa") }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-kube
+  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
+type: kubernetes.io/tls
+data:
+  tls.crt: {{ b64enc $issued.Cert }}
+  tls.key: {{ b64enc $issued.Key }}
+{{- end }}

@@ -1,0 +1,48 @@
+{{/* Checks that values.schema.json cannot express, or cannot explain. */}}
+{{- $name := include "quorate.name" . }}
+{{- $initial := int .Values.initialNodes }}
+{{- $webhook := .Values.webhook }}
+{{- if not .Values.image.repository }}
+  {{- fail "set image.repository: no image is published, so build deploy/Containerfile and push it" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) }}
+  {{- fail (printf "choose another release name: %s must be a DNS label of at most 40 characters" $name) }}
+{{- end }}
+{{- range $ordinal, $id := .Values.nodes }}
+  {{- if and (le (int $id) $initial) (ne (int $id) (add1 $ordinal)) }}
+    {{- fail (printf "nodes: the initial node %d must stay at position %d" (int $id) (int $id)) }}
+  {{- end }}
+{{- end }}
+{{- if and .Release.IsInstall .Values.nodes (lt (len .Values.nodes) $initial) }}
+  {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name)) }}
+    {{- fail "initialNodes exceeds the number of nodes, so the cluster would never form" }}
+  {{- end }}
+{{- end }}
+{{- range $key, $text := dict "config" .Values.config "webhook.config" $webhook.config }}
+  {{- with (fromToml $text).Error }}{{ fail (printf "%s: %s" $key .) }}{{ end }}
+{{- end }}
+{{- if ne (empty .Values.auth.existingSecret) (empty .Values.auth.adminTokenHash) }}
+  {{- fail "set both auth.existingSecret and auth.adminTokenHash, or neither" }}
+{{- end }}
+{{- if and .Values.backup.enabled (not (or .Values.backup.destination .Values.backup.storage.enabled)) }}
+  {{- fail "backups need backup.destination or backup.storage.enabled" }}
+{{- end }}
+{{- if and $webhook.enabled (not $webhook.cluster) }}
+  {{- fail "set webhook.cluster to a name that no other Kubernetes cluster of this ledger has" }}
+{{- end }}
+{{- if ne (empty $webhook.existingSecret) (empty $webhook.ca) }}
+  {{- fail "set both webhook.existingSecret and webhook.ca, or neither" }}
+{{- end }}
+{{- if and .Values.nodes (or $webhook.ledger.endpoints $webhook.ledger.secret) }}
+  {{- fail "webhook.ledger names another ledger: set nodes to []" }}
+{{- end }}
+{{- if not (or .Values.nodes (and $webhook.enabled $webhook.ledger.endpoints $webhook.ledger.secret)) }}
+  {{- fail "without nodes, set webhook.enabled, webhook.ledger.endpoints and webhook.ledger.secret" }}
+{{- end }}
+{{- with (lookup "v1" "ConfigMap" .Release.Namespace $name).metadata }}
+  {{- range $key, $value := dig "annotations" "quorate.io/fixed" "{}" . | fromJson }}
+    {{- if ne (toString $value) (toString (get $.Values $key)) }}
+      {{- fail (printf "%s is fixed after the first install: it must stay %v" $key $value) }}
+    {{- end }}
+  {{- end }}
+{{- end }}

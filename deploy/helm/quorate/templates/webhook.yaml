@@ -1,0 +1,104 @@
+{{- if .Values.webhook.enabled }}
+{{- include "quorate.generate" . }}
+{{- $name := print (include "quorate.name" .) "-kube" }}
+{{- $webhook := .Values.webhook }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
+data:
+  kube.toml: {{ toJson $webhook.config }}
+  client-ca.pem: {{ toJson $webhook.clientCa }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
+spec:
+  selector: {{- include "quorate.selector" (list $ "webhook") | nindent 4 }}
+  ports:
+    - {name: https, port: 8443, targetPort: https}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "quorate.selector" (list $ "webhook") | nindent 6 }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
+spec:
+  replicas: {{ $webhook.replicas }}
+  selector:
+    matchLabels: {{- include "quorate.selector" (list $ "webhook") | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "quorate.selector" (list $ "webhook") | nindent 8 }}
+      annotations:
+        checksum/config: {{ print $webhook.config (get .Values.generated.tokens "kube") $webhook.clientCa | sha256sum }}
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      affinity: {{- include "quorate.antiAffinity" (list $ "webhook") | nindent 8 }}
+      containers:
+        - name: webhook
+          {{- include "quorate.container" . | nindent 10 }}
+          resources: {{ toJson $webhook.resources }}
+          command: [quorate, kube]
+          args:
+            - --cluster={{ $webhook.cluster }}
+            - --listen={{ .Values.listenHost }}:8443
+            - --webhook-cert=/etc/quorate/tls/tls.crt
+            - --webhook-key=/etc/quorate/tls/tls.key
+            - --config=/etc/quorate/config/kube.toml
+            - --fail={{ $webhook.fail }}
+            - --admission-ttl={{ $webhook.admissionTtl }}
+            - --reconcile-every={{ $webhook.reconcileEvery }}
+            {{- if $webhook.clientCa }}
+            - --webhook-client-ca=/etc/quorate/config/client-ca.pem
+            {{- end }}
+          env:
+            - name: QUORATE_ENDPOINTS
+              value: {{ join "," $webhook.ledger.endpoints | default (include "quorate.endpoints" .) | quote }}
+            - {name: QUORATE_CA_CERT, value: /etc/quorate/ca/ca.pem}
+            - name: QUORATE_TOKEN
+              valueFrom:
+                secretKeyRef:
+                  name: {{ $webhook.ledger.secret | default (include "quorate.tokenSecret" .) | quote }}
+                  key: kube
+          ports:
+            - {name: https, containerPort: 8443}
+          livenessProbe:
+            httpGet: {scheme: HTTPS, port: https, path: /healthz}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {scheme: HTTPS, port: https, path: /readyz}
+            periodSeconds: 3
+            timeoutSeconds: 3
+          # The API server goes on calling a terminating pod until it has seen the new endpoints.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
+          volumeMounts:
+            - {name: config, mountPath: /etc/quorate/config, readOnly: true}
+            - {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
+            - {name: ca, mountPath: /etc/quorate/ca, readOnly: true}
+      volumes:
+        - name: config
+          configMap: {name: {{ $name }}}
+        - name: tls
+          secret: {secretName: {{ $webhook.existingSecret | default $name | quote }}}
+        - name: ca
+          secret:
+            secretName: {{ $webhook.ledger.secret | default (include "quorate.tlsSecret" .) | quote }}
+            items: [{key: ca.pem, path: ca.pem}]
+{{- end }}

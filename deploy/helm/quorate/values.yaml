@@ -1,0 +1,113 @@
+# docs/deployment.md is the guide.
+
+image:
+  # Required. No image is published: build deploy/Containerfile.
+  repository: ""
+  # The chart's appVersion by default.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The ledger's name. Fixed after the first install.
+cluster: quorate
+# The node id of each pod, by ordinal. Never reuse an id. Empty for a webhook without a ledger of its own.
+nodes: [1, 2, 3]
+# The nodes 1 to this id form the cluster, and others join it. Fixed after the first install.
+initialNodes: 3
+clusterDomain: cluster.local
+# "[::]" for IPv6.
+listenHost: 0.0.0.0
+# TOML that is merged over each node's configuration. Keep secrets in `envFrom` or `volumes`.
+config: ""
+
+# Fixed after the first install.
+storage:
+  size: 20Gi
+  className: ""
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+tls:
+  # Further DNS names under which clients reach the nodes.
+  hosts: []
+  # The lifetime of certificates. Every `helm upgrade` renews them.
+  days: 365
+  # In place of generated ones: a Secret with ca.pem, and nodeID.pem and nodeID.key for each node.
+  existingSecret: ""
+
+auth:
+  # In place of generated tokens: a Secret with admin, metrics and kube, each "qrt_" and 64 hexadecimal digits.
+  existingSecret: ""
+  # With it, the SHA-256 of its admin token.
+  adminTokenHash: ""
+
+backup:
+  enabled: true
+  # s3://BUCKET/PREFIX, or a folder in `volumeMounts`. If empty, the backup volume of each pod.
+  destination: ""
+  intervalSeconds: 3600
+  keep: 24
+  # Fixed after the first install.
+  storage:
+    enabled: true
+    size: 50Gi
+    className: ""
+
+# A backup in `volumeMounts`, from which initial nodes without data start. Unset it once they run.
+restoreFrom: ""
+
+# For the pods of the nodes. Without `affinity` they prefer different machines.
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+envFrom: []
+volumes: []
+volumeMounts: []
+podAnnotations: {}
+serviceAccountAnnotations: {}
+affinity: {}
+
+# For all pods.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+bootstrap:
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+
+# `quorate kube`; see docs/kubernetes.md.
+webhook:
+  enabled: false
+  # Required: a name for this Kubernetes cluster, unique among those that share the ledger.
+  cluster: ""
+  replicas: 2
+  # closed or open. It also sets the failurePolicy.
+  fail: closed
+  admissionTtl: 1m
+  reconcileEvery: 5m
+  # The TOML of --config.
+  config: ""
+  # Besides kube-system and the release's own. List those of network, DNS and storage drivers.
+  excludeNamespaces: []
+  # Only namespaces with the label quorate.io/scope are asked about. An annotation alone then enforces nothing.
+  labelledOnly: false
+  # The PEM of --webhook-client-ca.
+  clientCa: ""
+  # In place of a generated certificate: a Secret with tls.crt and tls.key, and the PEM of its CA.
+  existingSecret: ""
+  ca: ""
+  # With `nodes: []`: each HOST:PORT of the ledger, and a Secret with its ca.pem and a token under the key kube.
+  ledger:
+    endpoints: []
+    secret: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
