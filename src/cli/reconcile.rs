@@ -1,0 +1,144 @@
+//! `reconcile`: the drift between holds and an inventory, and its repair.
+
+use clap::Args;
+
+use super::Context;
+use super::Failure;
+use super::document::DocumentArgs;
+use super::failure::CONFLICT;
+use super::failure::DIFFERS;
+use super::output::one_line;
+use super::output::table;
+use super::output::text_or_dash;
+use crate::client::v1;
+use crate::client::v1::HoldDriftKind;
+use crate::client::v1::RepairOutcome;
+
+const HELP: &str = "\
+Read the revision first (quorate scope get SCOPE --output json), then list what exists:
+
+  revision: 1042
+  items:
+    - key: vm-1
+      lines: [{scope: acme/ml, resource: memory_gb, amount: 16GB}]
+
+Holds made, changed or released after that revision are left alone.
+Exit code 5: there is drift, and --apply was not given. 4: a repair was refused.";
+
+#[derive(Debug, Args)]
+#[command(after_help = HELP)]
+pub struct ReconcileArgs {
+    /// The root of the subtree
+    scope: String,
+    #[command(flatten)]
+    inventory: DocumentArgs,
+    /// Compare only holds whose key begins with this [default: key_prefix of the file]
+    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    key_prefix: Option<String>,
+    /// Repair the drift
+    #[arg(long)]
+    apply: bool,
+    /// Repair even if that releases more than half of the holds, or of a resource
+    #[arg(long, requires = "apply")]
+    allow_mass_release: bool,
+}
+
+impl ReconcileArgs {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let (inventory, source) = self.inventory.read::<v1::Inventory>()?;
+        let request = v1::ReconcileRequest {
+            scope: self.scope,
+            revision: inventory.revision,
+            items: inventory.items,
+            key_prefix: self.key_prefix.unwrap_or(inventory.key_prefix),
+            apply: self.apply,
+            allow_mass_release: self.allow_mass_release,
+            epoch_id: inventory.epoch_id,
+        };
+        let response =
+            Box::pin(context.client.reconcile(request)).await.map_err(|error| source.locate(&[], error))?;
+        context.output.show(&response, |response| text(response, self.apply))?;
+        if response.rejected > 0 {
+            Err(Failure::Answered(CONFLICT))
+        } else if !self.apply && has_drift(&response) {
+            Err(Failure::Answered(DIFFERS))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+fn has_drift(response: &v1::ReconcileResponse) -> bool {
+    response.leaked > 0 || response.missing > 0 || response.differing > 0
+}
+
+fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
+    let v1::ReconcileResponse { revision, leaked, missing, differing, matching, .. } = *response;
+    let mut lines = Vec::new();
+    if has_drift(response) {
+        let headers = ["key", "drift", "holds", "scope", "resource", "#ledger", "#inventory", "repair"];
+        let rows: Vec<_> = response.drift.iter().flat_map(rows).collect();
+        lines.push(table(&headers[..headers.len() - usize::from(!is_applied)], rows));
+        if response.drift_omitted > 0 {
+            lines.push(format!("and {} more keys", response.drift_omitted));
+        }
+        lines.push(format!("\n{leaked} leaked, {missing} missing, {differing} differing, {matching} matching at revision {revision}"));
+    } else {
+        lines.push(format!("no drift: {matching} matching at revision {revision}"));
+    }
+    let skipped = response.skipped.unwrap_or_default();
+    lines.extend(counts(
+        "left alone",
+        &[
+            (skipped.newer, "changed after the inventory"),
+            (skipped.expiring, "with a time to live"),
+            (skipped.partly_outside, "partly outside the subtree"),
+            (skipped.budgets, "of budgets only"),
+            (skipped.unkeyed, "without a key"),
+            (skipped.other_prefix, "with another key prefix"),
+        ],
+    ));
+    lines.extend(counts(
+        "repairs",
+        &[(response.repaired, "done"), (response.superseded, "superseded"), (response.rejected, "rejected")],
+    ));
+    if !is_applied && has_drift(response) {
+        lines.push(match response.mass_release.as_str() {
+            "" => "to repair it, add --apply".to_owned(),
+            most => format!("{}: if that is right, add --apply --allow-mass-release", one_line(most)),
+        });
+    }
+    lines.join("\n")
+}
+
+/// A line with the counts that are not 0.
+fn counts(label: &str, counts: &[(u32, &str)]) -> Option<String> {
+    let parts: Vec<_> = counts
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, what)| format!("{count} {what}"))
+        .collect();
+    (!parts.is_empty()).then(|| format!("{label}: {}", parts.join(", ")))
+}
+
+fn rows(drift: &v1::HoldDrift) -> Vec<Vec<String>> {
+    let kind = match drift.kind() {
+        HoldDriftKind::Unspecified => "-",
+        HoldDriftKind::Leaked => "leaked",
+        HoldDriftKind::Missing => "missing",
+        HoldDriftKind::Differing => "differing",
+    };
+    let repair = match drift.outcome() {
+        RepairOutcome::Unspecified => None,
+        RepairOutcome::Superseded => Some("superseded".to_owned()),
+        RepairOutcome::Repaired => Some("done".to_owned()),
+        RepairOutcome::Rejected => Some(format!("rejected: {}", drift.message)),
+    };
+    let holds = text_or_dash(&drift.hold_ids.iter().map(u64::to_string).collect::<Vec<_>>().join(","));
+    let row = |line: &v1::LineDrift| -> Vec<String> {
+        let cells: [&str; 7] =
+            [&drift.key, kind, &holds, &line.scope, &line.resource, &line.ledger, &line.inventory];
+        cells.into_iter().map(str::to_owned).chain(repair.clone()).collect()
+    };
+    drift.lines.iter().map(row).collect()
+}

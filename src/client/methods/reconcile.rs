@@ -1,0 +1,19 @@
+//! Reconcile, which is safe to repeat without a request id.
+
+use super::call;
+use crate::client::Client;
+use crate::client::ClientError;
+use crate::client::retry::Repeat;
+use crate::client::v1;
+
+impl Client {
+    /// Compares the holds of a subtree with an inventory, and with `apply` repairs the drift. After a retry, the
+    /// repairs of earlier tries are not counted. A large inventory needs a longer `try_timeout`.
+    pub async fn reconcile(
+        &self,
+        message: v1::ReconcileRequest,
+    ) -> Result<v1::ReconcileResponse, ClientError> {
+        let repeat = if message.apply { Repeat::Change } else { Repeat::Read };
+        call!(self, repeat, ledger.reconcile, message)
+    }
+}

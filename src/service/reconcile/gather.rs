@@ -1,0 +1,198 @@
+//! Reads the items of an inventory and the holds of its subtree, by key.
+
+use std::collections::BTreeMap;
+
+use super::compare::Amounts;
+use super::compare::Entry;
+use super::compare::LiveHold;
+use super::compare::Skip;
+use super::compare::base_key;
+use super::pause;
+use super::refusal;
+use crate::codec::command;
+use crate::codec::command::Message;
+use crate::codec::idempotency;
+use crate::ledger::Amount;
+use crate::ledger::Command;
+use crate::ledger::Hold;
+use crate::ledger::HoldId;
+use crate::ledger::Malformed;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::ResourceKind;
+use crate::ledger::State;
+use crate::ledger::command::Line;
+use crate::ledger::hold::HoldLine;
+use crate::proto::v1;
+use crate::service::Caller;
+use crate::service::Failure;
+use crate::service::Service;
+use crate::service::normalize::amounts;
+use crate::service::page::MOST_LOOKED_AT;
+
+const MAX_ITEMS: usize = 100_000;
+/// Of items and holds together.
+const MAX_KEYS: usize = 250_000;
+
+impl Service {
+    /// Takes the items out of the request. The state may change between pages: whatever changes is newer than the
+    /// inventory anyway.
+    pub(super) async fn gather_entries(
+        &self,
+        caller: &Caller,
+        root: &Path,
+        request: &mut v1::ReconcileRequest,
+    ) -> Result<(BTreeMap<String, Entry>, v1::ReconcileSkipped), Failure> {
+        let items = std::mem::take(&mut request.items);
+        if items.len() > MAX_ITEMS {
+            let problem = format!(
+                "has {}; at most {MAX_ITEMS} are allowed: split it by scope or key_prefix",
+                items.len()
+            );
+            return Err(Malformed::new("items", problem).into());
+        }
+        let mut table = Table { root, request, entries: BTreeMap::new(), skipped: Default::default() };
+        for (index, item) in items.into_iter().enumerate() {
+            table.add_item(self, item).map_err(|failure| match failure {
+                Failure::Malformed(error) => {
+                    Failure::Malformed(command::within(&format!("items[{index}]"), error))
+                }
+                other => other,
+            })?;
+        }
+        let mut next = Some(0);
+        while let Some(from) = next {
+            pause(caller).await?;
+            next = table.add_page(&self.node.state(), from)?;
+        }
+        Ok((table.entries, table.skipped))
+    }
+}
+
+struct Table<'a> {
+    root: &'a Path,
+    request: &'a v1::ReconcileRequest,
+    entries: BTreeMap<String, Entry>,
+    skipped: v1::ReconcileSkipped,
+}
+
+impl Table<'_> {
+    fn add_item(&mut self, service: &Service, item: v1::InventoryItem) -> Result<(), Failure> {
+        let v1::InventoryItem { key, lines, job, consumer, labels } = item;
+        idempotency::key("key", &key)?;
+        let (key, prefix) = (base_key(&key), self.request.key_prefix.as_str());
+        if !key.starts_with(prefix) {
+            return Err(
+                Malformed::new("key", format!("does not begin with the key prefix {prefix:?}")).into()
+            );
+        }
+        if self.entries.contains_key(key) {
+            return Err(Malformed::new("key", format!("names {key:?} a second time")).into());
+        }
+        if let Some(index) =
+            lines.iter().position(|line| line.if_sequence.is_some() || !line.minimum.is_empty())
+        {
+            return Err(
+                Malformed::new(format!("lines[{index}]"), "takes only scope, resource and amount").into()
+            );
+        }
+        let mode = v1::Mode::Force.into();
+        let mut message = Message::Reserve(v1::ReserveRequest {
+            lines,
+            mode,
+            commit: true,
+            job,
+            consumer,
+            labels,
+            ..Default::default()
+        });
+        service.normalize_text(&mut message)?;
+        let state = service.node.state();
+        if amounts::spell_out(&mut message)? {
+            amounts::Units::atomic().convert(&state, &mut message)?;
+        }
+        let (Command::Reserve(reserve), Message::Reserve(item)) =
+            (command::decode(message.clone())?, message)
+        else {
+            unreachable!("a reservation without key or booking decodes to a plain one");
+        };
+        let wanted = self.capacity(&state, reserve.lines())?;
+        let item = Some(Box::new(v1::ReserveRequest { lines: Vec::new(), ..item }));
+        self.entries.insert(key.to_owned(), Entry { item, wanted, ..Entry::default() });
+        Ok(())
+    }
+
+    /// A misspelled name fails the whole inventory, or the line that was meant would be released.
+    fn capacity(&self, state: &State, lines: &[Line]) -> Result<Amounts, Failure> {
+        let unknown = |rejection| Failure::not_found(rejection, state.revision());
+        let mut capacity = Amounts::default();
+        for (index, line) in lines.iter().enumerate() {
+            if !line.scope.is_within(self.root) {
+                let problem = format!("is {}, which is not within {}", line.scope, self.root);
+                return Err(Malformed::new(format!("lines[{index}].scope"), problem).into());
+            }
+            if state.scope_at(&line.scope).is_none() {
+                return Err(unknown(Rejection::UnknownScopes(vec![line.scope.clone()])));
+            }
+            let Some(resource) = state.resource_id(&line.resource).map(|id| state.resource(id)) else {
+                return Err(unknown(Rejection::UnknownResources(vec![line.resource.clone()])));
+            };
+            Amount::new(line.amount, resource.decimals)
+                .map_err(|error| Malformed::new(format!("lines[{index}].amount"), error))?;
+            if resource.kind == ResourceKind::Capacity {
+                capacity.add(&(line.scope.clone(), line.resource.clone()), line.amount);
+            }
+        }
+        Ok(capacity)
+    }
+
+    /// Returns where the next page begins.
+    fn add_page(&mut self, state: &State, from: HoldId) -> Result<Option<HoldId>, Failure> {
+        let mut holds = state.holds_from(from);
+        holds.by_ref().take(MOST_LOOKED_AT).for_each(|hold| self.add_hold(state, hold));
+        if self.entries.len() > MAX_KEYS {
+            let problem =
+                format!("there are more than {MAX_KEYS} keys to compare: split them by scope or key_prefix");
+            return Err(refusal("TOO_MANY_HOLDS", problem, state.revision()));
+        }
+        Ok(holds.next().map(|hold| hold.id))
+    }
+
+    fn add_hold(&mut self, state: &State, hold: &Hold) {
+        let root = self.root;
+        let is_inside = |line: &HoldLine| state.scope(line.scope).path.is_within(root);
+        if !hold.lines.iter().any(is_inside) {
+            return;
+        }
+        let Some(full_key) = state.hold_key(hold.id).map(|named| named.key.as_str()) else {
+            self.skipped.unkeyed += 1;
+            return;
+        };
+        let key = base_key(full_key);
+        if !key.starts_with(self.request.key_prefix.as_str()) {
+            self.skipped.other_prefix += 1;
+            return;
+        }
+        let entry = self.entries.entry(key.to_owned()).or_default();
+        if !hold.lines.iter().all(is_inside) {
+            // Its amounts stay out of the totals, which a tenant is told.
+            entry.skip = Some(Skip::PartlyOutside);
+            return;
+        }
+        if hold.revision > self.request.revision {
+            entry.skip = Some(Skip::Newer);
+        } else if hold.expires_at.is_some() {
+            entry.skip = Some(Skip::Expiring);
+        }
+        let mut live = LiveHold { id: hold.id, ..LiveHold::default() };
+        for line in &hold.lines {
+            let resource = state.resource(line.resource);
+            let side =
+                if resource.kind == ResourceKind::Budget { &mut live.budgets } else { &mut live.capacity };
+            side.add(&(state.scope(line.scope).path.clone(), resource.name.clone()), line.live().number());
+        }
+        // The newest hold under the plain key is the one that its owner knows.
+        let position = if key == full_key { 0 } else { entry.holds.len() };
+        entry.holds.insert(position, live);
+    }
+}

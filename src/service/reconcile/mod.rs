@@ -1,0 +1,146 @@
+//! Compares the holds of a subtree with an inventory of what exists, and repairs the drift with ordinary commands.
+//! The ledger knows nothing of inventories.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `gather` | the items and the holds, by key |
+//! | `changes` | the keys that were reserved or released after the inventory |
+//! | `compare` | the drift, the steps that repair it, and the guard against mass release; pure |
+//! | `repair` | proposing those steps |
+
+mod changes;
+mod compare;
+mod gather;
+mod repair;
+#[cfg(test)]
+mod tests;
+
+use tokio::time::Instant;
+
+use self::changes::Changes;
+use self::compare::Drift;
+use super::Caller;
+use super::Failure;
+use super::Service;
+use super::access::Need;
+use super::size;
+use crate::codec::command;
+use crate::ledger::Malformed;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::Revision;
+use crate::ledger::access::Permission;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::proto::v1;
+use crate::proto::v1::RepairOutcome;
+
+const MAX_LISTED: usize = 1_000;
+const MAX_LISTED_BYTES: usize = 1 << 20;
+
+impl Service {
+    pub(super) async fn reconcile(
+        &self,
+        caller: &Caller,
+        request: v1::ReconcileRequest,
+    ) -> Result<v1::ReconcileResponse, Failure> {
+        // Boxed: it would make the future of the adapters large.
+        Box::pin(self.run_reconcile(caller, request)).await
+    }
+
+    async fn run_reconcile(
+        &self,
+        caller: &Caller,
+        mut request: v1::ReconcileRequest,
+    ) -> Result<v1::ReconcileResponse, Failure> {
+        super::normalize_names(&mut request);
+        self.node.linearize(caller.deadline).await.map_err(|error| Failure::from(error).before_command())?;
+        let authorized =
+            self.authorize_locally(caller, Need::Subtree(&[Permission::View]), Some(&mut request.scope))?;
+        let caller = authorized.as_ref().unwrap_or(caller);
+        if request.apply {
+            self.authorize_locally(caller, Need::Subtree(&[Permission::Settle]), Some(&mut request.scope))?;
+        }
+        let root = command::path("scope", &request.scope)?;
+        self.check_inventory(&root, &request)?;
+
+        let (mut entries, skipped) = self.gather_entries(caller, &root, &mut request).await?;
+        let revision = self.node.state().revision();
+        let mut changes = Changes::new(root, request.revision);
+        if entries.values().any(|entry| entry.skip.is_none() && entry.held() != entry.wanted) {
+            changes.read_through(self, caller, revision).await?;
+            for (key, entry) in &mut entries {
+                if changes.affect(key, entry) {
+                    entry.skip = Some(compare::Skip::Newer);
+                }
+            }
+        }
+        let (mut drift, mut response) = compare::compare(entries, skipped);
+        response.revision = revision;
+        self.metrics.note_drift(&response);
+        if request.apply {
+            if !response.mass_release.is_empty() && !request.allow_mass_release {
+                let problem = format!(
+                    "{}, so nothing was changed; if the inventory is complete, allow it with --allow-mass-release \
+                     (allow_mass_release)",
+                    response.mass_release
+                );
+                return Err(refusal("MASS_RELEASE", problem, revision));
+            }
+            self.repair_drift(caller, &mut changes, &mut drift).await?;
+        }
+        list(&drift, &mut response);
+        Ok(response)
+    }
+
+    fn check_inventory(&self, root: &Path, request: &v1::ReconcileRequest) -> Result<(), Failure> {
+        let (revision, last) = (request.revision, self.node.state().revision());
+        if self.node.state().scope_at(root).is_none() {
+            return Err(Failure::not_found(Rejection::UnknownScopes(vec![root.clone()]), last));
+        }
+        let problem = match revision {
+            0 => "is missing".to_owned(),
+            _ if revision > last => format!("is {revision}, and the ledger is only at {last}"),
+            _ if request.epoch_id.is_some()
+                && self.check_position(revision + 1, request.epoch_id).is_err() =>
+            {
+                return Err(stale("its revision is of another epoch of the ledger", last));
+            }
+            _ => return Ok(()),
+        };
+        let remedy = format!("read it before taking the inventory: quorate scope get {root} --output json");
+        Err(Malformed::new("revision", format!("{problem}; {remedy}")).into())
+    }
+}
+
+fn list(drift: &[Drift], response: &mut v1::ReconcileResponse) {
+    let with = |outcome: RepairOutcome| drift.iter().filter(move |drift| drift.outcome == outcome);
+    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    response.repaired = count(with(RepairOutcome::Repaired).count());
+    response.rejected = count(with(RepairOutcome::Rejected).count());
+    response.superseded = count(with(RepairOutcome::Superseded).count());
+    let others = drift.iter().filter(|drift| drift.outcome != RepairOutcome::Rejected);
+    let mut listed: Vec<_> =
+        with(RepairOutcome::Rejected).chain(others).take(MAX_LISTED).map(Drift::encode).collect();
+    listed.truncate(size::fitting(&listed, MAX_LISTED_BYTES));
+    response.drift_omitted = count(drift.len() - listed.len());
+    response.drift = listed;
+}
+
+fn refusal(reason: &str, violation: String, revision: Revision) -> Failure {
+    let rejection = Rejection::PreconditionFailed { reason: reason.into(), violations: vec![violation] };
+    Failure::rejected(Box::new(rejection), revision, false)
+}
+
+fn stale(cause: &str, revision: Revision) -> Failure {
+    refusal("STALE_INVENTORY", format!("the inventory is too old: {cause}; take a new one"), revision)
+}
+
+/// Lets commands be applied between two pages of work.
+async fn pause(caller: &Caller) -> Result<(), Failure> {
+    tokio::task::yield_now().await;
+    if Instant::now() >= caller.deadline {
+        return Err(Error::new(ErrorKind::Untried, "the comparison needs a longer timeout").into());
+    }
+    Ok(())
+}

@@ -1,0 +1,240 @@
+//! Proposes repairs as commands of the caller. Each has an idempotency key that a concurrent reconcile derives too.
+
+use std::sync::Arc;
+
+use super::changes::Changes;
+use super::compare::Amounts;
+use super::compare::Drift;
+use super::compare::LiveHold;
+use super::compare::Step;
+use super::compare::text;
+use crate::codec::batch::Prepared;
+use crate::codec::command::Message;
+use crate::codec::idempotency;
+use crate::ledger::Command;
+use crate::ledger::HoldId;
+use crate::ledger::Malformed;
+use crate::ledger::Rejection;
+use crate::ledger::Revision;
+use crate::ledger::State;
+use crate::ledger::command::Release;
+use crate::ledger::key::KEY_REUSED;
+use crate::node::Error;
+use crate::node::ErrorKind;
+use crate::proto::v1;
+use crate::proto::v1::RepairOutcome;
+use crate::service::Caller;
+use crate::service::Failure;
+use crate::service::Service;
+use crate::service::command;
+
+/// Keys that are checked again and repaired together.
+const CHUNK: usize = 256;
+/// The greatest N of `KEY#rN`.
+const MAX_SUFFIX: u32 = 2_000;
+const MESSAGE_CHARACTERS: usize = 400;
+
+struct Proposal {
+    /// Of its drift in the chunk.
+    index: usize,
+    message: Message,
+    after_denial: Option<Message>,
+}
+
+impl Service {
+    pub(super) async fn repair_drift(
+        &self,
+        caller: &Caller,
+        changes: &mut Changes,
+        drift: &mut [Drift],
+    ) -> Result<(), Failure> {
+        let reason = match &*caller.reason {
+            "" => format!("reconcile with the inventory of revision {}", changes.since).into(),
+            _ => Arc::clone(&caller.reason),
+        };
+        let caller = Caller { reason, ..caller.clone() };
+        for chunk in drift.chunks_mut(CHUNK) {
+            self.repair_chunk(&caller, changes, chunk).await.map_err(interrupted)?;
+        }
+        Ok(())
+    }
+
+    async fn repair_chunk(
+        &self,
+        caller: &Caller,
+        changes: &mut Changes,
+        chunk: &mut [Drift],
+    ) -> Result<(), Failure> {
+        self.node.linearize(caller.deadline).await?;
+        let mut proposals = Vec::new();
+        for (index, drift) in chunk.iter_mut().enumerate() {
+            drift.outcome = RepairOutcome::Superseded;
+            let planned = plan(&self.node.state(), caller, index, drift, changes.since);
+            match planned {
+                Ok(planned) => proposals.extend(planned),
+                Err(error) => reject(drift, &error.into()),
+            }
+        }
+        // After the keys are chosen: a rival's reservation is either among these events, or has the same key.
+        let revision = self.node.state().revision();
+        changes.read_through(self, caller, revision).await?;
+        proposals.retain(|proposal| {
+            let (Drift { key, entry, .. }, state) = (&chunk[proposal.index], self.node.state());
+            let is_unchanged =
+                |hold: &LiveHold| state.hold(hold.id).is_some_and(|now| now.revision <= changes.since);
+            entry.holds.iter().all(is_unchanged) && !changes.affect(key, entry)
+        });
+        while !proposals.is_empty() {
+            proposals = self.propose_repairs(caller, proposals, chunk).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the proposals that follow denials.
+    async fn propose_repairs(
+        &self,
+        caller: &Caller,
+        proposals: Vec<Proposal>,
+        chunk: &mut [Drift],
+    ) -> Result<Vec<Proposal>, Failure> {
+        let (mut requests, mut sent, mut next) = (Vec::<Prepared>::new(), Vec::new(), Vec::new());
+        for Proposal { index, message, after_denial } in proposals {
+            match command::request(caller, message) {
+                Ok(request) => {
+                    requests.push(request);
+                    sent.push((index, after_denial));
+                }
+                Err(error) => reject(&mut chunk[index], &error.into()),
+            }
+        }
+        if requests.is_empty() {
+            return Ok(next);
+        }
+        let results = self.propose_all(requests, caller.deadline).await;
+        self.metrics.note_commands(&results);
+        for ((index, after_denial), result) in sent.into_iter().zip(results) {
+            let drift = &mut chunk[index];
+            let mut outcome = match result {
+                Err(error) if matches!(error.kind, ErrorKind::NoRoom { .. }) => {
+                    reject(drift, &error.into());
+                    continue;
+                }
+                result => result?,
+            };
+            caller.sight.verdict(&mut outcome.verdict);
+            match (outcome.verdict, after_denial) {
+                (Ok(_), _) if outcome.replayed => {}
+                (Ok(_), _) => drift.outcome = drift.outcome.max(RepairOutcome::Repaired),
+                (Err(rejection), Some(message)) if matches!(*rejection, Rejection::Denied(_)) => {
+                    next.push(Proposal { index, message, after_denial: None });
+                }
+                (Err(rejection), _) if is_lost_race(&rejection) => {}
+                (Err(rejection), _) => {
+                    reject(drift, &Failure::rejected(rejection, outcome.revision, outcome.replayed))
+                }
+            }
+        }
+        Ok(next)
+    }
+}
+
+/// Earlier repairs may have taken effect, so the call as a whole was neither untried nor rejected.
+fn interrupted(failure: Failure) -> Failure {
+    if matches!(&failure, Failure::Failed(error) if error.kind == ErrorKind::Fault) {
+        return failure;
+    }
+    let cause = failure.detail(MESSAGE_CHARACTERS).message;
+    Error::new(
+        ErrorKind::Unavailable,
+        format!("the repairs were interrupted, and are safe to repeat: {cause}"),
+    )
+    .into()
+}
+
+fn is_lost_race(rejection: &Rejection) -> bool {
+    match rejection {
+        Rejection::HoldClosed { .. } | Rejection::HoldTooSmall { .. } => true,
+        Rejection::PreconditionFailed { reason, .. } => &**reason == KEY_REUSED,
+        _ => false,
+    }
+}
+
+fn reject(drift: &mut Drift, failure: &Failure) {
+    let detail = failure.detail(MESSAGE_CHARACTERS);
+    drift.outcome = RepairOutcome::Rejected;
+    drift.rejection = (detail.reason.to_owned(), detail.message);
+}
+
+pub(super) fn step_key(hold: HoldId, since: Revision, verb: &str) -> String {
+    format!("reconcile/{since}/{verb}/{hold}")
+}
+
+fn plan(
+    state: &State,
+    caller: &Caller,
+    index: usize,
+    drift: &Drift,
+    since: Revision,
+) -> Result<Vec<Proposal>, Malformed> {
+    let resize = |hold_id: HoldId, amounts: &Amounts, verb: &str| {
+        let key = step_key(hold_id, since, verb);
+        Message::Resize(v1::ResizeRequest { hold_id, lines: lines(amounts), key, ..Default::default() })
+    };
+    let mut proposals = Vec::new();
+    for step in drift.entry.steps() {
+        let (message, after_denial) = match step {
+            Step::Release(hold_id, all) => {
+                let (lines, key) = (lines(&all), step_key(hold_id, since, "release"));
+                (Message::Release(v1::ReleaseRequest { hold_id, lines, key, ..Default::default() }), None)
+            }
+            Step::Shrink(hold, to) => (resize(hold, &to, "shrink"), None),
+            Step::Grow(hold, to, by) => {
+                (resize(hold, &to, "grow"), Some(reserve(state, caller, drift, &by)?))
+            }
+            Step::Reserve(amounts) => (reserve(state, caller, drift, &amounts)?, None),
+        };
+        proposals.push(Proposal { index, message, after_denial });
+    }
+    Ok(proposals)
+}
+
+fn lines(amounts: &Amounts) -> Vec<v1::HoldAmount> {
+    let lines = amounts.0.iter().map(|((scope, resource), amount)| v1::HoldAmount {
+        scope: scope.to_string(),
+        resource: resource.to_string(),
+        amount: text(*amount),
+    });
+    lines.collect()
+}
+
+fn reserve(state: &State, caller: &Caller, drift: &Drift, amounts: &Amounts) -> Result<Message, Malformed> {
+    let item = drift.entry.item.as_deref().expect("only an item lacks anything");
+    let line = |v1::HoldAmount { scope, resource, amount }| v1::Line {
+        scope,
+        resource,
+        amount,
+        ..Default::default()
+    };
+    let lines = lines(amounts).into_iter().map(line).collect();
+    Ok(Message::Reserve(v1::ReserveRequest { lines, key: free_key(state, caller, drift)?, ..item.clone() }))
+}
+
+/// The first of KEY, `KEY#r1`, `KEY#r2`, … that the caller has not used.
+fn free_key(state: &State, caller: &Caller, drift: &Drift) -> Result<String, Malformed> {
+    for number in u32::from(!drift.entry.holds.is_empty())..=MAX_SUFFIX {
+        let key = if number == 0 { drift.key.clone() } else { format!("{}#r{number}", drift.key) };
+        // One that is too long is refused only if it comes to be proposed.
+        let Ok(mut probe) = idempotency::keyed(&key, Command::Release(Release::all(1))) else {
+            return Ok(key);
+        };
+        if let Command::Keyed(keyed) = &mut probe
+            && !caller.session.principal.is_empty()
+        {
+            keyed.key.own(&caller.session.principal);
+        }
+        if !state.knows_key_of(&probe) {
+            return Ok(key);
+        }
+    }
+    Err(Malformed::new("key", format!("has had {MAX_SUFFIX} repairs within the key window")))
+}
