@@ -1,0 +1,118 @@
+//! The charges of a request as one ledger command, and the charges that a rejection is about.
+
+use rust_decimal::Decimal;
+
+use crate::ledger::Command;
+use crate::ledger::LogTime;
+use crate::ledger::Malformed;
+use crate::ledger::Name;
+use crate::ledger::Path;
+use crate::ledger::Rejection;
+use crate::ledger::command::Batch;
+use crate::ledger::command::Consume;
+use crate::ledger::command::HoldAmount;
+use crate::ledger::command::Refund;
+use crate::ledger::hold::Tags;
+use crate::ledger::rejection::Blocking;
+use crate::ledger::rejection::QuotaName;
+use crate::service::Failure;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Action {
+    /// A dry run of spending one unit.
+    Check,
+    Spend,
+    Force,
+    Refund,
+}
+
+/// A descriptor in the ledger's terms.
+pub(super) struct Charge {
+    /// Among the descriptors.
+    pub position: usize,
+    pub scope: Path,
+    pub resource: Name,
+    pub hits: u64,
+    pub action: Action,
+    pub is_shadow: bool,
+}
+
+impl Charge {
+    pub(super) fn counts_at(&self, quota: &QuotaName) -> bool {
+        self.resource == quota.resource && self.scope.is_within(&quota.scope)
+    }
+}
+
+/// A spend or a refund; an atomic batch of them for several trees or actions.
+pub(super) fn command(charges: &[&Charge]) -> Result<Command, Malformed> {
+    let mut groups: Vec<(Action, Vec<HoldAmount>)> = Vec::new();
+    for charge in charges {
+        let amount = Decimal::from(charge.hits.max(1));
+        let line = HoldAmount { scope: charge.scope.clone(), resource: charge.resource.clone(), amount };
+        let tree = charge.scope.tree();
+        let group =
+            groups.iter_mut().find(|group| group.0 == charge.action && group.1[0].scope.tree() == tree);
+        let Some((_, lines)) = group else {
+            groups.push((charge.action, vec![line]));
+            continue;
+        };
+        match lines.iter_mut().find(|other| other.scope == line.scope && other.resource == line.resource) {
+            Some(same) => same.amount += amount,
+            None => lines.push(line),
+        }
+    }
+    let mut commands = Vec::with_capacity(groups.len());
+    for (action, lines) in groups {
+        commands.push(match action {
+            Action::Refund => Command::Refund(Refund::new(lines, Tags::default(), None)?),
+            _ => Command::Consume(Consume::new(lines, Tags::default(), action == Action::Force)?),
+        });
+    }
+    if commands.len() == 1 { Ok(commands.remove(0)) } else { Batch::new(commands).map(Command::Batch) }
+}
+
+/// The reason why a request is answered with OVER_LIMIT.
+pub(super) struct Denial {
+    pub reason: String,
+    /// Empty unless limits are the reason.
+    pub blocking: Vec<Blocking>,
+}
+
+impl Denial {
+    pub(super) fn new(reason: &str) -> Self {
+        Self { reason: reason.to_owned(), blocking: Vec::new() }
+    }
+
+    /// Every rejection is a denial. A failure without a decision is handed back.
+    pub(super) fn of(failure: Failure) -> Result<Self, Failure> {
+        match &failure {
+            Failure::Rejected { rejection, .. } => {
+                if let Rejection::Denied(blocking) = cause(rejection) {
+                    return Ok(Self { blocking: blocking.clone(), ..Self::new("DENIED") });
+                }
+            }
+            Failure::Malformed(_) => {}
+            _ => return Err(failure),
+        }
+        let detail = failure.detail(512);
+        tracing::debug!(problem = detail.message.as_str(), "a request of Envoy was rejected");
+        Ok(Self::new(detail.reason))
+    }
+
+    /// The charges at the blocking quotas; all of them if that singles out none, as with a money budget.
+    pub(super) fn blamed<'a>(&self, charges: &[&'a Charge]) -> Vec<&'a Charge> {
+        let mut blamed = charges.to_vec();
+        blamed.retain(|charge| self.blocking.iter().any(|blocking| charge.counts_at(&blocking.quota)));
+        if blamed.is_empty() { charges.to_vec() } else { blamed }
+    }
+
+    /// The time at which all blocking quotas have room, if each has one.
+    pub(super) fn fits_at(&self) -> Option<LogTime> {
+        let first = self.blocking.first()?.fits_at?;
+        self.blocking.iter().try_fold(first, |latest, blocking| Some(latest.max(blocking.fits_at?)))
+    }
+}
+
+fn cause(rejection: &Rejection) -> &Rejection {
+    if let Rejection::PartFailed { rejection, .. } = rejection { rejection } else { rejection }
+}
