@@ -55,6 +55,16 @@ def test_a_change_without_an_id_is_sent_once(node):
         node.client.call(rpc.Cluster.TakeSnapshot, v1.TakeSnapshotRequest())
 
 
+def test_a_placement_and_a_reconcile_without_repairs_are_retried_as_reads(node):
+    for name in ("CheckPlacement", "Reconcile"):
+        method = getattr(rpc.Ledger, name)
+        node.answers[name] = [BROKEN, method.response(revision=7)]
+        assert node.client.call(method, method.request()).revision == 7
+    node.answers["Reconcile"] = [BROKEN, v1.ReconcileResponse()]
+    with pytest.raises(OutcomeUnknown):
+        node.client.call(rpc.Ledger.Reconcile, v1.ReconcileRequest(apply=True))
+
+
 def test_closing_leaves_a_command_in_flight_unknown(node):
     node.answers["Reserve"] = [lambda _: node.client.close() or b""]
     with pytest.raises(OutcomeUnknown, match="closed"):

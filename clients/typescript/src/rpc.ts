@@ -14,6 +14,7 @@ import {
 } from "@bufbuild/protobuf";
 import { Cluster, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
 import { BatchRequestSchema } from "./gen/quorate/v1/command_pb.js";
+import { ReconcileRequestSchema } from "./gen/quorate/v1/reconcile_pb.js";
 import type { Nodes } from "./nodes.js";
 import { numberedId, refusesTimestamp, RequestIds } from "./request-id.js";
 import { send } from "./retry.js";
@@ -57,7 +58,8 @@ export class Caller {
   constructor(private readonly nodes: Nodes) {}
 
   async call(method: DescMethod, request: Request): Promise<Message> {
-    const read = READ.test(method.name) || request.validateOnly;
+    const onlyLists = isMessage(request, ReconcileRequestSchema) && !request.apply;
+    const read = READ.test(method.name) || onlyLists || request.validateOnly;
     if (read || request.requestId === undefined) {
       return send(this.nodes, method, toBinary(method.input, request), read ? "read" : "once");
     }

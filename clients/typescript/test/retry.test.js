@@ -46,6 +46,12 @@ test("a change without an id is sent once", async (t) => {
   await assert.rejects(client.query.rebuildProjection({}), { name: "UnknownOutcomeError" });
 });
 
+test("a reconcile is retried as a read unless it repairs", async (t) => {
+  const { client } = await fakeNode(t, { reconcile: [lost, { leaked: 2 }, lost, {}] });
+  assert.equal((await client.ledger.reconcile({})).leaked, 2);
+  await assert.rejects(client.ledger.reconcile({ apply: true }), { name: "UnknownOutcomeError" });
+});
+
 test("a failing token function does not hide an unknown outcome", async (t) => {
   const tokens = ["first", ""];
   const { client } = await fakeNode(t, { reserve: [lost] }, { token: () => tokens.shift() });

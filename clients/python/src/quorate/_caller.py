@@ -73,7 +73,8 @@ class Caller:
             except DecodeError as error:
                 raise AttemptError(Kind.FOREIGN, Fault(f"{address}: {error}", "UNREADABLE")) from None
 
-        is_read = method.is_read or getattr(request, "validate_only", False)
+        only_lists = isinstance(request, v1.ReconcileRequest) and not request.apply
+        is_read = method.is_read or only_lists or getattr(request, "validate_only", False)
         return await retry(
             self._transport,
             attempt,
