@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from apiserver import ApiServer, start_apiserver
+from kube_setup import Kube, prepare_kube
 from nodes import Nodes, start_nodes
 
 # Unwinds as Ctrl-C does, so that the fixtures end their processes.
@@ -31,3 +32,10 @@ def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
     """Shared, since it takes seconds to start: use namespaces of your own, and leave no webhook registered."""
     with start_apiserver(tmp_path_factory.mktemp("apiserver")) as started:
         yield started
+
+
+@pytest.fixture
+def kube(apiserver: ApiServer, node: Nodes) -> Iterator[Kube]:
+    """`quorate kube`, not started yet."""
+    with prepare_kube(apiserver, node) as prepared:
+        yield prepared

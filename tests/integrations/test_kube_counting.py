@@ -1,0 +1,181 @@
+"""The amounts that `quorate kube` counts, and the scopes that it counts them in."""
+
+import json
+
+import pytest
+from harness import eventually
+from kube_setup import SCOPE, Kube, Object, container, holds, manifest, pod, refusal, set_quotas, settles, usage
+from nodes import Nodes
+
+pytestmark = pytest.mark.full
+
+
+def limited(limits: Object, **metadata: object) -> Object:
+    return manifest("Pod", {"containers": [container("main", "0", resources={"limits": limits})]}, **metadata)
+
+
+def test_effective_requests_are_those_that_a_resource_quota_counts(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", vcpus=100)
+    runtime = {"metadata": {"name": "sandbox"}, "handler": "sandbox", "overhead": {"podFixed": {"cpu": "250m"}}}
+    kube.server.call("POST", "/apis/node.k8s.io/v1/runtimeclasses", runtime)
+    namespace, oracle = kube.namespace(), kube.namespace(None)
+    # The API server's own quota refuses every pod there, and says what it would have taken.
+    hard = {"requests.cpu": "0"}
+    quota = oracle.create(manifest("ResourceQuota", {"hard": hard}))
+    kube.server.call("PATCH", f"{quota}/status", {"status": {"hard": hard, "used": hard}})
+    kube.enforce()
+
+    main, init = container("main", "1100m"), container("init", "3300m")
+    sidecar = container("sidecar", "0.5", restartPolicy="Always")
+    for millicores, spec in [
+        (1101, {"containers": [main, container("tiny", "0.0001")]}),
+        (3300, {"initContainers": [init, container("second", "2")]}),
+        (1600, {"initContainers": [sidecar]}),
+        (3800, {"initContainers": [sidecar, init]}),
+        (3300, {"initContainers": [init, sidecar]}),
+        (3550, {"initContainers": [init], "runtimeClassName": "sandbox"}),
+        (5250, {"resources": {"requests": {"cpu": "5"}}, "runtimeClassName": "sandbox"}),
+        (700, limited({"cpu": "700m"})["spec"]),
+    ]:
+        body = manifest("Pod", {"containers": [main]} | spec)
+        assert f"requested: requests.cpu={millicores}m," in refusal(oracle.try_create(body))
+        path = namespace.create(body)
+        settles(node, vcpus=millicores / 1000)
+        kube.server.call("DELETE", path)
+
+
+def test_memory_gpus_extended_resources_and_bandwidth_are_taken_together(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", memory_gb=2, concurrent_gpus=2, bandwidth_mbps=2000)
+    imported = manifest("ResourceQuota", {"hard": {"requests.example.com/fpga": "3"}}, name="devices")
+    node.run("apply", "-f", "-", "--under", "acme", stdin=json.dumps(imported))
+    kube.enforce()
+    namespace = kube.namespace()
+    bandwidth = {"kubernetes.io/ingress-bandwidth": "1G", "kubernetes.io/egress-bandwidth": "500k"}
+    path = namespace.create(
+        limited({"memory": "1.5Gi", "nvidia.com/gpu": "2", "example.com/fpga": "3"}, annotations=bandwidth)
+    )
+    for resource, body in {
+        "memory_gb": limited({"memory": "400M"}),
+        "concurrent_gpus": limited({"memory": "1M", "nvidia.com/gpu": "1"}),
+        "example.com/fpga": limited({"example.com/fpga": "1"}),
+        "bandwidth_mbps": pod("1", annotations=bandwidth),
+    }.items():
+        assert resource in refusal(namespace.try_create(body))
+    faster = {"metadata": {"annotations": {"kubernetes.io/egress-bandwidth": "2G"}}}
+    assert "bandwidth_mbps" in refusal(kube.server.call("PATCH", path, faster, check=False))
+    settles(node, memory_gb="1.610612736", concurrent_gpus=2, bandwidth_mbps=1000.5)
+
+
+def test_a_resize_is_admitted_for_the_difference_and_frees_room_once_it_is_done(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", vcpus=4)
+    kube.enforce("--reconcile-every=1s")
+    path = kube.namespace().create(pod("3"))
+
+    def resize(cpu: str, query: str = "") -> int:
+        return kube.server.call("PATCH", f"{path}/resize{query}", {"spec": pod(cpu)["spec"]}, check=False).status_code
+
+    def report(cpu: str) -> None:
+        kube.server.call("PATCH", f"{path}/status", {"status": {"containerStatuses": [container("main", cpu)]}})
+
+    settles(node, vcpus=3)
+    assert (resize("4001m"), resize("4", "?dryRun=All")) == (403, 200)
+    assert usage(node) == ("3", "0")
+    # Twice, since the same growth must not be taken for a repeat.
+    for _ in range(2):
+        assert resize("4") == 200
+        assert sum(map(float, usage(node))) == 4
+        report("4")
+        assert resize("3") == 200
+        kube.await_reconcile()
+        assert usage(node) == ("4", "0")
+        report("3")
+        settles(node, vcpus=3)
+    assert kube.metric('changes_total{action="force"}') == 0
+    kube.server.call("DELETE", path)
+    settles(node, vcpus=0)
+
+
+def test_claims_are_counted_and_their_expansion_needs_room(kube: Kube, node: Nodes) -> None:
+    def size(storage: str) -> Object:
+        return {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": "ssd",
+            "resources": {"requests": {"storage": storage}},
+        }
+
+    set_quotas(node, "acme", storage_gb=20, volumes=1)
+    ssd = {"metadata": {"name": "ssd"}, "provisioner": "example.com/ssd", "allowVolumeExpansion": True}
+    kube.server.call("POST", "/apis/storage.k8s.io/v1/storageclasses", ssd)
+    kube.enforce()
+    namespace = kube.namespace()
+    path = namespace.create(manifest("PersistentVolumeClaim", size("10Gi")))
+    settles(node, storage_gb="10.73741824", volumes=1)
+    assert "volumes" in refusal(namespace.try_create(manifest("PersistentVolumeClaim", size("1G"))))
+    kube.server.call("PATCH", f"{path}/status", {"status": {"phase": "Bound"}})
+    assert "storage_gb" in refusal(kube.server.call("PATCH", path, {"spec": size("20Gi")}, check=False))
+    kube.server.call("PATCH", path, {"spec": size("20G")})
+    settles(node, storage_gb=20, volumes=1)
+    kube.server.call("DELETE", path)
+    settles(node, storage_gb=0, volumes=0)
+
+
+def test_a_service_counts_while_it_is_a_load_balancer(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", load_balancers=1)
+    kube.enforce()
+    namespace = kube.namespace()
+    balancer = manifest("Service", {"type": "LoadBalancer", "ports": [{"port": 80}]})
+    first, second = namespace.create(balancer), namespace.create(manifest("Service", {"ports": [{"port": 80}]}))
+    settles(node, load_balancers=1)
+    expose = {"spec": {"type": "LoadBalancer"}}
+    assert "load_balancers" in refusal(namespace.try_create(balancer))
+    assert "load_balancers" in refusal(kube.server.call("PATCH", second, expose, check=False))
+    kube.server.call("PATCH", first, {"spec": {"type": "NodePort"}})
+    settles(node, load_balancers=0)
+    kube.server.call("PATCH", second, expose)
+    settles(node, load_balancers=1)
+    kube.server.call("DELETE", second)
+    settles(node, load_balancers=0)
+
+
+def test_a_pod_counts_until_it_has_failed_or_is_gone(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", vcpus=7)
+    kube.enforce()
+    namespace = kube.namespace()
+    terminating, failing = namespace.create(pod("1", finalizers=["example.com/wait"])), namespace.create(pod("2"))
+    namespace.create(pod("4"))
+    settles(node, vcpus=7)
+    kube.server.call("PATCH", f"{failing}/status", {"status": {"phase": "Failed"}})
+    settles(node, vcpus=5)
+    kube.server.call("DELETE", f"{namespace.path}/pods")
+    settles(node, vcpus=1)
+    kube.server.call("PATCH", terminating, {"metadata": {"finalizers": None}})
+    settles(node, vcpus=0)
+
+
+def test_the_annotation_wins_and_usage_follows_the_mapping(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", vcpus=4)
+    set_quotas(node, "small", vcpus=1)
+    kube.enforce()
+    namespace = kube.namespace(by="labels")
+    namespace.create(pod("3"))
+    settles(node, vcpus=3)
+    kube.server.call("PATCH", namespace.path, {"metadata": {"annotations": {SCOPE: "small"}}})
+    settles(node, "small", vcpus=3)
+    settles(node, vcpus=0)
+    assert "small has no room" in refusal(namespace.try_create(pod("1m")))
+    namespace.map_to(None)
+    settles(node, "small", vcpus=0)
+    namespace.map_to("acme")
+    settles(node, vcpus=3)
+
+
+def test_a_new_quota_counts_what_exists(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme")
+    kube.enforce()
+    namespace = kube.namespace()
+    namespace.create(pod("3"))
+    assert holds(node) == []
+    node.run("quota", "set", "acme", "vcpus", "4")
+    eventually(lambda: refusal(namespace.try_create(pod("5"), "?dryRun=All")))
+    refusal(namespace.try_create(pod("5")))
+    settles(node, vcpus=3)
