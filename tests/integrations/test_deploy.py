@@ -279,13 +279,15 @@ def test_the_webhook_enforces_a_quota_and_never_blocks_its_own_namespace(release
     for namespace in "ledger", "kube-system":
         create_pod(server, namespace, "?dryRun=All")
 
-    # It starts before the ledger and its own API key exist.
     deployment = release.kubelet.get("deployments/quorate-kube", "apis/apps/v1")
     kubeconfig = server.kubeconfig_of("ledger", deployment["spec"]["template"]["spec"]["serviceAccountName"])
+    # All pods start together, so the webhook has to wait for its API key.
+    for ordinal in range(3):
+        release.node(ordinal)
+    job = release.job()
     webhook = Pod(release.kubelet, "webhook", deployment, f"--kubeconfig={kubeconfig}")
     eventually(webhook.probe, "liveness", release.ca)
-    webhook.probe("readiness", release.ca, 503)
-    release.start()
+    job.completes()
     release.guide("connect")
     eventually(webhook.probe, "readiness", release.ca)
 

@@ -1,3 +1,18 @@
+{{- define "quorate.webhookContainer" -}}
+{{- $webhook := .Values.webhook -}}
+{{ include "quorate.container" . }}
+resources: {{ toJson $webhook.resources }}
+env:
+  - name: QUORATE_ENDPOINTS
+    value: {{ join "," $webhook.ledger.endpoints | default (include "quorate.endpoints" .) | quote }}
+  - {name: QUORATE_CA_CERT, value: /etc/quorate/ca/ca.pem}
+  - name: QUORATE_TOKEN
+    valueFrom:
+      secretKeyRef:
+        name: {{ $webhook.ledger.secret | default (include "quorate.tokenSecret" .) | quote }}
+        key: kube
+{{- end }}
+
 {{- if .Values.webhook.enabled }}
 {{- include "quorate.generate" . }}
 {{- $name := print (include "quorate.name" .) "-kube" }}
@@ -49,10 +64,16 @@ spec:
       {{- include "quorate.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
       affinity: {{- include "quorate.antiAffinity" (list $ "webhook") | nindent 8 }}
+      initContainers:
+        # `quorate kube` exits if its token is unknown, as it is until the bootstrap job has run.
+        - name: wait-for-key
+          {{- include "quorate.webhookContainer" . | nindent 10 }}
+          command: [sh, -c, "until quorate auth whoami; do sleep 1; done"]
+          volumeMounts:
+            - {name: ca, mountPath: /etc/quorate/ca, readOnly: true}
       containers:
         - name: webhook
-          {{- include "quorate.container" . | nindent 10 }}
-          resources: {{ toJson $webhook.resources }}
+          {{- include "quorate.webhookContainer" . | nindent 10 }}
           command: [quorate, kube]
           args:
             - --cluster={{ $webhook.cluster }}
@@ -66,15 +87,6 @@ spec:
             {{- if $webhook.clientCa }}
             - --webhook-client-ca=/etc/quorate/config/client-ca.pem
             {{- end }}
-          env:
-            - name: QUORATE_ENDPOINTS
-              value: {{ join "," $webhook.ledger.endpoints | default (include "quorate.endpoints" .) | quote }}
-            - {name: QUORATE_CA_CERT, value: /etc/quorate/ca/ca.pem}
-            - name: QUORATE_TOKEN
-              valueFrom:
-                secretKeyRef:
-                  name: {{ $webhook.ledger.secret | default (include "quorate.tokenSecret" .) | quote }}
-                  key: kube
           ports:
             - {name: https, containerPort: 8443}
           livenessProbe:
