@@ -1,0 +1,32 @@
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: quorate
+webhooks:
+  - name: quota.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: NoneOnDryRun
+    # Ignore, with --fail open.
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      # Outside the cluster, in place of the service: url: https://HOST:8443/validate
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /validate
+      # The CA of --webhook-cert: base64 -w0 ca.crt
+      caBundle: ""
+    # The webhook and what it depends on must be able to start while it is down.
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [pods, pods/resize, persistentvolumeclaims, services]
+        scope: Namespaced

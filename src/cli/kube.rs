@@ -1,0 +1,153 @@
+//! `quorate kube`: its flags, and the life of its process.
+
+use std::path::Path;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use tokio::signal::unix::SignalKind;
+use tokio::signal::unix::signal;
+
+use super::Context;
+use super::Failure;
+use super::document;
+use super::times;
+use crate::config::TlsMode;
+use crate::config::TlsSettings;
+use crate::kube::Access;
+use crate::kube::ConfigFile;
+use crate::kube::Error;
+use crate::kube::Kube;
+use crate::kube::Settings;
+use crate::net::Net;
+use crate::net::TcpNet;
+use crate::telemetry;
+use crate::tls::Tls;
+
+/// The longest call to the ledger: above a failover, and below the time that the API server waits.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The arguments of `quorate kube`.
+#[derive(Debug, Args)]
+pub struct KubeArgs {
+    /// A name for this Kubernetes cluster: the same for all its replicas, and for no other cluster
+    #[arg(long, value_name = "NAME", value_parser = cluster_name)]
+    cluster: String,
+    /// Where to serve HTTPS: /validate, /healthz, /readyz and /metrics
+    #[arg(long, value_name = "HOST:PORT", default_value = "0.0.0.0:8443")]
+    listen: String,
+    /// The webhook's certificate in PEM; reloaded when it changes
+    #[arg(long, value_name = "FILE")]
+    webhook_cert: PathBuf,
+    /// Its private key in PEM
+    #[arg(long, value_name = "FILE")]
+    webhook_key: PathBuf,
+    /// Take reviews only from clients with a certificate of this CA
+    #[arg(long, value_name = "FILE")]
+    webhook_client_ca: Option<PathBuf>,
+    /// How to reach the API server; by default as the pod's service account
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// A TOML file that maps resources and sets up the log
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Whether to admit (open) or refuse (closed) while the ledger does not answer
+    #[arg(long, value_name = "MODE", value_parser = ["open", "closed"], default_value = "closed")]
+    fail: String,
+    /// How long room is held for an admitted object that has not appeared yet
+    #[arg(long, value_name = "DURATION", value_parser = times::span, default_value = "1m")]
+    admission_ttl: u64,
+    /// How often to compare all holds with all objects
+    #[arg(long, value_name = "DURATION", value_parser = times::timeout, default_value = "5m")]
+    reconcile_every: Duration,
+}
+
+fn cluster_name(text: &str) -> Result<String, String> {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    if is_plain && (1..=63).contains(&text.len()) {
+        Ok(text.to_owned())
+    } else {
+        Err("write 1 to 63 ASCII letters, digits, '.', '_' and '-'".to_owned())
+    }
+}
+
+impl KubeArgs {
+    pub(super) async fn run(&self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let file = self.config.as_deref().map(ConfigFile::read).transpose().map_err(Failure::Usage)?;
+        let ConfigFile { resources, log } = file.unwrap_or_default();
+        let settings = Settings {
+            consumer: format!("kube/{}", self.cluster),
+            fails_open: self.fail.eq_ignore_ascii_case("open"),
+            needs_client_certificate: self.webhook_client_ca.is_some(),
+            admission_ttl_ms: self.admission_ttl,
+            reconcile_interval: self.reconcile_every,
+            resources,
+        };
+        let tls = self.tls()?;
+        let kube = Kube::new(settings, self.access()?, context.client.clone()).map_err(Failure::Usage)?;
+        telemetry::init(&log).map_err(|error| Failure::Usage(error.to_string()))?;
+        let (mut interrupt, mut terminate) =
+            (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let listener = TcpNet.bind(&self.listen).await;
+        let listener =
+            listener.map_err(|error| Failure::File(format!("listen on {}: {error}", self.listen)))?;
+        let address = listener.address()?;
+        let ready = match context.output.is_json() {
+            true => serde_json::json!({ "ready_at": address }).to_string(),
+            false => format!("ready at {address}"),
+        };
+        let (mut running, mut is_announced) = (Box::pin(Arc::clone(&kube).run(listener, tls)), false);
+        let ended = loop {
+            tokio::select! {
+                ended = &mut running => break ended,
+                () = kube.until_ready(), if !is_announced => {
+                    context.output.line(&ready)?;
+                    is_announced = true;
+                }
+                _ = interrupt.recv() => kube.stop(),
+                _ = terminate.recv() => kube.stop(),
+            }
+        };
+        ended.map_err(|error| match error {
+            Error::Ledger(error) => Failure::Client(error),
+            other => Failure::Usage(other.to_string()),
+        })
+    }
+
+    fn access(&self) -> Result<Access, Failure> {
+        let Some(path) = &self.kubeconfig else { return Access::in_cluster().map_err(Failure::Usage) };
+        Access::of_kubeconfig(&document::untyped(path)?, path.parent().unwrap_or(Path::new("")))
+            .map_err(|problem| Failure::Usage(format!("{}: {problem}", path.display())))
+    }
+
+    fn tls(&self) -> Result<Arc<Tls>, Failure> {
+        let settings = TlsSettings {
+            certificate: self.webhook_cert.clone(),
+            key: self.webhook_key.clone(),
+            ca: None,
+            peers: TlsMode::Off,
+            clients: TlsMode::Required,
+            public_certificate: None,
+            public_key: None,
+            client_ca: self.webhook_client_ca.clone(),
+            // Probes have none.
+            require_client_certificate: false,
+        };
+        Tls::load(settings, &self.cluster, 0).map_err(|problem| {
+            // It names the keys of a node's configuration, and the file only if that cannot be read.
+            let name = |word: &str| {
+                let (flag, path) = match word.trim_end_matches(':') {
+                    "tls.certificate" => ("--webhook-cert", Some(&self.webhook_cert)),
+                    "tls.key" => ("--webhook-key", Some(&self.webhook_key)),
+                    "tls.client_ca" => ("--webhook-client-ca", self.webhook_client_ca.as_ref()),
+                    _ => return word.to_owned(),
+                };
+                let path = path.filter(|_| !problem.starts_with("read "));
+                let colon = if word.ends_with(':') { ":" } else { "" };
+                path.map_or_else(|| flag.to_owned(), |path| format!("{flag} ({}){colon}", path.display()))
+            };
+            Failure::Usage(problem.split(' ').map(name).collect::<Vec<_>>().join(" "))
+        })
+    }
+}

@@ -1,0 +1,86 @@
+//! The holds of objects: how they are named, found and made.
+
+use super::Error;
+use super::Kube;
+use super::object::Reference;
+use super::usage::Amounts;
+use crate::client::Client;
+use crate::client::v1;
+
+const CLUSTER_UID: &str = "cluster-uid";
+
+pub(super) fn lines(scope: &str, amounts: &Amounts) -> Vec<v1::Line> {
+    let lines = amounts.iter().map(|(resource, amount)| v1::Line {
+        scope: scope.to_owned(),
+        resource: resource.clone(),
+        amount: amount.normalize().to_string(),
+        ..Default::default()
+    });
+    lines.collect()
+}
+
+pub(super) async fn reserve(
+    client: &Client,
+    request: v1::ReserveRequest,
+) -> Result<v1::ReserveResponse, Error> {
+    let id = Box::pin(client.new_request_id()).await?;
+    Ok(Box::pin(client.reserve(id, request)).await?)
+}
+
+impl Kube {
+    /// The key of the hold that admitted the object's creation. Its other holds have a suffix.
+    pub(super) fn key(&self, object: &Reference) -> String {
+        format!("{}/{}", self.settings.consumer, object.uid)
+    }
+
+    pub(super) fn reservation(&self, object: &Reference, lines: Vec<v1::Line>) -> v1::ReserveRequest {
+        let mut labels = object.labels();
+        labels.extend(self.cluster_uid.get().map(|uid| (CLUSTER_UID.to_owned(), uid.clone())));
+        let consumer = self.settings.consumer.clone();
+        v1::ReserveRequest {
+            lines,
+            key: self.key(object),
+            job: object.job(),
+            consumer,
+            labels,
+            ..Default::default()
+        }
+    }
+
+    /// The object of a hold, unless another cluster made it.
+    pub(super) fn owner(&self, hold: &v1::Hold) -> Option<Reference> {
+        let is_own = hold.labels.get(CLUSTER_UID).is_none_or(|uid| Some(uid) == self.cluster_uid.get());
+        Reference::of_hold(hold).filter(|_| is_own)
+    }
+
+    /// The live holds of an object, oldest first.
+    pub(super) async fn holds_of(&self, client: &Client, object: &Reference) -> Result<Vec<v1::Hold>, Error> {
+        let mut holds = self.list_holds(client, &object.job()).await?.holds;
+        holds.retain(|hold| self.owner(hold).as_ref() == Some(object));
+        Ok(holds)
+    }
+
+    /// All pages of this consumer's holds for a job; "" is any.
+    pub(super) async fn list_holds(
+        &self,
+        client: &Client,
+        job: &str,
+    ) -> Result<v1::ListHoldsResponse, Error> {
+        let mut all = v1::ListHoldsResponse::default();
+        loop {
+            let request = v1::ListHoldsRequest {
+                job: job.to_owned(),
+                consumer: self.settings.consumer.clone(),
+                page_size: 1_000,
+                page_token: all.next_page_token,
+                ..Default::default()
+            };
+            let mut page = Box::pin(client.list_holds(request)).await?;
+            all.holds.append(&mut page.holds);
+            all = v1::ListHoldsResponse { holds: all.holds, ..page };
+            if all.next_page_token.is_empty() {
+                return Ok(all);
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The settings, and the file of `--config`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::usage;
+use crate::config::LogSettings;
+use crate::config::source;
+
+pub(crate) struct Settings {
+    /// `kube/CLUSTER`: the consumer of every hold, and the start of its key.
+    pub consumer: String,
+    pub fails_open: bool,
+    pub needs_client_certificate: bool,
+    pub admission_ttl_ms: u64,
+    pub reconcile_interval: Duration,
+    pub resources: BTreeMap<String, String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ConfigFile {
+    /// Resources of the ledger by their names in Kubernetes; "" is not counted.
+    pub resources: BTreeMap<String, String>,
+    pub log: LogSettings,
+}
+
+impl ConfigFile {
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let text = source::read(path).map_err(|error| format!("read {}: {error}", path.display()))?;
+        // A line break in an error is printed as one only before an indent.
+        Self::parse(&text)
+            .map_err(|problem| format!("{}: {}", path.display(), problem.trim_end().replace('\n', "\n  ")))
+    }
+
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let file: Self = toml::from_str(text).map_err(|error| match error.message() {
+            "invalid type: map, expected a string" => format!("{error}put a name with dots in quotes"),
+            _ => source::explain(&error),
+        })?;
+        match file.resources.keys().find(|name| !usage::is_counted(name)) {
+            Some(name) => Err(format!(
+                "resources: nothing is counted as {name:?}; write a name like \"requests.cpu\", \
+                 \"requests.amd.com/gpu\" or \"pods\""
+            )),
+            None => Ok(file),
+        }
+    }
+}

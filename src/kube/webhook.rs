@@ -1,0 +1,126 @@
+//! The HTTPS server: `/validate`, the probes and the metrics.
+
+use std::convert::Infallible;
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use hyper::Request;
+use hyper::Response;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use hyper_util::rt::TokioTimer;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::Kube;
+use super::RETRY;
+use super::until_set;
+use crate::net::Connection;
+use crate::net::Listener;
+use crate::net::Origin;
+use crate::tls::Port;
+use crate::tls::Tls;
+use crate::values::duration;
+
+const MAX_CONNECTIONS: usize = 900;
+/// A review has an object twice, and the API server takes one of up to 3 MiB.
+const MAX_BODY_BYTES: usize = 8 << 20;
+/// For a handshake, a body and a shutdown; also the default `timeoutSeconds` of a webhook.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Above the API server's 90 s, so that it never sends on a connection that is being closed.
+const IDLE: Duration = Duration::from_secs(120);
+
+pub(super) async fn serve(kube: Arc<Kube>, mut listener: Box<dyn Listener>, tls: Arc<Tls>) {
+    let mut open = JoinSet::new();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept(), if open.len() < MAX_CONNECTIONS => accepted,
+            Some(_) = open.join_next() => continue,
+            () = until_set(&kube.stopping) => break,
+        };
+        match accepted {
+            Ok(connection) => {
+                let (kube, tls) = (Arc::clone(&kube), Arc::clone(&tls));
+                open.spawn(async move {
+                    if let Err(error) = Box::pin(converse(kube, &tls, connection)).await {
+                        tracing::debug!(%error, "a connection ended");
+                    }
+                });
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot take a connection");
+                tokio::time::sleep(RETRY).await;
+            }
+        }
+    }
+    drop(listener);
+    if timeout(PATIENCE, open.join_all()).await.is_err() {
+        tracing::warn!("stopping with connections still open");
+    }
+}
+
+async fn converse(kube: Arc<Kube>, tls: &Tls, connection: Connection) -> io::Result<()> {
+    let connection = timeout(PATIENCE, Box::pin(tls.accept(Port::Http, connection))).await??;
+    let (shared, origin) = (Arc::clone(&kube), connection.origin.clone());
+    let service = service_fn(move |request: Request<Incoming>| {
+        let (kube, origin) = (Arc::clone(&shared), origin.clone());
+        async move { Ok::<_, Infallible>(Box::pin(route(&kube, &origin, request)).await) }
+    });
+    let serving = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(IDLE)
+        .serve_connection(TokioIo::new(connection), service);
+    let mut serving = pin!(serving);
+    tokio::select! {
+        ended = serving.as_mut() => return ended.map_err(io::Error::other),
+        () = until_set(&kube.stopping) => {}
+    }
+    serving.as_mut().graceful_shutdown();
+    serving.await.map_err(io::Error::other)
+}
+
+async fn route(kube: &Kube, origin: &Origin, request: Request<Incoming>) -> Response<Body> {
+    let (head, body) = request.into_parts();
+    let is_ready = *kube.ready.borrow();
+    match (head.method.as_str(), head.uri.path()) {
+        _ if origin.lacks_tls => text(400, "this port speaks HTTPS"),
+        ("GET" | "HEAD", "/readyz") if !is_ready => text(503, "existing objects are not counted yet"),
+        ("GET" | "HEAD", "/healthz" | "/readyz") => text(200, "ok"),
+        ("GET" | "HEAD", "/metrics") => response(200, prometheus::TEXT_FORMAT, kube.metrics.text()),
+        ("POST", "/validate") if kube.settings.needs_client_certificate && origin.subject.is_none() => {
+            text(403, "a client certificate with a common name is needed")
+        }
+        ("POST", "/validate") => validate(kube, head.uri.query().unwrap_or_default(), Body::new(body)).await,
+        (_, "/validate" | "/healthz" | "/readyz" | "/metrics") => text(405, "the method is not allowed here"),
+        _ => text(404, "there are POST /validate, and GET /healthz, /readyz and /metrics"),
+    }
+}
+
+async fn validate(kube: &Kube, query: &str, body: Body) -> Response<Body> {
+    let body = match timeout(PATIENCE, axum::body::to_bytes(body, MAX_BODY_BYTES)).await {
+        Ok(Ok(body)) => body,
+        Ok(Err(_)) => return text(413, "the body is larger than 8 MiB, or was cut off"),
+        Err(_) => return text(408, "the body did not arrive in time"),
+    };
+    // The API server says how long it waits; an answer just before that can still explain itself.
+    let waits_ms = query.split('&').find_map(|pair| duration::parse(pair.strip_prefix("timeout=")?).ok());
+    let patience = waits_ms.map_or(PATIENCE, Duration::from_millis).min(PATIENCE) * 9 / 10;
+    match serde_json::from_slice(&body) {
+        Ok(review) => response(200, "application/json", kube.review(review, patience).await.to_string()),
+        Err(error) => text(400, &format!("this is no AdmissionReview: {:.200}", error.to_string())),
+    }
+}
+
+fn text(status: u16, message: &str) -> Response<Body> {
+    response(status, "text/plain; charset=utf-8", format!("{message}\n"))
+}
+
+fn response(status: u16, content_type: &'static str, body: String) -> Response<Body> {
+    let head = Response::builder().status(status).header("content-type", content_type);
+    head.body(Body::from(body)).expect("the status and the header are constants")
+}
