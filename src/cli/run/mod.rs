@@ -1,0 +1,199 @@
+//! `quorate run`: a command under a hold.
+//!
+//! It is two processes, so that either can stop the command when the other is killed. The one that was started is the
+//! `launcher`. It starts the program again as the `supervisor`, which has the hold and is the command's parent.
+
+mod acquire;
+mod descendants;
+mod launcher;
+mod lease;
+mod signals;
+mod supervisor;
+
+use std::ffi::OsString;
+use std::io;
+use std::io::Write;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::Command;
+use super::Failure;
+use super::arguments;
+use super::failure::DENIED;
+use super::times::span;
+use crate::client::ClientError;
+use crate::client::ClientOptions;
+use crate::client::v1;
+use crate::describe::escape;
+
+// Just below the codes of a shell, where few commands have their own.
+const NO_ROOM: u8 = 123;
+const HOLD_LOST: u8 = 124;
+const FAILED: u8 = 125;
+const NOT_EXECUTABLE: u8 = 126;
+const NOT_FOUND: u8 = 127;
+
+const MIN_TTL_MS: u64 = 1_000;
+const DEFAULT_GRACE_MS: u64 = 10_000;
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate run acme/ml:concurrent_gpus=2 -- python train.py
+  quorate run acme/ml:vcpus=8 acme/ml:cpu_hours=4 --wait 10m --job build-7 -- make -j8
+
+The hold is renewed while the command runs, and its id is in $QUORATE_HOLD. At the end,
+capacity is released and budgets are spent. If the hold is lost, the command is stopped.
+
+The exit code is the command's, or:
+  123    denied or locked, also after --wait
+  124    the hold was lost, and the command was stopped
+  125    any other failure before the command started
+  126    the command cannot be executed
+  127    the command was not found
+  128+N  ended by signal N";
+
+/// The amounts to hold, and the command to run meanwhile.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct RunArgs {
+    /// SCOPE:RESOURCE=AMOUNT
+    #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]
+    lines: Vec<v1::HoldAmount>,
+    /// Wait this long for room [default: fail at once]
+    #[arg(long, value_name = "DURATION", value_parser = span)]
+    wait: Option<u64>,
+    /// How long the hold outlives its last renewal; at least 1s
+    #[arg(long, value_name = "DURATION", value_parser = span, default_value = "1m")]
+    ttl: u64,
+    /// Time between SIGTERM and SIGKILL; at most half of --ttl [default: 10s, or a quarter of --ttl if less]
+    #[arg(long, value_name = "DURATION", value_parser = span)]
+    grace: Option<u64>,
+    /// The job that the hold is for, to find it by
+    #[arg(long, default_value = "", hide_default_value = true)]
+    job: String,
+    /// The consumer that the hold is for, to find it by
+    #[arg(long, default_value = "", hide_default_value = true)]
+    consumer: String,
+    /// A label of the hold; may be repeated
+    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = arguments::label)]
+    labels: Vec<(String, String)>,
+    /// The program and its arguments
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+impl RunArgs {
+    /// A node that hangs must leave time to renew at another.
+    pub(super) fn try_timeout(&self) -> Duration {
+        ClientOptions::default().try_timeout.min(Duration::from_millis(self.ttl / 6))
+    }
+
+    fn timing(&self) -> Result<Timing, Failure> {
+        Timing::new(self.ttl, self.grace).map_err(|problem| Failure::Usage(problem.to_owned()))
+    }
+
+    fn request(&self) -> Result<v1::ReserveRequest, Failure> {
+        let line = |v1::HoldAmount { scope, resource, amount }| v1::Line {
+            scope,
+            resource,
+            amount,
+            ..Default::default()
+        };
+        Ok(v1::ReserveRequest {
+            lines: self.lines.iter().cloned().map(line).collect(),
+            mode: v1::Mode::Strict.into(),
+            ttl_ms: Some(self.ttl),
+            job: self.job.clone(),
+            consumer: self.consumer.clone(),
+            labels: arguments::labels(self.labels.clone()).map_err(Failure::Usage)?,
+            ..Default::default()
+        })
+    }
+}
+
+/// The schedule of a hold. It counts from when the last granted request was sent: the ledger counts from later.
+#[derive(Clone, Copy)]
+struct Timing {
+    ttl_ms: u64,
+    renew_after: Duration,
+    stop_after: Duration,
+    grace: Duration,
+}
+
+impl Timing {
+    fn new(ttl_ms: u64, grace_ms: Option<u64>) -> Result<Self, &'static str> {
+        let grace_ms = grace_ms.unwrap_or(DEFAULT_GRACE_MS.min(ttl_ms / 4));
+        if ttl_ms < MIN_TTL_MS {
+            return Err("--ttl is too short to renew: give at least 1s");
+        }
+        if grace_ms > ttl_ms / 2 {
+            return Err(
+                "--grace must end before the hold expires: give at most half of --ttl, or raise that",
+            );
+        }
+        let (ttl, grace) = (Duration::from_millis(ttl_ms), Duration::from_millis(grace_ms));
+        // A tenth is left for clock skew between leaders, and for SIGKILL to take effect.
+        Ok(Self { ttl_ms, renew_after: ttl / 5, stop_after: ttl - ttl / 10 - grace, grace })
+    }
+}
+
+/// Whether the verb is `run`, which has exit codes of its own.
+pub(super) fn is_run(command: &Command) -> bool {
+    match command {
+        Command::Keyed(_, command) | Command::WithCredentials(_, command) => is_run(command),
+        command => matches!(command, Command::Run(_)),
+    }
+}
+
+pub(super) fn exit_code(failure: &Failure) -> u8 {
+    match failure {
+        Failure::Answered(code) => *code,
+        failure if failure.exit_code() == DENIED => NO_ROOM,
+        _ => FAILED,
+    }
+}
+
+fn exit_with(code: u8) -> Result<(), Failure> {
+    if code == 0 { Ok(()) } else { Err(Failure::Answered(code)) }
+}
+
+fn system_failure(action: &str, error: &io::Error) -> Failure {
+    Failure::File(format!("{action}: {error}"))
+}
+
+fn reason(error: &ClientError) -> Option<&v1::rejection::Reason> {
+    match error {
+        ClientError::Rejected { rejection: Some(rejection), .. } => rejection.reason.as_ref(),
+        _ => None,
+    }
+}
+
+/// Standard output is the command's, and the prefix tells our lines from its own.
+fn report(text: &str) {
+    let line = format!("quorate run: {}\n", escape::line(text));
+    // There is nowhere to report that standard error is closed.
+    drop(io::stderr().write_all(line.as_bytes()));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn renewal_comes_before_sigterm_and_sigkill_before_expiry() {
+        for ttl_ms in [1_000, 1_001, 60_000, 86_400_000] {
+            for grace_ms in [None, Some(1), Some(ttl_ms / 2)] {
+                let timing = Timing::new(ttl_ms, grace_ms).unwrap();
+                assert!(timing.renew_after * 2 <= timing.stop_after);
+                assert!(timing.stop_after + timing.grace < Duration::from_millis(ttl_ms));
+            }
+        }
+    }
+
+    #[test]
+    fn a_schedule_that_leaves_no_time_to_renew_is_refused() {
+        assert!(Timing::new(999, None).is_err());
+        assert!(Timing::new(60_000, Some(30_001)).is_err());
+    }
+}
