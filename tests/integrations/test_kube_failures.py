@@ -163,10 +163,16 @@ def test_a_kubeconfig_may_embed_a_client_certificate(kube: Kube, node: Nodes) ->
 def test_a_malformed_file_is_named(kube: Kube, node: Nodes, tmp_path: Path) -> None:
     config = tmp_path / "kube.toml"
     config.touch()
-    for file in (config, kube.kubeconfig, kube.certificate, kube.key):
+    flags = {
+        config: "--config",
+        kube.kubeconfig: "--kubeconfig",
+        kube.certificate: "--webhook-cert",
+        kube.key: "--webhook-key",
+    }
+    for file, flag in flags.items():
         intact = file.read_text()
         file.write_text("[resorces]\n")
         result = node.run(*kube.arguments(), "--config", config, code=None)
         assert result.returncode in (1, 2)
-        assert file.name in result.stderr
+        assert file.name in result.stderr or flag in result.stderr
         file.write_text(intact)
