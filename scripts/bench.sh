@@ -2,16 +2,19 @@
 # Benchmarks three nodes on this machine and prints a Markdown table; progress goes to standard error. Nothing
 # else should run meanwhile. docs/bench.md has the method and the targets.
 #
-#   scripts/bench.sh                    every row, with the peers that are installed: about 35 minutes
-#   scripts/bench.sh --rows headline    the first six rows: about 4 minutes
+#   scripts/bench.sh                    every row, with the peers that are installed: about 40 minutes
+#   scripts/bench.sh --rows headline    the headline table: about 7 minutes, after the builds
 #   scripts/bench.sh --against COMMIT   this build and that commit's by turns: about 6 minutes, after the builds
 #
-#   --rows ROW,…       headline (batch-8192, batch-1000, stream, unary, latency, read), memory, scopes, overload,
-#                      failover, restart, sustained; with --against: batch, stream, unary, read
+#   --rows ROW,…       headline (batch-8192, batch-1000, labels, stream, unary, latency, read, lifecycle,
+#                      lifecycle-stream), memory, scopes, overload, failover, restart, sustained;
+#                      with --against: batch, stream, unary, read
 #   --against COMMIT   built by scripts/build-commit.sh; or the path of a quorate program
+#   --stand-in FILE    the program of commit 57ea054, which stands in for a missing TigerBeetle in the row labels
+#                      [built by scripts/build-commit.sh]
 #   --pairs N          pairs of runs per comparison [3; with --against: 6]
-#   --seconds N        length of a run, except in sustained [headline: 15; other rows: 20; with --against: 4]
-#   --repeated         leaves --realistic out of the headline rows and of --against
+#   --seconds N        length of a run, except in sustained [headline: 8; other rows: 20; with --against: 4]
+#   --repeated         leaves --realistic out of the headline rows (but for lifecycles) and of --against
 #   --program FILE     the program to measure, such as that of scripts/dist.sh [QUORATE_BIN, or else the result
 #                      of cargo build --release]
 #   --quick            short runs and no sustained row, to see that it works
@@ -31,12 +34,12 @@ usage_error() {
 }
 
 invocation=(scripts/bench.sh) workload=(--realistic) selected=()
-quick="" with_peers=yes data_dir="" against="" pairs="" seconds="" program=""
+quick="" with_peers=yes data_dir="" against="" pairs="" seconds="" program="" stand_in=""
 while (($# > 0)); do
     option=$1 value=""
     shift
     case $option in
-    --rows | --against | --pairs | --seconds | --program | --data-dir)
+    --rows | --against | --pairs | --seconds | --program | --stand-in | --data-dir)
         value=${1:-}
         [[ -n $value ]] || die "$option needs a value"
         shift
@@ -49,6 +52,7 @@ while (($# > 0)); do
     --seconds) seconds=$value ;;
     --repeated) workload=() ;;
     --program) program=$value ;;
+    --stand-in) stand_in=$value ;;
     --quick) quick=yes ;;
     --no-peers) with_peers="" ;;
     --data-dir) data_dir=$value ;;
@@ -59,7 +63,7 @@ while (($# > 0)); do
     *) usage_error "unknown option $option" ;;
     esac
     # The caption is meant to be published, so it names no local path.
-    [[ $option != --program && $option != --data-dir ]] || value=PATH
+    [[ $option != --program && $option != --stand-in && $option != --data-dir ]] || value=PATH
     [[ $option != --against || ! -f $value ]] || value=PATH
     invocation+=("$option" ${value:+"$value"})
 done

@@ -6,16 +6,6 @@ readonly LEAST_RATIO=0.95
 
 baseline="" baseline_name="" lines=() missed=""
 
-median() { # NUMBER…
-    printf '%s\n' "$@" | LC_ALL=C sort -g |
-        LC_ALL=C awk '{ at[NR] = $1 } END { printf "%.12g", (at[int((NR + 1) / 2)] + at[int(NR / 2) + 1]) / 2 }'
-}
-
-spread() { # NUMBER…
-    printf '%s\n' "$@" | LC_ALL=C sort -g |
-        LC_ALL=C awk 'NR == 1 { least = $1 } { most = $1 } END { printf "%.2f× to %.2f×", least, most }'
-}
-
 throughput_of() { # NODE_PROGRAM WORDS…
     run_bench "${@:2}" --duration "${seconds}s" --node-program "$1"
     number throughput_per_second

@@ -56,6 +56,16 @@ whole() {
     }'
 }
 
+median() { # NUMBER…
+    printf '%s\n' "$@" | LC_ALL=C sort -g |
+        LC_ALL=C awk '{ at[NR] = $1 } END { printf "%.12g", (at[int((NR + 1) / 2)] + at[int(NR / 2) + 1]) / 2 }'
+}
+
+spread() { # NUMBER…
+    printf '%s\n' "$@" | LC_ALL=C sort -g |
+        LC_ALL=C awk 'NR == 1 { least = $1 } { most = $1 } END { printf "%.2f× to %.2f×", least, most }'
+}
+
 verdict() { # CONDITION
     if holds "$1"; then echo met; else echo "**missed**"; fi
 }

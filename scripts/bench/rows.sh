@@ -1,13 +1,18 @@
 # shellcheck shell=bash disable=SC2154 # scripts/bench.sh sets the options.
-# Sourced by scripts/bench.sh: the rows of its table. Every target is a ratio of two figures of the same run;
+# Sourced by scripts/bench.sh: the rows of its table. Targets of speed are ratios of two figures of one run;
 # docs/bench.md says where the targets come from.
 
-readonly HEADLINE=(batch-8192 batch-1000 stream unary latency read)
+readonly HEADLINE=(batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream)
 readonly OTHERS=(memory scopes overload failover restart sustained)
 
-headline_seconds=15 other_seconds=20 peer_seconds=8 kills=50 events=1000000 live_holds=100000 many_scopes=1000000
+# With repeated commands and 32 bytes of labels, this commit was measured at this share of TigerBeetle's best.
+readonly STAND_IN_COMMIT=57ea054 STAND_IN_SHARE=0.7
+
+steady_holds=1000000
+headline_seconds=8 other_seconds=20 peer_seconds=8 kills=50 events=1000000 live_holds=100000 many_scopes=1000000
 if [[ -n $quick ]]; then
     headline_seconds=3 other_seconds=3 peer_seconds=2 kills=3 events=20000 live_holds=2000 many_scopes=20000
+    steady_holds=200000
 fi
 if [[ -n $seconds ]]; then
     headline_seconds=$seconds other_seconds=$seconds peer_seconds=$((seconds < 8 ? seconds : 8))
@@ -17,9 +22,13 @@ fi
 declare -A peer=() listed=()
 lines=() commands=()
 
-measure() { # WORDS…
+list_command() { # WORDS…
     [[ -n ${listed[$*]:-} ]] || commands+=("quorate bench $* --spawn 3")
     listed[$*]=yes
+}
+
+measure() { # WORDS…
+    list_command "$@"
     run_bench "$@"
 }
 
@@ -101,16 +110,56 @@ row_batch_1000() {
     throughput_row "batch of 1,000, 1 client" 1.48 tigerbeetle_1000
 }
 
+# TigerBeetle's best is estimated from the stand-in, under the workload with which its share was measured.
+against_stand_in() { # WORK WORDS…
+    local pair side olds=() news=() ratios=() ratio words=("${@:2}" --duration "${headline_seconds}s")
+    list_command "${words[@]}" --node-program "PROGRAM_OF_$STAND_IN_COMMIT"
+    for ((pair = 0; pair < pairs; pair++)); do
+        for side in 0 1; do
+            if ((side == pair % 2)); then
+                run_bench "${words[@]}" --node-program "$stand_in"
+                olds+=("$(throughput)")
+            else
+                measure_headline "${@:2}"
+                news+=("$(throughput)")
+            fi
+        done
+        ratios+=("$(calculate "$STAND_IN_SHARE * ${news[-1]} / ${olds[-1]}")")
+    done
+    ratio=$(median "${ratios[@]}")
+    row "$1" "$(whole "$(median "${news[@]}")")/s" \
+        "$STAND_IN_COMMIT: $(whole "$(median "${olds[@]}")")/s, taken as $STAND_IN_SHARE× TigerBeetle's best" \
+        "$(rounded "$ratio")×, estimated (pairs: $(spread "${ratios[@]}"))" "at least 1×" "$(verdict "$ratio >= 1")"
+}
+
+row_labels() {
+    local work="batch of 8,192 with 32 bytes of labels, 2 clients" words=(batch --size 8192 --clients 2 --payload 32)
+    local one four best=tigerbeetle_8192
+    measure_peers tigerbeetle_8192 tigerbeetle_8192_4
+    one=$(peer_number tigerbeetle_8192) four=$(peer_number tigerbeetle_8192_4)
+    if [[ -z $one$four && -z $stand_in && -n $with_peers ]]; then
+        stand_in=$("$QUORATE_ROOT/scripts/build-commit.sh" "$STAND_IN_COMMIT") ||
+            echo "    $STAND_IN_COMMIT could not be built, so this row has no verdict" >&2
+    fi
+    if [[ -z $one$four && -n $stand_in ]]; then
+        against_stand_in "$work" "${words[@]}"
+        return
+    fi
+    ((${four:-0} <= ${one:-0})) || best=tigerbeetle_8192_4
+    measure_headline "${words[@]}"
+    throughput_row "$work" 1 "$best"
+}
+
 row_stream() {
     measure_peers redis
     measure_headline stream --window 16 --clients 64
-    throughput_row "stream, 64 clients, window 16" 1.76 redis_64
+    throughput_row "stream, 64 clients, window 16" 2.5 redis_64
 }
 
 row_unary() {
     measure_peers tigerbeetle_unary etcd_unary_64 postgres
     measure_headline unary --clients 64
-    throughput_row "unary, 64 clients" 9.29 postgres_unary_64 etcd_unary_64 tigerbeetle_unary
+    throughput_row "unary, 64 clients" 10 postgres_unary_64 etcd_unary_64 tigerbeetle_unary
 }
 
 row_latency() {
@@ -125,6 +174,34 @@ row_latency() {
 row_read() {
     measure read --clients 64 --duration "${headline_seconds}s"
     row "linearizable \`GetQuota\`, 64 clients on 3 nodes" "$(whole "$(throughput)")/s"
+}
+
+lifecycle() { # HOW WORDS…
+    local rate lifecycles
+    measure lifecycle "${@:2}" --holds "$steady_holds" --duration "${headline_seconds}s"
+    rate=$(throughput)
+    lifecycles=$(number lifecycles_per_second)
+    row "reserve, commit and release among $(whole "$steady_holds") live holds, $1" \
+        "$(whole "$rate") commands/s, $(whole "$lifecycles") lifecycles/s"
+}
+
+row_lifecycle() {
+    local bytes ratio work="p99 of a linearizable read beside that load, against idle"
+    lifecycle "batch of 1,000, 4 clients" --size 1000 --clients 4 --memory
+    if ratio=$(number read_p99_load_against_idle); then
+        row "$work" "$(number read_p99_under_load_ms) ms against $(number read_p99_idle_ms) ms" "" \
+            "$(rounded "$ratio")×" "at most 10×" "$(verdict "$ratio <= 10")"
+    else
+        row "$work" "reads failed" "" "" "at most 10×" "$(verdict 0)"
+    fi
+    bytes=$(number memory_per_live_hold_b)
+    row "memory of a live hold with a job and two labels" "$(whole "$bytes") B" "" "" "at most 250 B" \
+        "$(verdict "$bytes <= 250")"
+}
+
+row_lifecycle_stream() {
+    lifecycle "64 streams, with TLS, an API key and idempotency keys" \
+        --window 16 --clients 64 --secure --idempotency-keys --reads 0
 }
 
 row_memory() {
@@ -211,6 +288,7 @@ measure_rows() {
         read -ra selected <<<"${selected[*]/#headline/${HEADLINE[*]}}"
     fi
     select_rows "${HEADLINE[@]}" "${OTHERS[@]}"
+    [[ -z $stand_in || (-f $stand_in && -x $stand_in) ]] || die "there is no program $stand_in"
     find_program
     for name in "${selected[@]}"; do "row_${name//-/_}"; done
     caption

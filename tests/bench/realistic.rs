@@ -7,6 +7,7 @@ use std::process::Stdio;
 
 use quorate::client::Client;
 use quorate::client::ClientOptions;
+use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
 use serde_json::Value;
 
@@ -23,8 +24,8 @@ struct Reservation {
     amount: u64,
 }
 
-/// Runs a benchmark, restarts its nodes from the data that they kept, and lists their reservations.
-async fn recorded(words: &str) -> (Value, Vec<Reservation>) {
+/// Runs a benchmark, restarts its nodes from the data that they kept, and lists their events.
+pub(super) async fn events(words: &str) -> (Value, Vec<Event>) {
     let directory = Directory::new();
     let words = format!("{words} --keep --duration 10m --scopes 20 --output json");
     let output = directory.command(&words).output().expect("it runs");
@@ -45,7 +46,12 @@ async fn recorded(words: &str) -> (Value, Vec<Reservation>) {
     let client = Client::new(&[address], options).expect("a client");
     let page = client.list_events(0, 1_000).await.expect("the events");
     assert!(page.next_revision > page.revision, "the events fit one page");
-    let reservations = page.events.into_iter().filter_map(|event| match event.body {
+    (report, page.events)
+}
+
+async fn recorded(words: &str) -> (Value, Vec<Reservation>) {
+    let (report, events) = events(words).await;
+    let reservations = events.into_iter().filter_map(|event| match event.body {
         Some(Body::Reserved(reserved)) => {
             let amount = reserved.lines[0].held.parse().expect("a whole amount");
             Some(Reservation { job: reserved.job, amount })

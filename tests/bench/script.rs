@@ -56,7 +56,7 @@ fn a_failed_run_is_an_error_and_no_verdict() {
 fn a_row_without_its_peer_has_no_verdict_and_a_ratio_of_own_runs_has_one() {
     let run = run("--no-peers --rows stream,scopes --pairs 1", "5000 1000 699");
     assert_eq!(run.code, Some(0));
-    assert!(run.table.contains("| Redis: not measured | – | at least 1.76× | – |"), "{}", run.table);
+    assert!(run.table.contains("| Redis: not measured | – | at least 2.5× | – |"), "{}", run.table);
     assert!(run.table.contains("| 0.699× | at least 0.7× | **missed** |"), "{}", run.table);
     assert!(run.calls[0].contains("--realistic"), "{:?}", run.calls);
 }
@@ -67,4 +67,25 @@ fn bad_options_are_refused_before_anything_runs() {
         let run = run(words, "");
         assert_eq!((run.code, run.calls.len()), (Some(2), 0), "{words}");
     }
+}
+
+#[test]
+fn without_tigerbeetle_its_rate_is_estimated_from_the_stand_in_on_repeated_commands() {
+    let run = run("--no-peers --stand-in /bin/true --rows labels", "1000 1400 2000 1000 1000 1000");
+    let judged = "| 0.980×, estimated (pairs: 0.70× to 1.40×) | at least 1× | **missed** |";
+    assert!(run.table.contains(judged) && !run.table.contains("/bin/true"), "{}", run.table);
+    for call in &run.calls {
+        assert_ne!(call.contains("--node-program"), call.contains("--realistic"), "{call}");
+    }
+}
+
+#[test]
+fn reads_and_memory_of_a_lifecycle_are_judged_and_failed_reads_miss_the_target() {
+    let writes = r#"9000,"lifecycles_per_second":3000,"memory_per_live_hold_b":251"#;
+    let reads = r#""read_p99_load_against_idle":10,"read_p99_under_load_ms":20,"read_p99_idle_ms":2"#;
+    let table = run("--rows lifecycle", &format!("{writes},{reads}")).table;
+    assert!(table.contains("| 20 ms against 2 ms | – | 10.000× | at most 10× | met |"), "{table}");
+    assert!(table.contains("| 251 B | – | – | at most 250 B | **missed** |"), "{table}");
+    let table = run("--rows lifecycle", writes).table;
+    assert!(table.contains("| reads failed | – | – | at most 10× | **missed** |"), "{table}");
 }
