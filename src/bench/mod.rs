@@ -15,6 +15,7 @@ mod error;
 mod failover;
 mod http_suite;
 mod in_process;
+mod lifecycle;
 mod load;
 mod memory;
 mod meter;
@@ -22,6 +23,7 @@ mod process;
 mod pulse;
 mod realistic;
 mod recovery;
+mod security;
 mod site;
 mod spawn;
 mod tree;
@@ -32,11 +34,15 @@ use std::time::Duration;
 
 pub use self::draw::Skew;
 pub use self::error::BenchError;
+use self::lifecycle::Cycle;
+pub(crate) use self::lifecycle::Lifecycle;
 pub use self::meter::Interval;
 pub use self::meter::Outcomes;
 pub use self::process::Usage;
 use self::realistic::MAX_AMOUNT;
 use self::realistic::Realistic;
+pub(crate) use self::security::CLUSTER_NAME;
+pub(crate) use self::security::Security;
 use self::site::Site;
 use self::spawn::Cluster;
 pub use self::tree::Shape;
@@ -168,10 +174,20 @@ pub(crate) struct Options {
     pub(crate) http_call: Option<HttpCall>,
     /// Measures the other HTTP calls too, and gRPC beside them.
     pub(crate) http_suite: bool,
+    /// Measures Envoy's rate limit service after unary gRPC.
+    pub(crate) envoy: bool,
+    /// Connections whose rate limit service replaces the call of the work.
+    pub(crate) envoy_channels: Vec<tonic::transport::Channel>,
     /// The HTTP addresses of running nodes, in the order of their endpoints.
     pub(crate) http_endpoints: Vec<String>,
     /// For nodes that were not started for it.
     pub(crate) credentials: Credentials,
+    /// Gives spawned nodes TLS and authentication.
+    pub(crate) security: Option<Security>,
+    /// Commits and releases the reservations too.
+    pub(crate) lifecycle: Option<Lifecycle>,
+    /// The holds of each client, whose commands replace the reservations of the work.
+    pub(crate) cycles: Vec<Arc<tokio::sync::Mutex<Cycle>>>,
 }
 
 /// What is asked for over HTTP.
@@ -199,7 +215,8 @@ impl Options {
         });
         let program = self.node_program.as_ref().map(|path| ("node program", path.display().to_string()));
         let protocol = self.http_call.map(|_| ("protocol", "HTTP/1.1, a connection per client".to_owned()));
-        workload.map(|words| ("workload", words)).into_iter().chain(program).chain(protocol)
+        let security = self.security.as_ref().map(|_| ("security", "TLS and an API key".to_owned()));
+        workload.map(|words| ("workload", words)).into_iter().chain(program).chain(protocol).chain(security)
     }
 }
 
@@ -302,15 +319,27 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
         Place::Spawn { nodes, directory, keep } => {
             observer.begins("starting nodes", *nodes);
             let program = options.node_program.as_deref();
-            let mut cluster =
-                Cluster::start(*nodes, program, directory.as_deref(), *keep, options.http_call.is_some())
-                    .await?;
-            let report = on_own_nodes(plan, options, &mut cluster, observer).await;
+            let sections = if options.envoy { load::envoy::rule(plan.shape.depth) } else { String::new() };
+            let mut cluster = Cluster::start(
+                *nodes,
+                program,
+                directory.as_deref(),
+                *keep,
+                options.http_call.is_some(),
+                &sections,
+                options.security.as_ref(),
+            )
+            .await?;
+            let report = on_own_nodes(plan, options, &mut cluster, Arc::clone(&observer)).await;
             let left = cluster.stop();
-            return report.map(|mut report| {
-                report.notes.extend(left);
-                report
-            });
+            let mut report = report?;
+            report.notes.extend(left);
+            if let Some(wanted) = options.lifecycle.filter(|wanted| wanted.measures_memory) {
+                let (below, observer) = (directory.as_deref(), observer.as_ref());
+                Box::pin(lifecycle::footprint::measure(plan, options, wanted, below, observer, &mut report))
+                    .await?;
+            }
+            return Ok(report);
         }
     };
     if plan.work.needs_own_nodes() {
@@ -334,9 +363,13 @@ async fn on_own_nodes(
     if plan.work == Work::Memory {
         return memory::run(plan, cluster, observer.as_ref()).await;
     }
-    let site = Site::find(&cluster.endpoints(), Some(cluster), &plan.client, Credentials::default()).await?;
+    let site =
+        Site::find(&cluster.endpoints(), Some(cluster), &plan.client, cluster.credentials.clone()).await?;
     let tree = plant(plan, &site, observer.as_ref()).await?;
     match plan.work {
+        Work::Unary if options.envoy => {
+            Box::pin(load::envoy::compare(plan, options, &site, &cluster.endpoints(), tree, observer)).await
+        }
         Work::Failover { kills } => failover::run(plan, kills, cluster, &tree, observer.as_ref()).await,
         Work::Recovery { events, holds, restarts } => {
             let past = recovery::Past { events, holds };
@@ -356,6 +389,9 @@ async fn calls(
     tree: Arc<Tree>,
     observer: Arc<dyn Observer>,
 ) -> Result<Report, BenchError> {
+    if let Some(wanted) = options.lifecycle {
+        return Box::pin(lifecycle::run(plan, wanted, site, tree, observer)).await;
+    }
     match options.http_suite {
         true => Box::pin(http_suite::run(plan, options, site, tree, observer)).await,
         false => load::run(plan, options, site, tree, observer).await,

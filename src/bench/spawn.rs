@@ -14,11 +14,17 @@ use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
+use rustix::process::Pid;
+use rustix::process::Signal;
+use rustix::process::kill_process;
 use tokio::time::Instant;
 
 use super::BenchError;
+use super::CLUSTER_NAME;
+use super::Security;
 use crate::client::Client;
 use crate::client::ClientOptions;
+use crate::client::Credentials;
 use crate::client::new_request_id;
 use crate::client::v1::NodeStatus;
 use crate::client::v1::Role;
@@ -38,6 +44,7 @@ const LOG_LINES: usize = 15;
 pub(super) struct Cluster {
     nodes: Vec<Node>,
     directory: Directory,
+    pub(super) credentials: Credentials,
 }
 
 #[derive(Debug)]
@@ -81,6 +88,8 @@ impl Cluster {
         below: Option<&Path>,
         keep: bool,
         with_http: bool,
+        more_sections: &str,
+        security: Option<&Security>,
     ) -> Result<Self, BenchError> {
         let program = match program {
             // Absolute, so that a bare file name is not looked up in PATH.
@@ -102,13 +111,18 @@ impl Cluster {
             folder: directory.path.join(format!("node{id}")),
             process: None,
         });
-        let mut cluster = Self { nodes: nodes.collect(), directory };
-        let members = cluster.members();
+        let credentials = security.map(|security| security.credentials.clone()).unwrap_or_default();
+        let mut cluster = Self { nodes: nodes.collect(), directory, credentials };
+        let sections =
+            cluster.members() + more_sections + security.map(Security::sections).unwrap_or_default().as_str();
         // They share the machine, as the reference of the settings says.
         let processors = thread::available_parallelism().map_or(1, usize::from);
         let workers = (processors / cluster.nodes.len()).max(1);
-        for node in &cluster.nodes {
-            node.configure(&members, workers)?;
+        for (at, node) in cluster.nodes.iter().enumerate() {
+            node.configure(&sections, workers)?;
+            if let Some(security) = security {
+                security.install(at, &node.folder)?;
+            }
         }
         drop(ports);
         for node in &mut cluster.nodes {
@@ -150,6 +164,23 @@ impl Cluster {
         self.nodes[at].kill();
     }
 
+    /// With SIGTERM, so that it writes what it has buffered.
+    pub(super) async fn shut_down(&mut self, at: usize) -> Result<(), BenchError> {
+        let node = &mut self.nodes[at];
+        let Some(child) = &mut node.process else { return Ok(()) };
+        let sent = kill_process(Pid::from_child(child), Signal::TERM).map_err(std::io::Error::from);
+        sent.map_err(BenchError::machine("stop the node in", &node.folder))?;
+        let deadline = Instant::now() + PATIENCE;
+        while matches!(child.try_wait(), Ok(None)) {
+            if Instant::now() >= deadline {
+                return Err(node.failed(format!("has not stopped after {PATIENCE:?}")));
+            }
+            tokio::time::sleep(POLL).await;
+        }
+        node.process = None;
+        Ok(())
+    }
+
     /// Starts one that does not run.
     pub(super) fn start_node(&mut self, at: usize) -> Result<(), BenchError> {
         self.nodes[at].start()
@@ -172,7 +203,7 @@ impl Cluster {
     pub(super) fn client_from(&self, at: usize, options: &ClientOptions) -> Result<Client, BenchError> {
         let mut endpoints = self.endpoints();
         endpoints.rotate_left(at);
-        Client::new(&endpoints, options.clone())
+        Client::with_credentials(&endpoints, options.clone(), &self.credentials)
             .map(|client| client.without_discovery())
             .map_err(BenchError::client("make a client"))
     }
@@ -202,7 +233,7 @@ impl Cluster {
         // A node that is not there yet is asked again here, not in the client.
         let timeout = Duration::from_secs(5);
         let options = ClientOptions { timeout, try_timeout: timeout, ..ClientOptions::default() };
-        Client::new(&endpoints, options)
+        Client::with_credentials(&endpoints, options, &self.credentials)
             .map(|client| client.without_discovery())
             .map_err(BenchError::client("ask a node that was started"))
     }
@@ -277,15 +308,15 @@ impl Directory {
 }
 
 impl Node {
-    fn configure(&self, members: &str, workers: usize) -> Result<(), BenchError> {
+    fn configure(&self, sections: &str, workers: usize) -> Result<(), BenchError> {
         let data = self.folder.join("data");
         fs::create_dir_all(&self.folder).map_err(BenchError::machine("make the directory", &self.folder))?;
         let http =
             self.http.as_ref().map(|listen| format!("\n[http]\nlisten = {listen:?}\n")).unwrap_or_default();
         // Everything else is as it is for everybody: what is measured is what people get.
         let text = format!(
-            "cluster = \"bench\"\nnode_id = {}\ndata_dir = {:?}\nworkers = {workers}\n\n[client]\n\
-             listen = \"{}\"\n\n[peer]\nlisten = \"{}\"\n{http}{members}",
+            "cluster = \"{CLUSTER_NAME}\"\nnode_id = {}\ndata_dir = {:?}\nworkers = {workers}\n\n[client]\n\
+             listen = \"{}\"\n\n[peer]\nlisten = \"{}\"\n{http}{sections}",
             self.id,
             data.display().to_string(),
             self.client,

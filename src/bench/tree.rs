@@ -161,6 +161,20 @@ impl Tree {
         observer.at(made, "");
         Ok(())
     }
+
+    /// Gives every scope a budget that no run uses up.
+    pub(super) async fn add_daily_budgets(&self, client: &Client, resource: &str) -> Result<(), BenchError> {
+        let mut commands = Vec::new();
+        for path in self.paths() {
+            let mut set = v1::SetQuotaRequest { resource: resource.to_owned(), ..quota(path.clone()) };
+            set.policy.get_or_insert_default().period = "day".into();
+            commands.push((path, Command::SetQuota(Box::new(set))));
+            if commands.len() >= CHUNK {
+                send(client, std::mem::take(&mut commands)).await?;
+            }
+        }
+        send(client, commands).await
+    }
 }
 
 fn quota(scope: String) -> v1::SetQuotaRequest {

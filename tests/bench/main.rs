@@ -1,6 +1,7 @@
 //! `quorate bench` as people run it: each mode with a handful of calls, on nodes that it starts itself
 //! and of which nothing is left.
 
+mod lifecycle;
 mod realistic;
 mod script;
 

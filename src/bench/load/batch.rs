@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Asker;
@@ -18,6 +19,7 @@ use crate::bench::meter::Outcomes;
 use crate::bench::realistic::JOB_LENGTH;
 use crate::bench::realistic::Realistic;
 use crate::bench::tree::Tree;
+use crate::client::ClientError;
 use crate::client::new_request_id;
 use crate::client::number_commands;
 use crate::client::numbered_request_id;
@@ -115,28 +117,38 @@ impl Asker {
         for template in templates.iter().cycle().skip(first) {
             let Some(due) = self.course.next().await else { return };
             let base = new_request_id();
-            let mut outcomes = Outcomes::default();
             let message = template.under(base, self.realistic.as_mut());
-            match self.client.batch_encoded(base, message).await {
-                Ok(response) => {
-                    for result in &response.results {
-                        let outcome = Outcome::of_result(result);
-                        if !matches!(outcome, Outcome::Done | Outcome::Partial | Outcome::Denied) {
-                            self.meter.trouble(|| result.message.clone());
-                        }
-                        outcomes.count(outcome);
+            let answer = self.client.batch_encoded(base, message).await;
+            self.note_batch(due, template.ids.len(), &answer);
+        }
+    }
+
+    pub(super) fn note_batch(
+        &self,
+        due: Instant,
+        size: usize,
+        answer: &Result<v1::BatchResponse, ClientError>,
+    ) {
+        let mut outcomes = Outcomes::default();
+        match answer {
+            Ok(response) => {
+                for result in &response.results {
+                    let outcome = Outcome::of_result(result);
+                    if !matches!(outcome, Outcome::Done | Outcome::Partial | Outcome::Denied) {
+                        self.meter.trouble(|| result.message.clone());
                     }
-                    for _ in response.results.len()..template.ids.len() {
-                        outcomes.count(Outcome::Unknown);
-                    }
+                    outcomes.count(outcome);
                 }
-                Err(error) => {
-                    self.meter.trouble(|| error.to_string());
-                    (0..template.ids.len()).for_each(|_| outcomes.count(Outcome::of_error(&error)));
+                for _ in response.results.len()..size {
+                    outcomes.count(Outcome::Unknown);
                 }
             }
-            self.meter.note(due, outcomes);
+            Err(error) => {
+                self.meter.trouble(|| error.to_string());
+                (0..size).for_each(|_| outcomes.count(Outcome::of_error(error)));
+            }
         }
+        self.meter.note(due, outcomes);
     }
 }
 

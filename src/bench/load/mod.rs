@@ -1,8 +1,10 @@
 //! Clients that ask, all at once, for as long as the course says.
 
 mod batch;
+pub(super) mod envoy;
 mod http;
 mod ids;
+mod lifecycle;
 mod mixed;
 mod read;
 mod stream;
@@ -12,6 +14,7 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -32,6 +35,7 @@ use super::Work;
 use super::course::Course;
 use super::draw::Draw;
 use super::draw::Random;
+use super::lifecycle::Cycle;
 use super::meter::Meter;
 use super::realistic::Realistic;
 use super::site::Site;
@@ -54,6 +58,8 @@ struct Asker {
     draw: Draw,
     random: Random,
     realistic: Option<Realistic>,
+    /// Makes the commands, where they are not all reservations.
+    cycle: Option<OwnedMutexGuard<Cycle>>,
     ids: Ids,
     course: Arc<Course>,
     meter: Arc<Meter>,
@@ -83,7 +89,9 @@ pub(super) async fn run(
     let clients = site.clients(plan.target, connections, &plan.client)?;
     let draw = Draw::new(plan.skew, tree.leaves());
     let templates = match plan.work {
-        Work::Batch { size } => batch::templates(size, &tree, &draw, plan.seed, options.realistic(plan, 0)),
+        Work::Batch { size } if options.cycles.is_empty() => {
+            batch::templates(size, &tree, &draw, plan.seed, options.realistic(plan, 0))
+        }
         _ => Arc::default(),
     };
     let everyone = site.clients(Target::All, 1, &plan.client)?;
@@ -103,7 +111,9 @@ pub(super) async fn run(
     let asked = site.asked(plan.target);
     let mut askers = JoinSet::new();
     for number in 0..plan.clients {
-        let asker = Asker {
+        let cycle = options.cycles.get(number).map(Arc::clone);
+        let mut asker = Asker {
+            cycle: cycle.map(|cycle| cycle.try_lock_owned().expect("a cycle has one client")),
             client: clients[number % clients.len()].clone(),
             tree: Arc::clone(&tree),
             draw: draw.clone(),
@@ -113,6 +123,16 @@ pub(super) async fn run(
             course: Arc::clone(&course),
             meter: Arc::clone(&meter),
         };
+        if let Some(at) = number.checked_rem(options.envoy_channels.len()) {
+            askers.spawn(asker.envoy(options.envoy_channels[at].clone(), plan.client.timeout));
+            continue;
+        }
+        if let Work::Batch { size } = plan.work
+            && let Some(cycle) = asker.cycle.take()
+        {
+            askers.spawn(asker.lifecycle(cycle, size));
+            continue;
+        }
         if let Some(call) = options.http_call {
             let address = options.http_endpoints[asked[number % asked.len()]].clone();
             askers.spawn(asker.http(address, call, plan.client.timeout));
@@ -190,7 +210,7 @@ pub(super) async fn run(
 
 /// Waits until the projections of all nodes show everything, and tells how long that took. No command waits for them: work
 /// that is left from before would count against a measurement, and work that is put off in its favour.
-async fn projected(everyone: &[Client], when: &str) -> Result<Figure, String> {
+pub(super) async fn projected(everyone: &[Client], when: &str) -> Result<Figure, String> {
     let begin = tokio::time::Instant::now();
     // Of all projections this one is written last.
     let asked = everyone.iter().map(|node| node.get_denials(Default::default()));

@@ -12,6 +12,7 @@ use crate::bench::meter::Outcome;
 use crate::bench::meter::Outcomes;
 use crate::client::ClientError;
 use crate::client::Submission;
+use crate::client::number_commands;
 use crate::client::v1;
 use crate::client::v1::batch_command::Command;
 
@@ -74,6 +75,9 @@ impl Asker {
             }
             match open.results.next().await {
                 Ok(Some(result)) => {
+                    if let Some(cycle) = &mut self.cycle {
+                        cycle.answered(&result);
+                    }
                     let outcome = Outcome::of_result(&result);
                     if matches!(outcome, Outcome::Refused | Outcome::Unknown) {
                         self.meter.trouble(|| result.message.clone());
@@ -97,6 +101,11 @@ impl Asker {
     }
 
     fn command(&mut self, due: Instant, template: &v1::ReserveRequest) -> v1::BatchCommand {
+        if let Some(cycle) = &mut self.cycle {
+            let mut command = cycle.command();
+            number_commands(self.ids.next(due), 0, std::slice::from_mut(&mut command));
+            return command;
+        }
         let mut message = self.reservation(template);
         message.request_id = self.ids.next(due).to_string();
         v1::BatchCommand { tag: 0, command: Some(Command::Reserve(message)) }

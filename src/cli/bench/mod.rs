@@ -4,6 +4,7 @@
 //! [`crate::bench`].
 
 mod arguments;
+mod lifecycle;
 mod plot;
 mod progress;
 mod show;
@@ -54,12 +55,16 @@ serve them from their decode cache. Use --realistic to see what a scheduler woul
 
 With --protocol http and no mode it measures allocations over HTTP against unary gRPC, and then the
 latency of checks, the overview, the utilization and a scrape, each for --duration.
+With --protocol envoy it measures Envoy's rate limit service against unary gRPC.
 
 Examples:
   quorate bench --protocol http --realistic --spawn 3
+  quorate bench --protocol envoy --realistic --spawn 3
   quorate bench unary --realistic --spawn 3
   quorate bench batch --realistic --size 8192 --clients 2 --spawn 3 --duration 30s
   quorate bench stream --realistic --window 16 --clients 64 --spawn 3
+  quorate bench lifecycle --clients 4 --memory --spawn 3
+  quorate bench lifecycle --window 16 --idempotency-keys --secure --spawn 3
   quorate bench read --clients 64 --spawn 3
   quorate bench unary --rate 5000 --clients 64 --duration 1m --plot unary.svg --spawn 3
   quorate bench failover --kills 50 --spawn 3
@@ -97,6 +102,8 @@ enum Mode {
         #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=4_096))]
         window: u16,
     },
+    /// Reserve, commit and release on batches or streams, among many live holds and beside reads
+    Lifecycle(lifecycle::LifecycleArgs),
     /// Reads of a quota, one per call
     Read {
         /// How new an answer must be: 'linearizable', 'at-least=REVISION' or 'max-lag=DURATION'
@@ -154,7 +161,7 @@ struct Common {
     /// The quorate program that started nodes run, to measure another build [default: this one]
     #[arg(long, global = true, value_name = "FILE", requires = "spawn")]
     node_program: Option<PathBuf>,
-    /// Which API is measured; http has the modes unary and read
+    /// Which API is measured; http has the modes unary and read, envoy takes no mode
     #[arg(long, global = true, value_enum, default_value_t = Protocol::Grpc)]
     protocol: Protocol,
     /// The HTTP addresses of the nodes of --endpoints, in the same order
@@ -170,7 +177,7 @@ struct Common {
     /// Give every reservation a distinct job and a random amount from 1 to 1000, so that no command repeats
     #[arg(long, global = true)]
     realistic: bool,
-    /// How many ask at once [default: 64; of batch: 1]
+    /// How many ask at once [default: 64; of batches: 1]
     #[arg(long, global = true, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     clients: Option<u32>,
     /// Connections to each node that is asked, shared by the clients
@@ -222,6 +229,7 @@ struct Common {
 enum Protocol {
     Grpc,
     Http,
+    Envoy,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -240,14 +248,20 @@ impl BenchArgs {
         output: &mut Output,
     ) -> Result<(), Failure> {
         let plan = self.plan(global)?;
-        let options = Options {
+        let mut options = Options {
             realistic: self.common.realistic,
             node_program: self.common.node_program.clone(),
             http_call: self.http_call(global)?,
             http_suite: self.mode.is_none(),
+            envoy: self.common.protocol == Protocol::Envoy,
+            envoy_channels: Vec::new(),
             http_endpoints: self.common.http_endpoints.clone(),
             credentials,
+            ..Options::default()
         };
+        if let Some(Mode::Lifecycle(arguments)) = &self.mode {
+            arguments.configure(&self.common, &mut options)?;
+        }
         if options.http_call.is_some()
             && self.common.spawn.is_none()
             && (options.credentials.token.is_some() || options.credentials.use_tls(&global.endpoints))
@@ -278,6 +292,10 @@ impl BenchArgs {
         let common = &self.common;
         let problem = match (common.protocol, &self.mode) {
             (Protocol::Grpc, Some(_)) => return Ok(None),
+            (Protocol::Envoy, None) if common.spawn.is_some() => return Ok(None),
+            (Protocol::Envoy, _) => {
+                "--protocol envoy takes no mode, and configures nodes of its own: give --spawn 3"
+            }
             (Protocol::Grpc, None) => {
                 "give a mode, such as unary, or --protocol http; see: quorate bench --help"
             }
@@ -389,6 +407,7 @@ impl Mode {
             Self::Batch { size } => Work::Batch { size: size.into() },
             Self::Stream { window } => Work::Stream { window: window.into() },
             Self::Read { consistency } => Work::Read { read: consistency },
+            Self::Lifecycle(ref arguments) => arguments.work(),
             Self::Mixed => Work::Mixed,
             Self::Watch { watchers } => Work::Watch { watchers: watchers.into() },
             Self::Failover { kills } => Work::Failover { kills: kills.into() },
