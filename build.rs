@@ -22,6 +22,8 @@ const PROTOS: &[&str] = &[
     "quorate/v1/booking.proto",
     "quorate/v1/command.proto",
     "quorate/v1/read.proto",
+    "quorate/v1/reconcile.proto",
+    "quorate/v1/placement.proto",
     "quorate/v1/ledger.proto",
     "quorate/v1/quotas.proto",
     "quorate/v1/query.proto",
@@ -40,9 +42,12 @@ const PROTOS: &[&str] = &[
     "quorate/storage/v1/view.proto",
     "quorate/storage/v1/backup.proto",
     "quorate/peer/v1/peer.proto",
+    "envoy/rate_limit.proto",
 ];
 
 const REST: &str = "quorate.rest.v1";
+
+const ENVOY: &str = "envoy.service.ratelimit.v3";
 
 const FIELD_MASK: &str = ".google.protobuf.FieldMask";
 
@@ -61,12 +66,16 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::write(out.join("rest_descriptors.bin"), codegen::descriptors::encode(&pool, &[REST]))?;
     codegen::generate(&public, &out)?;
 
-    // Routes are read from the descriptors: they need no Rust types, and the REST service no gRPC code.
+    // Routes are read from the descriptors: they need no Rust types, and the REST and Envoy services no gRPC code.
     let mut descriptors = compiler.file_descriptor_set();
     descriptors
         .file
         .retain(|file| file.package() != "google.api" && !file.name().ends_with("descriptor.proto"));
-    descriptors.file.iter_mut().filter(|file| file.package() == REST).for_each(|file| file.service.clear());
+    descriptors
+        .file
+        .iter_mut()
+        .filter(|file| [REST, ENVOY].contains(&file.package()))
+        .for_each(|file| file.service.clear());
 
     // JSON as protobuf defines it, with the names of the proto files: for what is exported.
     pbjson_build::Builder::new()

@@ -71,7 +71,7 @@ prepare() {
 
 lint_scripts() {
     local script
-    for script in scripts/*.sh scripts/*/*.sh .ci/run; do
+    for script in scripts/*.sh scripts/*/*.sh deploy/*/*.sh deploy/helm/*/files/*.sh .ci/run; do
         bash -n "$script"
         [[ $UNLINTED == *" $(basename "$script" .sh) "* ]] || shellcheck --external-sources "$script"
     done
@@ -108,6 +108,7 @@ step "client without a C compiler" client_only
 step "build" cargo test --locked --workspace --no-run
 step "suites" suites
 step "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+step "integrations" scripts/test-integrations.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "Python client" scripts/clients/python.sh "$CARGO_TARGET_DIR/debug/quorate"
 step "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"

@@ -12,12 +12,16 @@ SECTIONS {
     *(.text._ZN*serde_json* .text._ZN*serde_core*)
     /* Features that are configured or asked for. */
     *(.text._ZN7quorate7service7insight* .text._ZN7quorate6ledger7what_if*)
+    *(.text._ZN7quorate7service9reconcile* .text._ZN7quorate7service9placement* .text._ZN7quorate7service5envoy*)
+    *(.text._ZN*quorate..kube* .text._ZN*quorate..bench* .text._ZN*quorate..cli..*closure*)
     *(.text._ZN*object_store* .text._ZN9quick_xml* .text._ZN7reqwest* .text._ZN6lettre* .text._ZN6rustls*)
     *(.text._ZN12jsonwebtoken* .text._ZN13crypto_bigint* .text._ZN10primeorder*)
     *(.text._ZN14regex_automata* .text._ZN12regex_syntax*)
     /* One copy for each operation or type, of which few run. */
     *(.text._ZN7quorate6client7methods*)
     *(.text._ZN7quorate6client5retry*)
+    *(.text._ZN7quorate3api4grpc*)
+    *(.text._ZN7quorate7service7Service*)
     *(.text._ZN4core5slice4sort*)
   }
 } INSERT AFTER .text;

@@ -46,6 +46,8 @@ pub mod config;
 #[cfg(feature = "server")]
 mod insight;
 #[cfg(feature = "server")]
+mod kube;
+#[cfg(feature = "server")]
 pub mod ledger;
 #[cfg(feature = "server")]
 pub mod long_work;

@@ -43,6 +43,15 @@ pub mod v1 {
     pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/public_descriptors.bin"));
 }
 
+/// Envoy's rate limit service.
+#[cfg(feature = "server")]
+#[allow(unreachable_pub, dead_code)]
+pub(crate) mod envoy {
+    tonic::include_proto!("envoy.service.ratelimit.v3");
+
+    pub(crate) const PATH: &str = "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit";
+}
+
 /// The messages of the routes that only HTTP has.
 #[cfg(feature = "server")]
 pub(crate) mod rest {

@@ -23,7 +23,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("auth", &["tls", "config", "codec", "ledger"]),
     ("telemetry", &["config", "describe"]),
     ("text_file", &[]),
-    ("config", &["text_file"]),
+    ("config", &["text_file", "ledger"]),
     ("proto", &[]),
     ("long_work", &[]),
     ("values", &[]),
@@ -87,6 +87,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("notify", &["node", "tls", "config", "codec", "describe", "ledger", "proto"]),
+    ("kube", &["client", "config", "describe", "net", "tls", "values"]),
     ("client", &["proto", "describe"]),
     ("audit", &["text_file", "describe", "ledger", "codec", "proof", "proto"]),
     (
@@ -94,10 +95,13 @@ const IMPORTS: &[(&str, &[&str])] = &[
         &["raft", "replica", "audit", "ledger", "codec", "proof", "describe", "store", "proto", "config"],
     ),
     // A client that asks for much; it also measures the rules by themselves.
-    ("bench", &["values", "client", "describe", "ledger"]),
+    ("bench", &["proto", "values", "client", "describe", "ledger"]),
     (
         "cli",
         &[
+            "kube",
+            "net",
+            "telemetry",
             "auth",
             "tls",
             "text_file",

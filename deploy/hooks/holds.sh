@@ -27,7 +27,7 @@ configure() {
 # Runs a verb, and leaves its JSON in $answer. An outage ends the hook as FAIL says.
 ledger() {
     answer=$(quorate --output json --timeout "$TIMEOUT" "$@") && return
-    if [[ $FAIL == open && $answer =~ ^\{\"error\":\{\"code\":\"(UNAVAILABLE|UNKNOWN_OUTCOME)\" ]]; then
+    if [[ $FAIL == open && $answer == *',"outage":true}}' ]]; then
         echo "quorate hook: going on without the ledger, as FAIL is open" >&2
         exit 0
     fi

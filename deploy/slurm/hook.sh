@@ -27,9 +27,9 @@ job=slurm/$SLURM_CLUSTER_NAME/$SLURM_JOB_ID
 # Slurm 22.05 says this for a job without an account.
 [[ ${SLURM_JOB_ACCOUNT:-} != "(null)" ]] || SLURM_JOB_ACCOUNT=""
 scope=$SCOPE${SLURM_JOB_ACCOUNT:+/$SLURM_JOB_ACCOUNT}
-if [[ -n $LOG ]]; then
-    exec 2>>"$LOG"
-    printf '%(%FT%T%z)T %s %s\n' -1 "$context" "$job" >&2
+# A log that cannot be written must not refuse a job or leak its hold.
+if [[ -n $LOG ]] && exec 2>>"$LOG"; then
+    printf '%(%FT%T%z)T %s %s\n' -1 "$context" "$job" >&2 || true
 fi
 
 # The sum of a list such as 72(x2),36.

@@ -10,10 +10,14 @@ use super::rpc::Kind;
 use super::rpc::Rpc;
 use super::type_of;
 
+/// Envoy's RPC is an operation too, but no part of the public protos: it has no HTTP route and no client method.
+const ENVOY: &str = "ShouldRateLimit";
+
 /// The enum `Operation`, and `Command` or `Query` for each request. A ledger command needs no handler; any other
 /// RPC needs a method of `Service` with its name.
 pub fn operations(rpcs: &[Rpc]) -> String {
-    let variants = lines(rpcs, |rpc| format!("{},", rpc.name()));
+    let names: Vec<&str> = rpcs.iter().map(Rpc::name).chain([ENVOY]).collect();
+    let variants = lines(&names, |name| format!("{name},"));
     let handlers = lines(rpcs, |rpc| {
         let by_name = format!("service.{}(caller, self)", rpc.function());
         let (name, function, body) = match &rpc.kind {
@@ -44,7 +48,7 @@ pub fn operations(rpcs: &[Rpc]) -> String {
     });
     let ledger = rpcs.iter().filter(|rpc| matches!(rpc.kind, Kind::Ledger(_)));
     let ledger = lines(ledger, |rpc| format!("| Operation::{}", rpc.name()));
-    let (count, names) = (rpcs.len(), rpcs.iter().map(Rpc::name).collect::<Vec<_>>());
+    let count = names.len();
     format!(
         "/// One per public RPC.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,11 +144,11 @@ pub fn grpc_routes(rpcs: &[Rpc]) -> String {
     });
     format!(
         "pub(super) fn operation_at(path: &str) -> Option<Operation> {{
-            Some(match path {{\n{paths}_ => return None }})
+            Some(match path {{\n{paths}crate::proto::envoy::PATH => Operation::{ENVOY}, _ => return None }})
         }}
         impl Adapter {{
             pub(super) fn dispatch(self, operation: Operation, call: Call) -> Answer {{
-                match operation {{\n{arms}}}
+                match operation {{\n{arms}Operation::{ENVOY} => self.should_rate_limit(call), }}
             }}
         }}\n"
     )

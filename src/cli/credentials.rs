@@ -40,7 +40,9 @@ impl fmt::Debug for CredentialArgs {
 
 /// Whether they are not the default.
 pub(super) fn has_endpoints(global: &Global) -> bool {
-    global.invocation.iter().any(|word| word == "--endpoints" || word.starts_with("--endpoints="))
+    // The words after `--` may be those of another program.
+    let mut ours = global.invocation.iter().take_while(|word| *word != "--");
+    ours.any(|word| word == "--endpoints" || word.starts_with("--endpoints="))
         || global.endpoints.join(",") != super::DEFAULT_ENDPOINTS
         || std::env::var_os("QUORATE_ENDPOINTS").is_some()
 }

@@ -17,6 +17,7 @@ use super::hold;
 use super::output::Output;
 use super::spelling;
 use crate::client::Client;
+use crate::client::ClientError;
 use crate::client::ClientOptions;
 use crate::client::new_request_id;
 use crate::config::is_loopback;
@@ -26,6 +27,7 @@ pub(super) async fn carry_out(
     command: Command,
     output: &mut Output,
     hint: &mut Option<String>,
+    is_outage: &mut bool,
 ) -> Result<(), Failure> {
     let (given, command) = match command {
         Command::WithCredentials(given, command) => (*given, *command),
@@ -35,6 +37,11 @@ pub(super) async fn carry_out(
         Command::Keyed(key, command) => (Some(key), *command),
         command => (None, command),
     };
+    if matches!(command, Command::Run(_)) && (key.is_some() || global.request_id.is_some()) {
+        let message =
+            "each `run` has a hold of its own: leave out --key and --request-id, and name it with --job";
+        return Err(Failure::Usage(message.to_owned()));
+    }
     let is_preview = global.invocation.iter().any(|word| word == "--preview");
     if key.is_some() && !command.has_request_id() && !is_preview {
         let message = "--key is for commands that change the ledger: this one changes nothing, leave it out";
@@ -58,6 +65,7 @@ pub(super) async fn carry_out(
                 return result;
             }
         }
+        Command::Run(arguments) if arguments.is_launcher() => return Box::pin(arguments.launch()).await,
         Command::Verify(arguments) => return arguments.run(output),
         Command::Replay(arguments) => return arguments.run(output),
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
@@ -89,12 +97,16 @@ pub(super) async fn carry_out(
     let options = ClientOptions {
         actor: global.actor.clone(),
         reason: global.why.clone(),
-        timeout: global.timeout,
+        timeout: match command {
+            Command::Kube(_) => global.timeout.min(super::kube::CALL_TIMEOUT),
+            _ => global.timeout,
+        },
         try_timeout: command.try_timeout(global.timeout),
         seed: None,
     };
     let client = Client::with_credentials(&global.endpoints, options, &credentials)?;
     let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
+    let client = client.noting_tries();
     let request_id = global.request_id.unwrap_or_else(new_request_id);
     let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), key, output };
     let result = match command {
@@ -107,18 +119,22 @@ pub(super) async fn carry_out(
         Command::Apply(arguments) => arguments.run(&mut context).await,
         Command::Diff(arguments) => arguments.run(&mut context).await,
         Command::Export(arguments) => arguments.run(&mut context).await,
+        Command::Place(arguments) => Box::pin(arguments.run(&mut context)).await,
         Command::Reserve(arguments) => arguments.run(&mut context).await,
         Command::Commit(arguments) => arguments.run(&mut context).await,
         Command::Release(arguments) => arguments.run(&mut context).await,
         Command::Renew(arguments) => arguments.run(&mut context).await,
         Command::Resize(arguments) => arguments.run(&mut context).await,
+        Command::Run(arguments) => Box::pin(arguments.supervise(&mut context)).await,
         Command::Consume(arguments) => arguments.run(&mut context).await,
         Command::Refund(arguments) => arguments.run(&mut context).await,
         Command::Price(command) => command.run(&mut context).await,
         Command::Insight(command) => Box::pin(command.run(&mut context)).await,
         Command::Cost(command) => command.run(&mut context).await,
         Command::Booking(command) => command.run(&mut context).await,
+        Command::Kube(arguments) => Box::pin(arguments.run(&mut context)).await,
         Command::Batch(arguments) => arguments.run(&mut context).await,
+        Command::Reconcile(arguments) => Box::pin(arguments.run(&mut context)).await,
         Command::Hold(command) => command.run(&mut context).await,
         Command::Events(command) => command.run(&mut context).await,
         Command::Usage(command) => command.run(&mut context).await,
@@ -144,6 +160,9 @@ pub(super) async fn carry_out(
             Err(Failure::Usage("this is not a verb of the client: its caller carries it out".to_owned()))
         }
     };
+    *is_outage =
+        matches!(result, Err(Failure::Client(ClientError::Unavailable { .. } | ClientError::Unknown { .. })))
+            && context.client.met_outage() == Some(true);
     if let (Err(failure), Format::Table) = (&result, global.output) {
         *hint = spelling::hint(&context.client, failure).await;
     }
@@ -166,7 +185,15 @@ fn discovery_is_on() -> Result<bool, Failure> {
 impl Command {
     /// Whether members may come and go meanwhile. The other verbs end before they would have discovered any.
     fn runs_long(&self) -> bool {
-        matches!(self, Self::Events(_) | Self::Report(_) | Self::Batch(_) | Self::Apply(_))
+        matches!(
+            self,
+            Self::Events(_)
+                | Self::Kube(_)
+                | Self::Run(_)
+                | Self::Report(_)
+                | Self::Batch(_)
+                | Self::Apply(_)
+        )
     }
 
     pub(super) fn has_request_id(&self) -> bool {
@@ -196,9 +223,13 @@ impl Command {
             | Self::StartWithHttp(..)
             | Self::Dev(_)
             | Self::Man(_)
+            | Self::Run(_)
             | Self::Context(_)
             | Self::Hold(_)
+            | Self::Reconcile(_)
             | Self::Cost(_)
+            | Self::Kube(_)
+            | Self::Place(_)
             | Self::Verify(_)
             | Self::Insight(_)
             | Self::Report(_)
@@ -223,7 +254,9 @@ impl Command {
             Self::Events(_) | Self::Report(_) | Self::Backup(_) => timeout,
             // What is large may take long.
             Self::Apply(_) | Self::Diff(_) | Self::Export(_) | Self::Batch(_) => timeout,
-            Self::Insight(_) => timeout,
+            Self::Reconcile(_) | Self::Insight(_) => timeout,
+            Self::Run(arguments) => arguments.try_timeout(),
+            Self::Kube(_) => timeout.min(super::kube::CALL_TIMEOUT) / 2,
             _ => ClientOptions::default().try_timeout,
         }
     }

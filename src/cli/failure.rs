@@ -133,6 +133,8 @@ impl Failure {
             Self::Client(ClientError::Unknown { request_id: None, last }) => {
                 let of = if invocation.iter().any(|word| word == "projection") {
                     "projection list"
+                } else if invocation.iter().any(|word| word == "reconcile") {
+                    "reconcile, with the same arguments; nothing is repaired twice"
                 } else {
                     "cluster status"
                 };
@@ -170,19 +172,19 @@ impl Failure {
     }
 
     /// One JSON object that says the same to scripts; none when the answer said it.
-    pub(super) fn json(&self) -> Option<String> {
+    pub(super) fn json(&self, is_outage: bool) -> Option<String> {
         if matches!(self, Self::Answered(_)) {
             return None;
         }
         if let Self::Interrupted { parts, parts_applied, changes, changes_applied, cause } = self {
-            let mut whole: serde_json::Value = serde_json::from_str(&cause.json()?).ok()?;
+            let mut whole: serde_json::Value = serde_json::from_str(&cause.json(is_outage)?).ok()?;
             whole["error"]["progress"] = json!({
                 "parts": parts, "parts_applied": parts_applied, "changes": changes, "changes_applied": changes_applied,
             });
             return Some(whole.to_string());
         }
         if let Self::Located { place, failure } = self {
-            let mut json: serde_json::Value = serde_json::from_str(&failure.json()?).ok()?;
+            let mut json: serde_json::Value = serde_json::from_str(&failure.json(is_outage)?).ok()?;
             json["error"]["location"] = json!(place);
             return Some(json.to_string());
         }
@@ -204,6 +206,9 @@ impl Failure {
                 Code::Unimplemented => unimplemented_text(status.message()),
                 _ => status.message(),
             });
+        }
+        if is_outage {
+            error["outage"] = json!(true);
         }
         Some(json!({ "error": error }).to_string())
     }
@@ -401,7 +406,7 @@ mod tests {
 
     #[test]
     fn a_rejection_in_json_keeps_its_details() {
-        let json = rejected(Code::ResourceExhausted, Some(denied())).json().expect("something to say");
+        let json = rejected(Code::ResourceExhausted, Some(denied())).json(false).expect("something to say");
         let value: serde_json::Value = serde_json::from_str(&json).expect("valid JSON");
         assert_eq!(value["error"]["code"], "RESOURCE_EXHAUSTED");
         assert_eq!(value["error"]["message"], "said so");

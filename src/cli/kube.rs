@@ -56,11 +56,18 @@ pub struct KubeArgs {
     #[arg(long, value_name = "MODE", value_parser = ["open", "closed"], default_value = "closed")]
     fail: String,
     /// How long room is held for an admitted object that has not appeared yet
-    #[arg(long, value_name = "DURATION", value_parser = times::span, default_value = "1m")]
+    #[arg(long, value_name = "DURATION", value_parser = admission_ttl, default_value = "1m")]
     admission_ttl: u64,
     /// How often to compare all holds with all objects
     #[arg(long, value_name = "DURATION", value_parser = times::timeout, default_value = "5m")]
     reconcile_every: Duration,
+}
+
+fn admission_ttl(text: &str) -> Result<u64, String> {
+    match times::span(text)? {
+        ..1_000 => Err("write at least 1s, or holds expire before their objects are stored".to_owned()),
+        ttl_ms => Ok(ttl_ms),
+    }
 }
 
 fn cluster_name(text: &str) -> Result<String, String> {

@@ -27,9 +27,11 @@ mod flags;
 mod hold;
 mod insight;
 mod key;
+mod kube;
 mod man;
 mod output;
 mod pages;
+mod place;
 mod plan;
 mod policy;
 mod policy_time;
@@ -39,12 +41,14 @@ mod provision;
 mod quota;
 mod quota_view;
 mod read;
+mod reconcile;
 mod recover;
 mod report;
 mod request;
 mod reserve;
 mod resource;
 mod rollout;
+mod run;
 mod scope;
 mod secret_file;
 mod settings;
@@ -187,6 +191,8 @@ pub enum Command {
     Diff(plan::DiffArgs),
     /// Write what is there as a document for apply: YAML, or JSON with --output json
     Export(plan::ExportArgs),
+    /// Ask which of many scopes have room for some amounts, and how much
+    Place(Box<place::PlaceArgs>),
     /// Reserve amounts: all lines or none
     Reserve(Box<reserve::ReserveArgs>),
     /// Make a hold final, or a part of it: held becomes used
@@ -197,9 +203,13 @@ pub enum Command {
     Renew(hold::RenewArgs),
     /// Change how much a hold takes, or correct what it has spent
     Resize(hold::ResizeArgs),
+    /// Run a command under a hold: reserve, renew meanwhile, release at the end
+    Run(Box<run::RunArgs>),
     /// Show holds
     #[command(subcommand)]
     Hold(hold::HoldCommand),
+    /// Compare holds with an inventory of what exists, and repair the drift
+    Reconcile(reconcile::ReconcileArgs),
     /// Spend budgets in one step, without a hold
     Consume(Box<spend::ConsumeArgs>),
     /// Take a spend back
@@ -215,6 +225,8 @@ pub enum Command {
     Booking(booking::BookingCommand),
     /// Carry out the commands of a file
     Batch(batch::BatchArgs),
+    /// Enforce quotas in a Kubernetes cluster: an admission webhook and its controller
+    Kube(Box<kube::KubeArgs>),
     /// Show what the ledger decided, denials included
     #[command(subcommand)]
     Events(events::EventsCommand),
@@ -362,8 +374,9 @@ pub fn print_error(message: &str) {
 /// Carries out a client verb, writes its answer, and says how it went.
 pub async fn run(global: Global, command: Command) -> ExitCode {
     let mut output = Output::new(global.output, Box::new(std::io::stdout()));
-    let mut hint = None;
-    match dispatch::carry_out(&global, command, &mut output, &mut hint).await {
+    let (mut hint, mut is_outage) = (None, false);
+    let is_run = run::is_run(&command);
+    match dispatch::carry_out(&global, command, &mut output, &mut hint, &mut is_outage).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             // The exit code tells what happened even when nobody listens.
@@ -372,10 +385,10 @@ pub async fn run(global: Global, command: Command) -> ExitCode {
             if let Some(hint) = hint {
                 output.note(&hint);
             }
-            if let Some(json) = failure.json().filter(|_| global.output == Format::Json) {
+            if let Some(json) = failure.json(is_outage).filter(|_| global.output == Format::Json) {
                 let _ = output.line(&json);
             }
-            ExitCode::from(failure.exit_code())
+            ExitCode::from(if is_run { run::exit_code(&failure) } else { failure.exit_code() })
         }
     }
 }

@@ -8,6 +8,7 @@
 //! repeat returns the first outcome instead of taking effect again. To repeat it later or from another process,
 //! set the `key` of its message: an idempotency key of your own.
 
+mod breaker;
 mod cluster_time;
 mod connection;
 mod credentials;
@@ -24,12 +25,17 @@ mod tls;
 mod window;
 
 use std::sync::Arc;
+use std::sync::Mutex;
 use std::sync::Once;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tonic::transport::Channel;
 
+pub use self::breaker::Admission;
+pub use self::breaker::CircuitBreaker;
+pub use self::breaker::CircuitState;
+pub use self::breaker::FailureMode;
 use self::cluster_time::ClusterTime;
 pub use self::connection::channel_settings;
 pub use self::credentials::Credentials;
@@ -102,6 +108,8 @@ pub struct Client {
     /// Whether it may fall back on members that it was not given.
     discovers: bool,
     bearer: Option<credentials::Bearer>,
+    /// Set for a call through a [`CircuitBreaker`].
+    tries: Option<Arc<Mutex<breaker::Tries>>>,
 }
 
 #[derive(Debug)]
@@ -183,7 +191,7 @@ impl Client {
             time: ClusterTime::default(),
             knows_newer_fields: AtomicBool::new(false),
         });
-        Ok(Self { inner, read: Read::default(), discovers: true, bearer: None })
+        Ok(Self { inner, read: Read::default(), discovers: true, bearer: None, tries: None })
     }
 
     /// The node that answered last, and that the next call asks first.

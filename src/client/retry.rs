@@ -85,6 +85,7 @@ impl Client {
         let words_of = |last: Option<String>, otherwise: &str| last.unwrap_or_else(|| otherwise.to_owned());
         let is_command = matches!(repeat, Repeat::Command(_));
         let mut is_answered = false;
+        self.forget_tries();
         loop {
             let place = if is_command { inner.window.enter(deadline).await } else { None };
             if is_command && place.is_none() {
@@ -127,6 +128,7 @@ impl Client {
             let details = Details::of(&status);
             let failure = Failure::of(&status, &details);
             let is_busy = place.is_some_and(|place| leave(place, failure, &details, halfway));
+            self.note_failed_try(&status, is_busy || details.say_overloaded());
             let said = format!("{}: {}", inner.nodes.address(node), words(&status));
             match failure {
                 // An earlier try may have reached a node that was allowed to carry it out.

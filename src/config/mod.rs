@@ -8,9 +8,10 @@ pub(crate) mod backup;
 pub(crate) mod channels;
 mod check;
 mod dev;
+pub(crate) mod envoy;
 mod http;
 mod security;
-mod source;
+pub(crate) mod source;
 mod usage;
 
 use std::fmt;
@@ -114,6 +115,8 @@ pub struct Settings {
     pub security: Security,
     /// Where notifications of alerts go.
     pub(crate) channels: Vec<channels::ChannelSettings>,
+    /// The rules of Envoy's rate limit service.
+    pub(crate) envoy: envoy::EnvoySettings,
 }
 
 impl From<Config> for Settings {
@@ -126,6 +129,7 @@ impl From<Config> for Settings {
             usage: UsageSettings::default(),
             security: Security::default(),
             channels: Vec::new(),
+            envoy: envoy::EnvoySettings::default(),
         }
     }
 }
@@ -319,6 +323,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     })?;
     let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
     let usage = file.usage;
+    let envoy = std::mem::take(&mut file.envoy);
     if let Some(listen) = http_listen {
         listen.clone_into(&mut http.listen);
     }
@@ -335,10 +340,11 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     problems.extend(http.iter().flat_map(|http| http.problems(&config)));
     problems.extend(metrics.problems());
     problems.extend(usage.problems());
+    problems.extend(envoy.problems());
     problems.extend(security.problems());
     problems.extend(channels::problems(&channels));
     if problems.is_empty() {
-        return Ok(Settings { node: config, usage, backup, http, metrics, security, channels });
+        return Ok(Settings { node: config, usage, backup, http, metrics, security, channels, envoy });
     }
     let located = |(key, mut problem): (String, String)| {
         let origin = origin(args, http_listen, path, &key);
@@ -406,6 +412,8 @@ struct File {
     #[serde(default)]
     auth: AuthSettings,
     oidc: Option<OidcSettings>,
+    #[serde(default)]
+    envoy: envoy::EnvoySettings,
     #[serde(default)]
     channels: Vec<channels::ChannelSettings>,
 }

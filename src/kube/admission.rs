@@ -114,6 +114,13 @@ impl Kube {
         if let Some(problem) = problem {
             return Err(Error::Invalid(problem.clone()));
         }
+        // Controllers repeat creates and ignore the conflict: each try would hold room for the whole TTL.
+        if request.old_object.is_none()
+            && self.cache.has_name_of(&object)
+            && self.api.get(kind, &object.namespace, &object.name).await?.is_some()
+        {
+            return Err(Error::AlreadyExists(object.job()));
+        }
         // Until then the ledger may show room that existing objects take.
         self.until_ready().await;
         let convert = |usage: &Usage| self.catalog.convert(&usage.amounts).map_err(Error::Invalid);
@@ -200,17 +207,17 @@ impl Kube {
 
 /// The outcome for the metrics, and the response. Only an outage fails open: else load would switch quotas off.
 pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -> (&'static str, Value) {
-    let refusal = |code: u16, reason: &str, message: String| json!({ "allowed": false, "status": { "code": code, "reason": reason, "message": message } });
+    let refusal = |code: u16, reason: &str, message: String| {
+        let status = json!({ "code": code, "reason": reason, "message": message });
+        json!({ "allowed": false, "status": status })
+    };
     let unchecked = format!("the quota could not be checked: {error}");
     match error {
         Error::Ledger(ClientError::Rejected { rejection: Some(rejection), .. }) => {
             let message = match &rejection.reason {
                 Some(Reason::Denied(denied)) => {
-                    format!(
-                        "{}: {}",
-                        describe::denial_headline(denied),
-                        describe::reasons(rejection).join("; ")
-                    )
+                    let reasons = describe::reasons(rejection).join("; ").replace("  ", " ");
+                    format!("{}: {reasons}", describe::denial_headline(denied))
                 }
                 Some(Reason::Malformed(malformed)) if malformed.field.ends_with(".scope") => {
                     format!("the quorate.io/scope of the namespace {}", malformed.problem)
@@ -222,6 +229,7 @@ pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -
                 refusal(403, "Forbidden", message),
             )
         }
+        Error::AlreadyExists(_) => ("rejected", refusal(409, "AlreadyExists", error.to_string())),
         _ if !error.is_transient() => ("rejected", refusal(403, "Forbidden", error.to_string())),
         _ if !is_outage => ("overloaded", refusal(429, "TooManyRequests", unchecked)),
         _ if fails_open => {

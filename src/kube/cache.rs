@@ -113,6 +113,12 @@ impl Cache {
         self.state().view.usage.get(object).cloned()
     }
 
+    /// Whether a counted object has this one's name, under any uid.
+    pub(super) fn has_name_of(&self, object: &Reference) -> bool {
+        let with_uid = |uid: String| Reference { uid, ..object.clone() };
+        self.state().view.usage.range(with_uid(String::new())..with_uid(char::MAX.into())).next().is_some()
+    }
+
     pub(super) fn objects(&self) -> Vec<Reference> {
         self.state().view.usage.keys().cloned().collect()
     }

@@ -9,6 +9,8 @@ pub(crate) enum Error {
     Ledger(#[from] ClientError),
     #[error("the API server: {0}")]
     Api(String),
+    #[error("{0} already exists")]
+    AlreadyExists(String),
     /// An object or a setting is at fault.
     #[error("{0}")]
     Invalid(String),
@@ -21,7 +23,9 @@ impl Error {
     pub(super) fn is_transient(&self) -> bool {
         !matches!(
             self,
-            Self::Invalid(_) | Self::Ledger(ClientError::Rejected { .. } | ClientError::Invalid { .. })
+            Self::Invalid(_)
+                | Self::AlreadyExists(_)
+                | Self::Ledger(ClientError::Rejected { .. } | ClientError::Invalid { .. })
         )
     }
 

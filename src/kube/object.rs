@@ -40,10 +40,11 @@ impl Kind {
 /// The identity of an object.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Reference {
-    pub uid: String,
     pub kind: Kind,
     pub namespace: String,
     pub name: String,
+    /// Last, so that objects of one name sort together.
+    pub uid: String,
 }
 
 impl Reference {

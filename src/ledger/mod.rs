@@ -23,6 +23,7 @@
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
 //! | `floors`, `path_history` | versions and sequences never come twice for one path; nor is its past inherited |
 //! | `decide/` | one file per command family |
+//! | `dry_run` | many reservations on one state, each as if alone |
 //! | `non_growing` | what is decided even when there is no room for more |
 //! | `promise` | sums of limits, kept |
 //! | `prune`, `rollout/` | what a plan deletes; a large plan as ordered parts |
@@ -51,6 +52,7 @@ pub mod command;
 mod cost;
 mod decide;
 pub mod drift;
+mod dry_run;
 pub mod epoch;
 pub mod event;
 mod evolve;
@@ -101,6 +103,9 @@ pub use apply::preview;
 pub use apply::preview_with;
 pub use bulk::as_said;
 pub use command::Command;
+pub(crate) use dry_run::DryRun;
+pub(crate) use dry_run::DryRunVisitor;
+pub(crate) use dry_run::dry_run_each;
 pub use event::Body;
 pub use event::Cause;
 pub use event::Event;

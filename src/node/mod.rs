@@ -409,6 +409,19 @@ impl Node {
         self.reads.preview_at(time, request, deadline, look).await
     }
 
+    /// Decides each reservation alone, on the replica as it is and not before a time. Returns the revision.
+    pub(crate) async fn dry_run_each(
+        &self,
+        time: LogTime,
+        actor: &Arc<str>,
+        reservations: &[ledger::command::Reserve],
+        deadline: Instant,
+        visit: ledger::DryRunVisitor<'_>,
+    ) -> Result<Revision, Error> {
+        let _turn = self.reads.preview_turn(deadline).await?;
+        Ok(self.context.replica.dry_run_each(time, actor, reservations, visit))
+    }
+
     /// Whether a read that begins now is answered without a round to the leader.
     pub(crate) fn needs_no_leader(&self, read: Read) -> bool {
         self.reads.needs_no_leader(read)

@@ -208,6 +208,20 @@ impl Replica {
         })
     }
 
+    /// Decides each reservation as if it were the only one, and returns the revision. Reads and entries wait meanwhile.
+    pub(crate) fn dry_run_each(
+        &self,
+        time: LogTime,
+        actor: &Arc<str>,
+        reservations: &[ledger::command::Reserve],
+        visit: ledger::DryRunVisitor<'_>,
+    ) -> Revision {
+        let mut current = self.current_mut();
+        let time = time.max(current.time);
+        ledger::dry_run_each(&mut current.state, time, actor, reservations, visit);
+        current.state.revision()
+    }
+
     /// The last applied entry and membership.
     pub(crate) fn position(&self) -> LogPosition {
         self.current().position.clone()

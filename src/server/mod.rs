@@ -143,7 +143,7 @@ pub async fn run_with(
     parts: Parts,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
-    let Settings { node: config, usage, backup, http, metrics, security, channels } = settings;
+    let Settings { node: config, usage, backup, http, metrics, security, channels, envoy } = settings;
     let protection = Protection::load(security, &config, http.as_ref()).map_err(ServerError::Security)?;
     let channels = Channels::open(&channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
@@ -241,8 +241,9 @@ pub async fn run_with(
     ));
     let (finish, finished) = watch::channel(());
     let health = Health::default();
-    let service =
-        Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate)).with_channels(channels);
+    let service = Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate))
+        .with_channels(channels)
+        .with_envoy(envoy);
     if web.is_some() {
         tasks.spawn(service.clone().refresh_ahead());
     }

@@ -25,7 +25,13 @@ impl Operation {
     pub(crate) fn is_sheddable(self) -> bool {
         matches!(
             self,
-            Self::Reserve | Self::Commit | Self::Release | Self::Renew | Self::Resize | Self::Batch
+            Self::Reserve
+                | Self::Commit
+                | Self::Release
+                | Self::Renew
+                | Self::Resize
+                | Self::Batch
+                | Self::ShouldRateLimit
         )
     }
 }

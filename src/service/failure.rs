@@ -258,7 +258,7 @@ fn code(rejection: &Rejection) -> Code {
     }
 }
 
-fn reason(rejection: &Rejection) -> &str {
+pub(super) fn reason(rejection: &Rejection) -> &str {
     match rejection {
         Rejection::Malformed(_) => MALFORMED,
         Rejection::UnknownScopes(_) => "UNKNOWN_SCOPE",

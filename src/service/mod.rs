@@ -18,7 +18,10 @@
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `bookings`, `prices`, `rates`, `cost` | reads of bookings, prices and token buckets; the cost report |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
+//! | `placement/` | one reservation, judged at many scopes |
 //! | `insight/` | forecasts, anomalies, trends, recommendations and analytics |
+//! | `envoy/` | Envoy's rate limit service |
+//! | `reconcile/` | the drift between holds and an inventory, and its repair |
 //! | `channels` | who may use which channel of alerts, and its status |
 //! | `metrics`, `trace` | Prometheus metrics; `traceparent` in the log |
 //! | `rollout`, `export` | checking a large plan; exporting one in pages |
@@ -43,6 +46,7 @@ mod channels;
 mod cluster;
 mod command;
 mod cost;
+mod envoy;
 mod events;
 mod export;
 mod failure;
@@ -55,6 +59,7 @@ mod offload;
 mod operation;
 mod overview;
 mod page;
+mod placement;
 mod prices;
 mod projections;
 mod proofs;
@@ -62,6 +67,7 @@ mod query;
 mod quotas;
 mod rates;
 mod read;
+mod reconcile;
 mod refresh;
 mod response;
 mod results;
@@ -100,6 +106,7 @@ pub(crate) use self::summary::percent;
 pub(crate) use self::trace::Trace;
 pub(crate) use self::trace::info_if;
 use crate::codec::command::sent::SentBefore;
+use crate::config::envoy::EnvoySettings;
 use crate::ledger::text::EXTENDED_SINCE;
 use crate::node::Node;
 use crate::notify::Channels;
@@ -119,6 +126,7 @@ pub(crate) struct Service {
     metrics: Arc<Metrics>,
     refresh: Arc<refresh::Refresh>,
     channels: Channels,
+    envoy: Arc<EnvoySettings>,
     gate: Arc<Gate>,
 }
 
@@ -133,6 +141,7 @@ impl Service {
             metrics,
             refresh: Arc::default(),
             channels: Channels::default(),
+            envoy: Arc::default(),
             gate,
         }
     }

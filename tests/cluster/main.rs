@@ -19,6 +19,7 @@ mod automation;
 mod backup;
 mod bad_input;
 mod behind;
+mod breaker;
 mod bulk;
 mod channels;
 mod clocks;

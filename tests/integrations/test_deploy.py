@@ -159,6 +159,7 @@ def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
         ("nodes={1,2,2}", "/nodes"),
         ("nodes={2,1,3}", "must stay at position 2"),
         ("nodes={1}", "would never form"),
+        ("nodes={1,2,4}", "would never form"),
         ("config=workers: 2", "config: toml: line 1"),
         ("auth.existingSecret=tokens", "auth.adminTokenHash"),
         ("backup.storage.enabled=false", "backups need"),

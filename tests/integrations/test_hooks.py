@@ -153,6 +153,17 @@ def test_reconcile_repairs_the_holds_of_a_hook(host: Host) -> None:
 
 
 @pytest.mark.full
+def test_a_tls_error_is_no_outage(host: Host) -> None:
+    host.set(FAIL="open", TIMEOUT="1s", QUORATE_ENDPOINTS=f"https://{host.node.env['QUORATE_ENDPOINTS']}")
+    assert "TLS" in host.slurm("prolog_slurmctld", code=1)
+
+
+def test_a_log_that_cannot_be_written_refuses_no_job(host: Host) -> None:
+    host.set(LOG=str(host.directory))
+    host.slurm("prolog_slurmctld")
+    assert len(host.holds()) == 1
+
+
 def test_only_an_outage_fails_open(host: Host) -> None:
     host.set(FAIL="open")
     host.slurm("prolog_slurmctld", code=1, SLURM_JOB_CPUS_PER_NODE="9")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from harness import eventually
-from kube_setup import Kube, events, holds, pod, prepare_kube, refusal, set_quotas, settles, usage
+from kube_setup import Kube, events, holds, manifest, pod, prepare_kube, refusal, set_quotas, settles, usage
 from nodes import Nodes
 
 pytestmark = pytest.mark.full
@@ -20,11 +20,24 @@ def quota(node: Nodes) -> None:
 def test_the_hold_of_a_create_that_fails_after_admission_expires(kube: Kube, node: Nodes) -> None:
     kube.enforce("--admission-ttl=5s")
     namespace = kube.namespace()
-    namespace.create(pod("1", name="twin"))
-    assert "already exists" in refusal(namespace.try_create(pod("3", name="twin")), 409)
+    namespace.create(pod("1"))
+    doomed, none = kube.namespace(), {"pods": "0"}
+    path = doomed.create(manifest("ResourceQuota", {"hard": none}))
+    kube.server.call("PATCH", f"{path}/status", {"status": {"hard": none, "used": none}})
+    assert "quota" in refusal(doomed.try_create(pod("3")))
     assert [event["reserved"]["lines"][0]["held"] for event in events(node, "--kind", "reserved")] == ["1", "3"]
     settles(node, vcpus=1)
     namespace.create(pod("3"))
+
+
+def test_a_create_of_a_name_that_exists_takes_nothing(kube: Kube, node: Nodes) -> None:
+    kube.enforce()
+    namespace = kube.namespace()
+    namespace.create(pod("1", name="twin"))
+    settles(node, vcpus=1)
+    response = namespace.try_create(pod("3", name="twin"))
+    assert (response.status_code, response.json()["reason"]) == (409, "AlreadyExists")
+    assert len(events(node, "--kind", "reserved")) == 1
 
 
 def test_failing_closed_refuses_only_what_takes_more(kube: Kube, node: Nodes) -> None:

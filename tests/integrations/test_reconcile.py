@@ -192,3 +192,9 @@ def test_a_reconcile_outlives_the_leader_and_repairs_nothing_twice(cluster: Node
         cluster.kill(leader)
         call.result()
     assert reconcile(cluster, inventory(cluster, *items))["matching"] == len(items)
+
+
+def test_of_two_holds_with_one_base_key_the_listed_one_stays(acme: Nodes) -> None:
+    allocate(acme, **{"b#r1": 1, "b#r2": 1})
+    reconcile(acme, inventory(acme, item("b#r2", vcpus=1)), *ANYWAY)
+    assert holds(acme) == {"b#r2": 1}

@@ -98,6 +98,7 @@ webhook:
   config: ""
   # Besides kube-system and the release's own. List those of network, DNS and storage drivers.
   excludeNamespaces: []
+  podAnnotations: {}
   # Only namespaces with the label quorate.io/scope are asked about. An annotation alone then enforces nothing.
   labelledOnly: false
   # The PEM of --webhook-client-ca.

@@ -25,6 +25,7 @@ use crate::api::metadata;
 use crate::node::deadline::deadline;
 use crate::proto::Codec;
 use crate::proto::Undecoded;
+use crate::proto::envoy;
 use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Command;
@@ -74,6 +75,13 @@ impl Adapter {
     {
         self.unary(call, Codec::<Q::Response, Q>::default(), |service, request| async move {
             service.query(&actor_of(&request)?, request.into_inner()).await
+        })
+    }
+
+    fn should_rate_limit(self, call: Call) -> Answer {
+        let codec = Codec::<envoy::RateLimitResponse, envoy::RateLimitRequest>::default();
+        self.unary(call, codec, |service, request| async move {
+            service.should_rate_limit(&actor_of(&request)?, &request.into_inner()).await
         })
     }
 

@@ -106,7 +106,10 @@ impl Route {
         use Operation::*;
         self.method != "get"
             && !self.is_public()
-            && !matches!(self.operation, Check | CheckAllocation | PreparePlan | CreateBackup)
+            && !matches!(
+                self.operation,
+                Check | CheckAllocation | CheckPlacement | PreparePlan | CreateBackup
+            )
     }
 
     pub(super) fn filter(&self) -> MethodFilter {

@@ -16,21 +16,13 @@ use super::tree::Node;
 use super::tree::Value;
 use crate::client::v1;
 use crate::text_file::closest;
+use crate::values::kubernetes;
+use crate::values::kubernetes::BYTES;
+use crate::values::kubernetes::unit;
 use crate::values::quantity::Quantity;
 use crate::values::quantity::Target;
 
 const KIND: &str = "ResourceQuota";
-const BYTES: &str = "B";
-
-/// The built-in resources that stand for those of Kubernetes.
-const BUILT_IN: [(&str, &str); 6] = [
-    ("requests.cpu", "vcpus"),
-    ("requests.memory", "memory_gb"),
-    ("requests.storage", "storage_gb"),
-    ("requests.nvidia.com/gpu", "concurrent_gpus"),
-    ("persistentvolumeclaims", "volumes"),
-    ("services.loadbalancers", "load_balancers"),
-];
 
 /// Whether a document that begins with this key is a Kubernetes object. Plans have none of these.
 pub(super) fn is_object(first_key: &str) -> bool {
@@ -175,17 +167,6 @@ fn namespace(metadata: &Node) -> Result<Option<&str>, Problem> {
     Ok(name.filter(|name| !name.is_empty()))
 }
 
-/// The unit of a resource's quantities in Kubernetes, and their decimals.
-fn unit(name: &str) -> (&'static str, u32) {
-    let last = name.rsplit('/').next().unwrap_or(name);
-    match last.strip_prefix("requests.").or_else(|| last.strip_prefix("limits.")) {
-        Some("cpu") => ("vCPU", 3),
-        Some("memory" | "storage" | "ephemeral-storage") => (BYTES, 0),
-        Some(pages) if pages.starts_with("hugepages-") => (BYTES, 0),
-        _ => ("object", 0),
-    }
-}
-
 fn amount(name: &str, node: &Node) -> Result<Decimal, Problem> {
     let text = text_of(node)?;
     let bad = |problem: String| node.at.problem(format!("\"{}\" {problem}", excerpt(text)));
@@ -203,10 +184,7 @@ fn amount(name: &str, node: &Node) -> Result<Decimal, Problem> {
 impl HardLimit {
     /// Its resource: one of the ledger by its own name, else the built-in one, else a new one by its own name.
     pub(super) fn resource(&self, is_known: impl Fn(&str) -> bool) -> &str {
-        let own = self.name.as_str();
-        let extended = own.strip_prefix("requests.").filter(|name| name.contains('/'));
-        let built_in = BUILT_IN.iter().find(|(name, _)| *name == own).map(|(_, resource)| *resource);
-        [Some(own), extended, built_in].into_iter().flatten().find(|name| is_known(name)).unwrap_or(own)
+        kubernetes::resources(&self.name).find(|name| is_known(name)).unwrap_or(&self.name)
     }
 
     /// The resource to register where the ledger has none for it.

@@ -18,6 +18,7 @@
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
 //! | `commands` | batch files |
+//! | `untyped` | files of other programs: a kubeconfig |
 //! | `write`, `emit` | a plan as JSON and YAML |
 
 mod commands;
@@ -38,6 +39,7 @@ mod table;
 #[cfg(test)]
 pub(super) mod tests;
 mod tree;
+mod untyped;
 mod words;
 mod write;
 
@@ -62,6 +64,7 @@ use self::problem::Problem;
 use self::read::Encoder;
 use self::source_map::SourceMap;
 use self::tree::Documents;
+pub(super) use self::untyped::untyped;
 pub(super) use self::write::json;
 pub(super) use self::write::yaml;
 use super::Failure;

@@ -23,6 +23,8 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 pub(super) struct Lease<'a> {
     pub(super) hold_id: u64,
+    /// Of the reservation.
+    revision: u64,
     client: &'a Client,
     lines: &'a [v1::Line],
     timing: Timing,
@@ -45,6 +47,7 @@ impl<'a> Lease<'a> {
         }
         let mut lease = Self {
             hold_id: granted.hold_id,
+            revision: granted.revision,
             client,
             lines: &request.lines,
             timing,
@@ -107,8 +110,7 @@ impl<'a> Lease<'a> {
             kinds: ["released", "expired", "consumed"].map(str::to_owned).into(),
             ..Default::default()
         };
-        // The id of a hold is the revision that made it.
-        let start = Some(Start::FromRevision(self.hold_id));
+        let start = Some(Start::FromRevision(self.revision));
         self.client.watch(v1::WatchRequest { start, filter: Some(filter), ..Default::default() })
     }
 

@@ -16,6 +16,7 @@ mod keys;
 mod ledger;
 mod plans;
 mod reads;
+mod reconcile;
 mod replay;
 mod version;
 mod watch;

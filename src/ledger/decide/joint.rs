@@ -45,7 +45,7 @@ impl Step<'_> {
 
 impl State {
     #[inline]
-    pub(super) fn has_prices_or_bookings(&self) -> bool {
+    pub(crate) fn has_prices_or_bookings(&self) -> bool {
         !(self.prices.is_empty() && self.billings.is_empty() && self.timelines.is_empty())
     }
 }

@@ -49,15 +49,20 @@ struct Found<'a> {
 }
 
 pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
-    reserve_from(cx, command, None)
+    reserve_from(cx, command, None, true)
+}
+
+/// As [`reserve`], but a denial does not look for the time at which it would fit.
+pub(in crate::ledger) fn reserve_unexplained(cx: Context<'_>, command: &Reserve) -> Decided {
+    reserve_from(cx, command, None, false)
 }
 
 pub(in crate::ledger) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {
-    reserve_from(cx, &command.reserve, Some(command.booking))
+    reserve_from(cx, &command.reserve, Some(command.booking), true)
 }
 
 #[inline]
-fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>) -> Decided {
+fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>, explains: bool) -> Decided {
     let mut lines = find_lines(cx.state, command.lines())?;
     let booking = booking.map(|id| booking::open(cx, id, &hold_lines(&lines, command.commit))).transpose()?;
     let mut charged = charges_of(cx.state, &lines, command.commit);
@@ -72,7 +77,7 @@ fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>) -> Dec
         false => expiry(cx, charged.iter().filter_map(quota_of), command.ttl_ms)?,
     };
     if cx.state.has_prices_or_bookings() {
-        return reserve_jointly(cx, command, lines, expires_at, booking);
+        return reserve_jointly(cx, command, lines, expires_at, booking, explains);
     }
     let mut granted = None;
     if command.mode == Mode::Partial && cut(cx, &mut lines) {
@@ -80,7 +85,7 @@ fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>) -> Dec
         granted = Some(lines.iter().map(|found| found.amount.number()).collect());
     }
     let force = command.mode == Mode::Force;
-    let admitted = admit(cx, &charged, Admission::new(cx.now, force))?;
+    let admitted = admit(cx, &charged, Admission { explains, ..Admission::new(cx.now, force) })?;
     let reserved = Reserved {
         hold: cx.state.next_hold(),
         lines: event_lines(lines, command.commit),
@@ -101,6 +106,7 @@ fn reserve_jointly(
     mut lines: Vec<Found<'_>>,
     expires_at: Option<NonZeroU64>,
     booking: Option<&Booking>,
+    explains: bool,
 ) -> Decided {
     let window_end =
         booking.filter(|_| !command.commit).and_then(|booking| NonZeroU64::new(booking.windows[0].end));
@@ -135,7 +141,7 @@ fn reserve_jointly(
         }
         granted = Some(lines.iter().map(|found| found.amount.number()).collect());
     }
-    let (admitted, cost) = attempt(&lines, true)?;
+    let (admitted, cost) = attempt(&lines, explains)?;
     let reserved = Reserved {
         hold: cx.state.next_hold(),
         lines: event_lines(lines, command.commit),

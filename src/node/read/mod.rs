@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::sync::Semaphore;
+use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
@@ -139,15 +140,20 @@ impl ReadPath {
         deadline: Instant,
         look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
     ) -> Result<T, Error> {
+        let _turn = self.preview_turn(deadline).await?;
+        Ok(self.context.replica.preview_with(time, request, look))
+    }
+
+    pub(super) async fn preview_turn(&self, deadline: Instant) -> Result<SemaphorePermit<'_>, Error> {
         // While one is looked at nothing is applied on this node: they take turns, so that entries
         // come in between.
         let turn = self.previews.acquire();
-        let Ok(Ok(_turn)) = timeout_at(deadline, turn).await else {
+        let Ok(Ok(turn)) = timeout_at(deadline, turn).await else {
             return Err(Error::unavailable(
                 "too many previews are waiting; try again later, or another node",
             ));
         };
-        Ok(self.context.replica.preview_with(time, request, look))
+        Ok(turn)
     }
 
     pub(super) fn needs_no_leader(&self, read: Read) -> bool {

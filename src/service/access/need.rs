@@ -38,6 +38,7 @@ impl Operation {
             ledger_commands!() | Self::Batch | Self::Submit | Self::Check | Self::CheckAllocation => {
                 Need::AnyGrant
             }
+            Self::ShouldRateLimit | Self::CheckPlacement => Need::AnyGrant,
             Self::PreparePlan => Need::Filtered(&[P::Scopes, P::Quotas, P::Grants, P::Resources]),
 
             Self::GetIdentity | Self::CheckPermission | Self::GetTime => Need::Identity,
@@ -75,6 +76,8 @@ impl Operation {
             Self::ListChannels => Need::Filtered(&[P::View, P::Alerts]),
             Self::ListBookings => Need::Subtree(&[P::View, P::Book]),
             Self::GetConsumerView => Need::Subtree(&[P::Check, P::View]),
+            // Its handler checks the scope, and the ledger each repair.
+            Self::Reconcile => Need::Filtered(&[P::View]),
             Self::ListTree => Need::Filtered(&[P::View]),
             Self::GetHold => Need::Filtered(&[P::View, P::Settle]),
             Self::GetBooking => Need::Filtered(&[P::View, P::Book]),

@@ -30,12 +30,14 @@ use prometheus::core::Collector;
 use self::quotas::Violations;
 use super::Operation;
 use super::Service;
+use super::envoy;
 use crate::config::MetricsSettings;
 use crate::ledger::Outcome;
 use crate::ledger::Rejection;
 use crate::long_work::aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::proto::v1;
 
 /// Upper bounds, in seconds.
 const BUCKETS: [f64; 15] =
@@ -73,7 +75,9 @@ pub(crate) struct Metrics {
     local_reads: IntCounter,
     leader_reads: IntCounter,
     http_responses: IntCounterVec,
+    envoy_answers: [IntCounter; envoy::ANSWERS.len()],
     failed_sign_ins: [IntCounter; 2],
+    drift: [IntCounter; 3],
     violations: Violations,
 }
 
@@ -118,6 +122,18 @@ impl Metrics {
             "Calls without a valid identity, by whether they had a token.",
             &["token"],
         );
+        let answers = counters(
+            &registry,
+            "quorate_envoy_requests_total",
+            "Calls of Envoy's rate limit service, by outcome.",
+            &["outcome"],
+        );
+        let drift = counters(
+            &registry,
+            "quorate_reconcile_drift_total",
+            "Keys that reconciles found adrift.",
+            &["kind"],
+        );
         let durations = timed("quorate_request_duration_seconds", "Time to answer a call, on any transport.");
         Self {
             settings,
@@ -139,6 +155,8 @@ impl Metrics {
                 &["code"],
             ),
             failed_sign_ins: ["missing", "invalid"].map(|token| failed.with_label_values(&[token])),
+            envoy_answers: envoy::ANSWERS.map(|answer| answers.with_label_values(&[answer])),
+            drift: ["leaked", "missing", "differing"].map(|kind| drift.with_label_values(&[kind])),
             violations: Violations::default(),
             registry,
         }
@@ -160,8 +178,18 @@ impl Metrics {
         self.http_responses.with_label_values(&[code]).inc();
     }
 
+    pub(super) fn note_envoy(&self, answer: envoy::Answer) {
+        self.envoy_answers[answer as usize].inc();
+    }
+
     pub(crate) fn note_failed_sign_in(&self, has_token: bool) {
         self.failed_sign_ins[usize::from(has_token)].inc();
+    }
+
+    pub(super) fn note_drift(&self, found: &v1::ReconcileResponse) {
+        for (counter, count) in self.drift.iter().zip([found.leaked, found.missing, found.differing]) {
+            counter.inc_by(count.into());
+        }
     }
 
     /// Commands that were shed before they were decoded.

@@ -119,7 +119,7 @@ impl Changes {
         let Some(made) = made.filter(|made| *made <= self.since) else { return Ok(()) };
         match events_from(service, made, 1).await {
             Err(NoEvents::Compacted { .. }) => {
-                self.scopes.extend(event.touched.iter().map(|touched| touched.scope.clone()))
+                self.scopes.extend(event.touched.iter().map(|touched| touched.scope.clone()));
             }
             reserved => reserved?.iter().for_each(|reserved| self.note_key(&reserved.key)),
         }

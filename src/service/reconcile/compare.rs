@@ -54,6 +54,8 @@ pub(super) enum Skip {
 pub(super) struct Entry {
     /// The item, as a reservation without lines.
     pub item: Option<Box<v1::ReserveRequest>>,
+    /// The key of the item, with its suffix.
+    pub listed_key: String,
     /// The capacity that the item takes.
     pub wanted: Amounts,
     /// The holds count together. A surplus is taken from the last ones.

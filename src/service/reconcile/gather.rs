@@ -78,16 +78,18 @@ struct Table<'a> {
 
 impl Table<'_> {
     fn add_item(&mut self, service: &Service, item: v1::InventoryItem) -> Result<(), Failure> {
-        let v1::InventoryItem { key, lines, job, consumer, labels } = item;
-        idempotency::key("key", &key)?;
-        let (key, prefix) = (base_key(&key), self.request.key_prefix.as_str());
+        let v1::InventoryItem { key: listed_key, lines, job, consumer, labels } = item;
+        idempotency::key("key", &listed_key)?;
+        let (key, prefix) = (base_key(&listed_key), self.request.key_prefix.as_str());
         if !key.starts_with(prefix) {
             return Err(
                 Malformed::new("key", format!("does not begin with the key prefix {prefix:?}")).into()
             );
         }
         if self.entries.contains_key(key) {
-            return Err(Malformed::new("key", format!("names {key:?} a second time")).into());
+            return Err(
+                Malformed::new("key", format!("names {key:?} a second time (KEY#rN counts as KEY)")).into()
+            );
         }
         if let Some(index) =
             lines.iter().position(|line| line.if_sequence.is_some() || !line.minimum.is_empty())
@@ -118,7 +120,7 @@ impl Table<'_> {
         };
         let wanted = self.capacity(&state, reserve.lines())?;
         let item = Some(Box::new(v1::ReserveRequest { lines: Vec::new(), ..item }));
-        self.entries.insert(key.to_owned(), Entry { item, wanted, ..Entry::default() });
+        self.entries.insert(key.to_owned(), Entry { item, listed_key, wanted, ..Entry::default() });
         Ok(())
     }
 
@@ -191,8 +193,8 @@ impl Table<'_> {
                 if resource.kind == ResourceKind::Budget { &mut live.budgets } else { &mut live.capacity };
             side.add(&(state.scope(line.scope).path.clone(), resource.name.clone()), line.live().number());
         }
-        // The newest hold under the plain key is the one that its owner knows.
-        let position = if key == full_key { 0 } else { entry.holds.len() };
+        // The newest hold under the listed key is the one that its owner knows.
+        let position = if entry.listed_key == full_key { 0 } else { entry.holds.len() };
         entry.holds.insert(position, live);
     }
 }

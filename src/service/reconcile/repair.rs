@@ -130,7 +130,7 @@ impl Service {
                 }
                 (Err(rejection), _) if is_lost_race(&rejection) => {}
                 (Err(rejection), _) => {
-                    reject(drift, &Failure::rejected(rejection, outcome.revision, outcome.replayed))
+                    reject(drift, &Failure::rejected(rejection, outcome.revision, outcome.replayed));
                 }
             }
         }

@@ -26,7 +26,7 @@ fn entry(holds: &[&str], item: &str) -> Entry {
         item: (!item.is_empty()).then(Box::default),
         wanted: amounts(item),
         holds: holds.collect(),
-        skip: None,
+        ..Entry::default()
     }
 }
 

@@ -205,6 +205,10 @@ impl Tenant {
             ("GetConsumerView", json!({"scope": scope})),
             ("Check", json!({"lines": memory(&scope, 60), "largest_holders": 3})),
             ("CheckAllocation", json!({"lines": memory(&scope, 5)})),
+            (
+                "CheckPlacement",
+                json!({"scopes": [scope], "lines": [{"resource": "memory_gb", "amount": "5"}]}),
+            ),
             ("GetCostReport", json!({"by": "consumer"})),
         ];
         let whole = [

@@ -8,14 +8,16 @@
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) }}
   {{- fail (printf "choose another release name: %s must be a DNS label of at most 40 characters" $name) }}
 {{- end }}
+{{- $present := 0 }}
 {{- range $ordinal, $id := .Values.nodes }}
+  {{- if le (int $id) $initial }}{{ $present = add1 $present }}{{ end }}
   {{- if and (le (int $id) $initial) (ne (int $id) (add1 $ordinal)) }}
     {{- fail (printf "nodes: the initial node %d must stay at position %d" (int $id) (int $id)) }}
   {{- end }}
 {{- end }}
-{{- if and .Release.IsInstall .Values.nodes (lt (len .Values.nodes) $initial) }}
+{{- if and .Release.IsInstall .Values.nodes (lt $present $initial) }}
   {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name)) }}
-    {{- fail "initialNodes exceeds the number of nodes, so the cluster would never form" }}
+    {{- fail "nodes lacks some of 1 to initialNodes, so the cluster would never form" }}
   {{- end }}
 {{- end }}
 {{- range $key, $text := dict "config" .Values.config "webhook.config" $webhook.config }}

@@ -60,6 +60,7 @@ spec:
       labels: {{- include "quorate.selector" (list $ "webhook") | nindent 8 }}
       annotations:
         checksum/config: {{ print $webhook.config (get .Values.generated.tokens "kube") $webhook.clientCa | sha256sum }}
+        {{- with $webhook.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
