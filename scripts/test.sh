@@ -42,9 +42,11 @@ esac
 
 minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
-times="" running="start"
+times="" running="start" installer="" installer_log=""
 finish() {
     local code=$? verdict="all passed"
+    if [[ -n $installer ]]; then kill -- "-$installer" 2>/dev/null || true; fi
+    if [[ -n $installer_log ]]; then rm -f "$installer_log"; fi
     # The code may be 0 when the script is ended from outside.
     if [[ -n $running ]]; then
         verdict="failed in: $running"
@@ -98,7 +100,23 @@ rolling_upgrade() {
     QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
 }
 
+# Its two release builds use one core each, for a long time, so it runs beside the other steps.
+start_installation() {
+    installer_log=$(mktemp)
+    setsid scripts/test-install.sh >"$installer_log" 2>&1 &
+    installer=$!
+}
+
+await_installation() {
+    local code=0
+    wait "$installer" || code=$?
+    installer=""
+    cat "$installer_log"
+    return "$code"
+}
+
 step "set-up" prepare
+if [[ -n $full ]]; then start_installation; fi
 step "shell scripts" lint_scripts
 step "python" lint_python
 step "dashboard: lints and build" scripts/web.sh check
@@ -125,6 +143,6 @@ else
     # Only that they work: speed is measured by scripts/bench.sh.
     step "benches" cargo test --workspace --bench ledger --bench events --bench steps
     step "rolling upgrade from $RELEASED" rolling_upgrade
-    step "installation" scripts/test-install.sh
+    step "installation" await_installation
 fi
 running=""
