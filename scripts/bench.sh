@@ -8,7 +8,7 @@
 #
 #   --rows ROW,…       headline (batch-8192, batch-1000, labels, stream, unary, latency, read, lifecycle,
 #                      lifecycle-stream), memory, scopes, overload, failover, restart, sustained;
-#                      with --against: batch, stream, unary, read
+#                      with --against: batch, stream, unary, read; labels and lifecycle only when named
 #   --against COMMIT   built by scripts/build-commit.sh; or the path of a quorate program
 #   --stand-in FILE    the program of commit 57ea054, which stands in for a missing TigerBeetle in the row labels
 #                      [built by scripts/build-commit.sh]

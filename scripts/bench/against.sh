@@ -34,7 +34,8 @@ compare_builds() {
     local name
     [[ -z $quick ]] || : "${pairs:=2}" "${seconds:=1}"
     : "${pairs:=6}" "${seconds:=4}"
-    select_rows batch stream unary read
+    ((${#selected[@]} > 0)) || selected=(batch stream unary read)
+    select_rows batch stream unary read labels lifecycle
     if [[ -f $against ]]; then
         [[ -x $against ]] || die "$against is not executable"
         baseline=$against baseline_name=baseline
@@ -50,6 +51,8 @@ compare_builds() {
         stream) compare stream --window 16 --clients 64 "${workload[@]}" ;;
         unary) compare unary --clients 64 "${workload[@]}" ;;
         read) compare read --clients 64 ;;
+        labels) compare batch --size 1000 --clients 4 --payload 32 "${workload[@]}" ;;
+        lifecycle) compare lifecycle --clients 4 --holds 100000 --reads 0 ;;
         esac
     done
     caption

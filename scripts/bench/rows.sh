@@ -176,18 +176,22 @@ row_read() {
     row "linearizable \`GetQuota\`, 64 clients on 3 nodes" "$(whole "$(throughput)")/s"
 }
 
-lifecycle() { # HOW WORDS…
-    local rate lifecycles
-    measure lifecycle "${@:2}" --holds "$steady_holds" --duration "${headline_seconds}s"
+lifecycle() { # HOW PEER-KEY WORDS…
+    local rate lifecycles figure base ratio="" peers=""
+    # Longer, so that most holds turn over. The timeout lets projections catch up after the holds are made.
+    measure lifecycle "${@:3}" --holds "$steady_holds" --duration "$((3 * headline_seconds))s" --timeout 2m
     rate=$(throughput)
     lifecycles=$(number lifecycles_per_second)
-    row "reserve, commit and release among $(whole "$steady_holds") live holds, $1" \
-        "$(whole "$rate") commands/s, $(whole "$lifecycles") lifecycles/s"
+    figure="$(whole "$rate") commands/s, $(whole "$lifecycles") lifecycles/s"
+    [[ $report != *'"problem":"'* ]] || figure+="; **some calls failed**"
+    base=$(peer_number "$2")
+    if [[ -n $base ]]; then peers="$(peer_text "$2"), reserves only" ratio="$(rounded "$rate / $base")×"; fi
+    row "reserve, commit and release among $(whole "$steady_holds") live holds, $1" "$figure" "$peers" "$ratio"
 }
 
 row_lifecycle() {
     local bytes ratio work="p99 of a linearizable read beside that load, against idle"
-    lifecycle "batch of 1,000, 4 clients" --size 1000 --clients 4 --memory
+    lifecycle "batch of 1,000, 4 clients" tigerbeetle_1000 --size 1000 --clients 4 --memory
     if ratio=$(number read_p99_load_against_idle); then
         row "$work" "$(number read_p99_under_load_ms) ms against $(number read_p99_idle_ms) ms" "" \
             "$(rounded "$ratio")×" "at most 10×" "$(verdict "$ratio <= 10")"
@@ -200,7 +204,8 @@ row_lifecycle() {
 }
 
 row_lifecycle_stream() {
-    lifecycle "64 streams, with TLS, an API key and idempotency keys" \
+    lifecycle "64 streams" redis_64 --window 16 --clients 64 --reads 0
+    lifecycle "64 streams, with TLS, an API key and idempotency keys" redis_64 \
         --window 16 --clients 64 --secure --idempotency-keys --reads 0
 }
 
