@@ -15,6 +15,7 @@
 
 pub(crate) mod denied;
 mod ends;
+mod jobs;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -23,6 +24,7 @@ use prost::encoding::decode_varint;
 use smallvec::SmallVec;
 
 use self::ends::Ends;
+use self::jobs::Jobs;
 use super::About;
 use super::Folded;
 use super::Projection;
@@ -60,6 +62,9 @@ pub const ABOUT: About = About {
 };
 
 const WHAT: &str = "a record of history";
+
+/// Marks the keys of jobs.
+const JOB: u8 = 3;
 
 /// So many events are a stretch, as a power of two. The more, the more of them are written again with what is new;
 /// the fewer, the more stretches there are to look into. In tests there are several.
@@ -107,7 +112,7 @@ fn hold_prefix(hold: HoldId) -> Vec<u8> {
 }
 
 fn job_prefix(job: &[u8]) -> Vec<u8> {
-    [&[3], job, &[0]].concat()
+    [&[JOB], job, &[0]].concat()
 }
 
 /// Revisions that come together, as the `Revisions` that they will be.
@@ -184,7 +189,7 @@ impl Tally for Runs {
 #[derive(Debug, Default)]
 struct Stretch {
     holds: BTreeMap<HoldId, Run>,
-    jobs: BTreeMap<Box<[u8]>, Run>,
+    jobs: Jobs,
     ends: Ends,
     /// By the prefix of their keys.
     denied: BTreeMap<Vec<u8>, Run>,
@@ -192,20 +197,9 @@ struct Stretch {
 }
 
 impl Stretch {
-    /// Notes an event of a hold for its job, if it has one.
-    fn note_job(&mut self, job: &[u8], revision: Revision) {
-        if job.is_empty() {
-            return;
-        }
-        match self.jobs.get_mut(job) {
-            Some(run) => run.push(revision),
-            None => self.jobs.entry(job.into()).or_default().push(revision),
-        }
-    }
-
     fn write(self, number: u32, batch: &mut ViewBatch<'_>) {
         self.holds.iter().for_each(|(hold, run)| run.write(&hold_prefix(*hold), batch));
-        self.jobs.iter().for_each(|(job, run)| run.write(&job_prefix(job), batch));
+        self.jobs.write(number, batch);
         self.ends.write(number, batch);
         self.denied.iter().for_each(|(prefix, run)| run.write(prefix, batch));
         self.moves
@@ -245,14 +239,14 @@ impl Projection for History {
             self.quotas.note((touched.scope, touched.resource), revision, ());
         }
         match &event.happened {
-            Happened::Reserved(origin) | Happened::Spent(origin) => now.note_job(origin.job, revision),
+            Happened::Reserved(origin) | Happened::Spent(origin) => now.jobs.push(origin.job, revision),
             Happened::Changed(hold, origin) => {
                 now.holds.entry(*hold).or_default().push(revision);
-                now.note_job(origin.job, revision);
+                now.jobs.push(origin.job, revision);
             }
             Happened::Closed(hold, origin) => {
                 now.ends.push(*hold, revision);
-                now.note_job(origin.job, revision);
+                now.jobs.push(origin.job, revision);
             }
             Happened::Rejected(rejected) => {
                 let quotas =
