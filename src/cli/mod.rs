@@ -95,8 +95,7 @@ Exit codes:
   2  usage: malformed arguments, or refused as malformed by the server
   3  denied: no room, or locked
   4  conflict: exists already, closed, in use, another version or sequence, limits that do not fit
-  5  differs: `diff` found that a document says something else than what is there, or
-     `template drift` that a template does
+  5  differs: `diff`, `reconcile` or `template drift` found a difference
   6  refused: no valid token, or no permission
 
 Every command that changes something carries a request id. When its outcome is unknown,
