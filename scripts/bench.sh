@@ -3,7 +3,7 @@
 # else should run meanwhile. docs/bench.md has the method and the targets.
 #
 #   scripts/bench.sh                    every row, with the peers that are installed: about 40 minutes
-#   scripts/bench.sh --rows headline    the headline table: about 7 minutes, after the builds
+#   scripts/bench.sh --rows headline    the headline table: about 10 minutes, after the builds
 #   scripts/bench.sh --against COMMIT   this build and that commit's by turns: about 6 minutes, after the builds
 #
 #   --rows ROW,…       headline (batch-8192, batch-1000, labels, stream, unary, latency, read, lifecycle,
