@@ -129,11 +129,11 @@ against_stand_in() { # WORK WORDS…
     ratio=$(median "${ratios[@]}")
     row "$1" "$(whole "$(median "${news[@]}")")/s" \
         "$STAND_IN_COMMIT: $(whole "$(median "${olds[@]}")")/s, taken as $STAND_IN_SHARE× TigerBeetle's best" \
-        "$(rounded "$ratio")×, estimated (pairs: $(spread "${ratios[@]}"))" "at least 1×" "$(verdict "$ratio >= 1")"
+        "$(rounded "$ratio")×, estimated (median of $pairs pairs, $(spread "${ratios[@]}"))" "at least 1×" "$(verdict "$ratio >= 1")"
 }
 
 row_labels() {
-    local work="batch of 8,192 with 32 bytes of labels, 2 clients" words=(batch --size 8192 --clients 2 --payload 32)
+    local work="batch of 8,192 with a label of 32 bytes, 2 clients" words=(batch --size 8192 --clients 2 --payload 32)
     local one four best=tigerbeetle_8192
     measure_peers tigerbeetle_8192 tigerbeetle_8192_4
     one=$(peer_number tigerbeetle_8192) four=$(peer_number tigerbeetle_8192_4)
@@ -178,7 +178,7 @@ row_read() {
 
 lifecycle() { # HOW PEER-KEY WORDS…
     local rate lifecycles figure base ratio="" peers=""
-    # Longer, so that most holds turn over. The timeout lets projections catch up after the holds are made.
+    # Longer, to average out flushes. The timeout lets projections catch up after the holds are made.
     measure lifecycle "${@:3}" --holds "$steady_holds" --duration "$((3 * headline_seconds))s" --timeout 2m
     rate=$(throughput)
     lifecycles=$(number lifecycles_per_second)
@@ -191,6 +191,7 @@ lifecycle() { # HOW PEER-KEY WORDS…
 
 row_lifecycle() {
     local bytes ratio work="p99 of a linearizable read beside that load, against idle"
+    measure_peers tigerbeetle_1000
     lifecycle "batch of 1,000, 4 clients" tigerbeetle_1000 --size 1000 --clients 4 --memory
     if ratio=$(number read_p99_load_against_idle); then
         row "$work" "$(number read_p99_under_load_ms) ms against $(number read_p99_idle_ms) ms" "" \
@@ -199,12 +200,14 @@ row_lifecycle() {
         row "$work" "reads failed" "" "" "at most 10×" "$(verdict 0)"
     fi
     bytes=$(number memory_per_live_hold_b)
-    row "memory of a live hold with a job and two labels" "$(whole "$bytes") B" "" "" "at most 250 B" \
+    row "memory of a live hold with a job and two labels, after a restart" "$(whole "$bytes") B" "" "" "at most 250 B" \
         "$(verdict "$bytes <= 250")"
 }
 
 row_lifecycle_stream() {
+    measure_peers redis
     lifecycle "64 streams" redis_64 --window 16 --clients 64 --reads 0
+    measure_peers redis
     lifecycle "64 streams, with TLS, an API key and idempotency keys" redis_64 \
         --window 16 --clients 64 --secure --idempotency-keys --reads 0
 }

@@ -72,7 +72,7 @@ fn bad_options_are_refused_before_anything_runs() {
 #[test]
 fn without_tigerbeetle_its_rate_is_estimated_from_the_stand_in_on_repeated_commands() {
     let run = run("--no-peers --stand-in /bin/true --rows labels", "1000 1400 2000 1000 1000 1000");
-    let judged = "| 0.980×, estimated (pairs: 0.70× to 1.40×) | at least 1× | **missed** |";
+    let judged = "| 0.980×, estimated (median of 3 pairs, 0.70× to 1.40×) | at least 1× | **missed** |";
     assert!(run.table.contains(judged) && !run.table.contains("/bin/true"), "{}", run.table);
     for call in &run.calls {
         assert_ne!(call.contains("--node-program"), call.contains("--realistic"), "{call}");
@@ -83,9 +83,9 @@ fn without_tigerbeetle_its_rate_is_estimated_from_the_stand_in_on_repeated_comma
 fn reads_and_memory_of_a_lifecycle_are_judged_and_failed_reads_miss_the_target() {
     let writes = r#"9000,"lifecycles_per_second":3000,"memory_per_live_hold_b":251"#;
     let reads = r#""read_p99_load_against_idle":10,"read_p99_under_load_ms":20,"read_p99_idle_ms":2"#;
-    let table = run("--rows lifecycle", &format!("{writes},{reads}")).table;
+    let table = run("--no-peers --rows lifecycle", &format!("{writes},{reads}")).table;
     assert!(table.contains("| 20 ms against 2 ms | – | 10.000× | at most 10× | met |"), "{table}");
     assert!(table.contains("| 251 B | – | – | at most 250 B | **missed** |"), "{table}");
-    let table = run("--rows lifecycle", writes).table;
+    let table = run("--no-peers --rows lifecycle", writes).table;
     assert!(table.contains("| reads failed | – | – | at most 10× | **missed** |"), "{table}");
 }
