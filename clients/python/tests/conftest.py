@@ -1,5 +1,6 @@
 """The real cluster and the scripted node that tests talk to."""
 
+import asyncio
 import json
 import os
 import subprocess
@@ -43,6 +44,13 @@ def cluster():
     command = [sys.executable, Path(__file__).parents[2] / "conformance/cluster.py", os.environ["QUORATE_BIN"]]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         yield Cluster(process)
+
+
+@pytest.fixture(scope="session")
+def run_async():
+    # One loop: grpcio logs an error, in a later test, if a cancelled call completes after its loop was closed.
+    with asyncio.Runner() as runner:
+        yield runner.run
 
 
 @pytest.fixture

@@ -130,7 +130,7 @@ class Runner:
 
 @pytest.mark.parametrize("kind", [Client, AsyncClient])
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario["name"])
-def test_scenario(cluster, kind, scenario, caplog):
+def test_scenario(cluster, kind, scenario, caplog, run_async):
     async def run():
         async with AsyncExitStack() as stack:
             runner = Runner(cluster, kind, scenario["quotas"], stack)
@@ -138,5 +138,5 @@ def test_scenario(cluster, kind, scenario, caplog):
                 for _ in range(step.get("times", 1)):
                     await runner.run(step)
 
-    asyncio.run(run())
+    run_async(run())
     assert not caplog.records

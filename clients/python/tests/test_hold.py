@@ -47,7 +47,7 @@ def test_the_key_of_a_closed_hold_grants_nothing(cluster, client):
         pytest.fail("the block ran without a hold")
 
 
-def test_a_cancelled_task_releases_its_hold(cluster, client):
+def test_a_cancelled_task_releases_its_hold(cluster, client, run_async):
     scope = cluster.scope(vcpus=1)
 
     async def work():
@@ -56,5 +56,5 @@ def test_a_cancelled_task_releases_its_hold(cluster, client):
             await hold.wait_lost()
 
     with pytest.raises(asyncio.CancelledError):
-        asyncio.run(work())
+        run_async(work())
     assert client.usage(scope, "vcpus").held == 0
