@@ -145,6 +145,7 @@ mod tests {
     use crate::codec::command::encode_logged;
     use crate::ledger::RequestId;
     use crate::ledger::Stamp;
+    use crate::ledger::text::MAX_BYTES;
     use crate::proto::v1;
 
     fn encoded(reserve: v1::ReserveRequest) -> Vec<u8> {
@@ -158,6 +159,11 @@ mod tests {
     fn label(key: &str, value: &str) -> Vec<u8> {
         v1::ReserveRequest { labels: [(key.into(), value.into())].into(), ..Default::default() }
             .encode_to_vec()
+    }
+
+    fn with_labels(count: usize, length: usize) -> v1::ReserveRequest {
+        let labels = (0..count).map(|key| (format!("{key:k>length$}"), "v".repeat(length))).collect();
+        v1::ReserveRequest { lines: vec![line("acme", "1")], labels, ..Default::default() }
     }
 
     /// Reservations of all kinds that are read here.
@@ -187,6 +193,9 @@ mod tests {
                 consumer: "anna".into(),
                 ..Default::default()
             },
+            with_labels(MAX_LABELS, 3),
+            // The longest key and value, whose lengths are varints of two bytes.
+            with_labels(1, MAX_BYTES),
         ];
         let mut all: Vec<_> = all.map(encoded).into();
         // Strict, also when it is said; and of what is said twice the last counts.
@@ -269,6 +278,8 @@ mod tests {
         let wrong = [
             with_length([&plain[..3], &[0x12, length], &line_of_two].concat()),
             with_length(behind(&label("a", "\n"))),
+            encoded(with_labels(MAX_LABELS + 1, 3)),
+            encoded(with_labels(1, MAX_BYTES + 1)),
             encoded(v1::ReserveRequest::default()),
             encoded(v1::ReserveRequest { lines: vec![line("acme", "1e3")], ..Default::default() }),
             encoded(v1::ReserveRequest { lines: vec![line("acme//b", "1")], ..Default::default() }),
