@@ -12,18 +12,34 @@ readonly RELEASED=57ea054
 
 # Left to --full, by a part of their names.
 readonly SLOW=(
+    a_bucket_keeps_the_newest_backups
     a_change_of_members_whose_leader_dies_in_the_middle_can_be_finished
+    a_grace_and_a_scheduled_change_end_in_time_although
+    a_live_hold_takes_at_least_the_memory
     a_million_holds_are_backed_up_while_grants_go_on_and_restored_in_bounded_memory
+    a_node_that_cannot_take_a_snapshot_stops
+    a_node_that_is_killed_again_and_again_while_it_catches_up
+    a_node_that_lacks_an_event_behind_a_large_entry
+    a_node_that_lacks_its_first_events
+    a_node_with_another_history_stops_when_the_others_agree
     a_plan_of_200_000_quotas_goes_in_parts
+    a_projection_is_made_anew_while_the_others_go_on
+    a_thousand_watchers_of_one_node
+    an_open_cluster_is_closed_node_by_node
+    clients_that_race_for_one_quota
     counted_denials_show_up_in_their_quota
+    events_that_were_let_go_are_gone_from_every_disk
     memory_is_compared_with_that_of_empty_nodes
     nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens
     one_changed_byte_anywhere_in_the_events_is_found
+    the_past_is_the_same_on_every_node_over_kills
     the_same_seed_gives_the_same_trace
     the_scenarios_that_are_kept_pass
     the_seed_of_the_environment
+    watchers_see_every_event_once_while_nodes_are_killed
     watchers_that_do_not_read_cost_a_node_no_memory_and_get_everything_later
     whatever_goes_wrong_no_answer_is_lost_and_all_nodes_agree
+    who_sends_too_much_is_refused_alone
 )
 
 # Older than the shellcheck step, and exempt from it.
