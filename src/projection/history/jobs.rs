@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use super::Run;
+use super::job_prefix;
 use crate::ledger::Revision;
 use crate::projection::views::ViewBatch;
 
@@ -27,15 +28,8 @@ impl Jobs {
         self.events.len()
     }
 
-    pub(super) fn write(&self, stretch: u32, batch: &mut ViewBatch<'_>) {
-        let mut key = Vec::new();
-        self.each_run(|job, run| {
-            key.clear();
-            for part in [&stretch.to_be_bytes()[..], &[super::JOB], job, &[0], &run.first.to_be_bytes()] {
-                key.extend_from_slice(part);
-            }
-            batch.put_fields(&key, |fields| fields.bytes(1, &run.steps));
-        });
+    pub(super) fn write(&self, batch: &mut ViewBatch<'_>) {
+        self.each_run(|job, run| run.write_under(&job_prefix(job), batch));
     }
 
     /// In the order of the names, which the memtable takes fastest.

@@ -98,7 +98,7 @@ impl Subject {
         match self {
             Self::Quota(scope, resource) => quota_prefix(scope.0, resource.0),
             Self::Hold(hold) => hold_prefix(*hold),
-            Self::Job(job) => job_prefix(job.as_bytes()),
+            Self::Job(job) => job_prefix(job.as_bytes()).concat(),
         }
     }
 }
@@ -111,8 +111,8 @@ fn hold_prefix(hold: HoldId) -> Vec<u8> {
     [&[2], hold.to_be_bytes().as_slice()].concat()
 }
 
-fn job_prefix(job: &[u8]) -> Vec<u8> {
-    [&[JOB], job, &[0]].concat()
+fn job_prefix(job: &[u8]) -> [&[u8]; 3] {
+    [&[JOB], job, &[0]]
 }
 
 /// Revisions that come together, as the `Revisions` that they will be.
@@ -136,7 +136,14 @@ impl Run {
     }
 
     fn write(&self, prefix: &[u8], batch: &mut ViewBatch<'_>) {
-        let key = [&stretch(self.first).to_be_bytes(), prefix, &self.first.to_be_bytes()].concat();
+        self.write_under(&[prefix], batch);
+    }
+
+    /// The prefix comes in parts, so that a usual key takes no allocation.
+    fn write_under(&self, prefix: &[&[u8]], batch: &mut ViewBatch<'_>) {
+        let mut key = SmallVec::<[u8; 128]>::from_slice(&stretch(self.first).to_be_bytes());
+        prefix.iter().for_each(|part| key.extend_from_slice(part));
+        key.extend_from_slice(&self.first.to_be_bytes());
         batch.put_fields(&key, |fields| fields.bytes(1, &self.steps));
     }
 
@@ -199,7 +206,7 @@ struct Stretch {
 impl Stretch {
     fn write(self, number: u32, batch: &mut ViewBatch<'_>) {
         self.holds.iter().for_each(|(hold, run)| run.write(&hold_prefix(*hold), batch));
-        self.jobs.write(number, batch);
+        self.jobs.write(batch);
         self.ends.write(number, batch);
         self.denied.iter().for_each(|(prefix, run)| run.write(prefix, batch));
         self.moves
