@@ -9,6 +9,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
 readonly RELEASED=57ea054
+readonly MODEL=the_ledger_does_what_a_naive_ledger_does
 
 # Left to --full, by a part of their names.
 readonly SLOW=(
@@ -58,11 +59,11 @@ esac
 
 minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
-times="" running="start" installer="" installer_log=""
+times="" running="start" background="" background_log=""
 finish() {
     local code=$? verdict="all passed"
-    if [[ -n $installer ]]; then kill -- "-$installer" 2>/dev/null || true; fi
-    if [[ -n $installer_log ]]; then rm -f "$installer_log"; fi
+    if [[ -n $background ]]; then kill -- "-$background" 2>/dev/null || true; fi
+    if [[ -n $background_log ]]; then rm -f "$background_log"; fi
     # The code may be 0 when the script is ended from outside.
     if [[ -n $running ]]; then
         verdict="failed in: $running"
@@ -105,7 +106,7 @@ client_only() { CC=false CXX=false cargo clippy --locked --package quorate-relea
 
 suites() {
     local skip=() fuzz_seconds=60
-    if [[ -z $full ]]; then skip=("${SLOW[@]/#/--skip=}") fuzz_seconds=1; fi
+    if [[ -z $full ]]; then skip=("${SLOW[@]/#/--skip=}" "--skip=$MODEL") fuzz_seconds=1; fi
     QUORATE_FUZZ_SECONDS=${QUORATE_FUZZ_SECONDS:-$fuzz_seconds} \
         cargo test --locked --workspace --no-fail-fast -- ${skip[@]+"${skip[@]}"}
 }
@@ -116,23 +117,32 @@ rolling_upgrade() {
     QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
 }
 
-# Its two release builds use one core each, for a long time, so it runs beside the other steps.
-start_installation() {
-    installer_log=$(mktemp)
-    setsid scripts/test-install.sh >"$installer_log" 2>&1 &
-    installer=$!
+start_background() { # COMMAND...
+    background_log=$(mktemp)
+    # In a process group of its own, which finish can end.
+    set -m
+    "$@" </dev/null >"$background_log" 2>&1 &
+    background=$!
+    set +m
 }
 
-await_installation() {
+await_background() {
     local code=0
-    wait "$installer" || code=$?
-    installer=""
-    cat "$installer_log"
+    wait "$background" || code=$?
+    background=""
+    cat "$background_log"
     return "$code"
 }
 
+# These do not depend on real time, so they can take the core that the cluster suite leaves idle.
+model_and_simulation() {
+    nice -n 19 cargo test --locked --workspace --test ledger_model -- "$MODEL"
+    nice -n 19 scripts/sim.sh --seeds 4 --twice 2
+}
+
 step "set-up" prepare
-if [[ -n $full ]]; then start_installation; fi
+# Its two release builds use one core each, for a long time, so it runs beside the other steps.
+if [[ -n $full ]]; then start_background scripts/test-install.sh; fi
 step "shell scripts" lint_scripts
 step "python" lint_python
 step "dashboard: lints and build" scripts/web.sh check
@@ -140,6 +150,7 @@ step "format" cargo fmt --all --check
 step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
 step "client without a C compiler" client_only
 step "build" cargo test --locked --workspace --no-run
+if [[ -z $full ]]; then start_background model_and_simulation; fi
 step "suites" suites
 step "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "integrations" scripts/test-integrations.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
@@ -148,7 +159,7 @@ step "Python client" scripts/clients/python.sh "$CARGO_TARGET_DIR/debug/quorate"
 step "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"
 step "patched crate" cargo test --locked --manifest-path patches/base2histogram/Cargo.toml
 if [[ -z $full ]]; then
-    step "simulation: 4 seeds, 2 of them twice" scripts/sim.sh --seeds 4 --twice 2
+    step "model, and simulation: 4 seeds, 2 of them twice" await_background
     step "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
 else
     step "dependencies: cargo-deny" scripts/deny.sh
@@ -159,6 +170,6 @@ else
     # Only that they work: speed is measured by scripts/bench.sh.
     step "benches" cargo test --workspace --bench ledger --bench events --bench steps
     step "rolling upgrade from $RELEASED" rolling_upgrade
-    step "installation" await_installation
+    step "installation" await_background
 fi
 running=""
