@@ -12,7 +12,7 @@ usage: scripts/web.sh COMMAND
 
   build                   format the sources and rewrite web/dist, which the program embeds
   check                   prettier, eslint and tsc; fails if web/dist is not what the sources build
-  test [--full] PROGRAM   the tests in Chromium against this quorate; --full adds 100,000 scopes and Swagger UI
+  test [--full] PROGRAM   the tests in Chromium against this quorate; --full adds 100,000 scopes
   screenshots PROGRAM     every page of the demo into web/build/screenshots, and docs/images/dashboard.png
 
 Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium if none is on the PATH.

@@ -142,15 +142,11 @@ scenario(
   },
 );
 
-scenario(
-  "Swagger UI lists the operations without another host",
-  { skip: !process.env.QUORATE_WEB_FULL },
-  async (page) => {
-    await page.goto("/");
-    await link(page, "API reference").click();
-    await sees(page.locator(".opblock"), "/api/v1/quotas/{id}");
-  },
-);
+scenario("Swagger UI lists the operations without another host", {}, async (page) => {
+  await page.goto("/");
+  await link(page, "API reference").click();
+  await sees(page.locator(".opblock"), "/api/v1/quotas/{id}");
+});
 
 scenario("without a socket it polls, and does not claim to be disconnected", {}, async (page, node) => {
   await acme(node);
