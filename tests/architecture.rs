@@ -28,7 +28,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("long_work", &[]),
     ("values", &[]),
     ("insight", &[]),
-    ("replica", &["ledger", "codec", "store", "proto", "clock", "long_work"]),
+    ("replica", &["ledger", "codec", "describe", "store", "proto", "clock", "long_work"]),
     ("raft", &["replica", "ledger", "codec", "store", "net", "proto", "long_work"]),
     ("projection", &["ledger", "codec", "proof", "describe", "store", "proto"]),
     ("rng", &[]),

@@ -50,7 +50,15 @@ impl Decided {
     /// it, so that it is under the signature alone.
     pub fn compare(self) -> Result<(), AuditError> {
         let commands = batch::commands(&self.requests);
-        let decided = event::write_entry(&self.events, &self.requests, &commands, self.position);
+        let decided = match (self.events.as_slice(), self.recorded.as_slice()) {
+            // Its reason names the log entries that a recovery left out.
+            ([started], [recorded]) if matches!(started.body, ledger::Body::EpochStarted { .. }) => {
+                let message = block::event(&recorded.bytes)
+                    .map_err(|corrupt| AuditError::event(started.revision, corrupt))?;
+                event::write_alone(started, &message.reason, self.position)
+            }
+            _ => event::write_entry(&self.events, &self.requests, &commands, self.position),
+        };
         let decided = block::events(&decided).expect("it was written just now");
         let mut recorded = self.recorded.iter();
         for (decided, event) in decided.into_iter().zip(&self.events) {

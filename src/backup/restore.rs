@@ -71,7 +71,9 @@ pub(crate) async fn restore(
         };
         let Reached { revision, time, position: after, epoch, root, .. } = reached;
         let (cause, history) = (v1::EpochCause::Restore, root.0.to_vec());
-        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }.write(&stores).await?;
+        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }
+            .write(&stores, None)
+            .await?;
         Ok(Restored { backup, reached })
     }
     .await;

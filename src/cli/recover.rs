@@ -7,12 +7,15 @@ use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
+use serde_json::Value;
 use serde_json::json;
 
 use super::Failure;
 use super::output::Output;
+use super::output::one_line;
 use super::times::utc;
 use crate::backup::BackupError;
+use crate::backup::recover::Plan;
 use crate::backup::recover::Survivor;
 use crate::client::Client;
 use crate::client::ClientError;
@@ -22,6 +25,7 @@ use crate::client::v1;
 use crate::config;
 use crate::config::Config;
 use crate::config::StartArgs;
+use crate::proto::storage::v1::request::Command as Logged;
 use tonic::Code;
 
 /// How long another member may take to show that it lives.
@@ -32,7 +36,9 @@ const CLOSED: &str = "runs, and does not say how far it is";
 const HELP: &str = "\
 For when a majority of the nodes is gone for good. Stop one survivor and run this on it; it refuses if
 another that runs has more. Then stop the others, start this one, and add new nodes. Commands that
-only the lost nodes had received are lost, although they were acknowledged.";
+only the lost nodes had received are lost, although they were acknowledged.
+
+If a log entry stops every node, and no release with the fix is at hand, give its index to --before-entry.";
 
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
@@ -40,6 +46,9 @@ pub struct RecoverArgs {
     /// Do not ask
     #[arg(long, short = 'y')]
     yes: bool,
+    /// Leave out the log entry with this index and all later ones; the epoch's first event records them
+    #[arg(long, value_name = "INDEX")]
+    before_entry: Option<u64>,
     #[command(flatten)]
     node: StartArgs,
 }
@@ -54,42 +63,99 @@ impl RecoverArgs {
         let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         let survivor = Survivor::open(&config).await?;
         let warning = warning(&config, (credentials, use_tls), &survivor).await?;
-        io::stderr().write_all(warning.as_bytes())?;
+        let plan = survivor.plan(self.before_entry, super::now_ms()).await?;
+        write!(io::stderr(), "{}{warning}", plan_text(&config, &survivor, &plan))?;
         if !self.yes {
             confirm()?;
         }
-        let end = survivor.recover().await?;
+        let end = survivor.recover(&plan).await?;
         let (id, revision, epoch) = (config.node_id, end.revision, end.epoch + 1);
         if output.is_json() {
-            let shown =
-                json!({ "node_id": id, "revision": revision, "log_time_ms": end.time, "epoch": epoch });
+            let shown = json!({
+                "node_id": id,
+                "revision": revision,
+                "log_time_ms": end.time,
+                "epoch": epoch,
+                "left_out": left_out_json(&plan),
+            });
             return Ok(output.line(&shown.to_string())?);
         }
+        let next = if plan.left_out.is_empty() {
+            format!("next: start it, which begins epoch {epoch}")
+        } else {
+            let (left_out, event) = (left_out_text(&plan), revision + 1);
+            format!("{left_out}recorded in event {event}, which begins epoch {epoch}\nnext: start the node")
+        };
         Ok(output.line(&format!(
             "recovered: node {id} is a cluster of its own at revision {revision} ({})\n\
-             next: start it, which begins epoch {epoch}; then add nodes with empty data directories",
+             {next}; then add nodes with empty data directories",
             utc(end.time)
         ))?)
     }
 }
 
-/// What the node has, and what may be lost. Refuses while the others can go on, or one of them has more.
-async fn warning(
-    config: &Config,
-    (credentials, use_tls): (&Credentials, bool),
-    survivor: &Survivor,
-) -> Result<String, BackupError> {
+/// Says how far the node has come, and which entries are kept.
+fn plan_text(config: &Config, survivor: &Survivor, plan: &Plan) -> String {
     let own = survivor.standing();
+    let kept = if plan.left_out.is_empty() {
+        "all of it".to_owned()
+    } else {
+        format!("all before entry {}", plan.kept.end)
+    };
     let mut text = format!(
         "node {} of cluster {:?} has the log up to {}, of {}\n\
-         all of it is kept: revision {}, and what {} entries that are not applied yet add to that\n",
+         {kept} is kept: revision {}, and what {} entries that are not applied yet add to that\n{}",
         config.node_id,
         config.cluster,
         entry(own.last_log),
         utc(own.time),
         own.revision,
-        own.unapplied
+        own.unapplied - plan.left_out.len() as u64,
+        left_out_text(plan)
     );
+    text.extend(plan.warnings.iter().map(|warning| format!("warning: {}\n", one_line(warning))));
+    text
+}
+
+fn left_out_text(plan: &Plan) -> String {
+    plan.left_out.iter().map(|entry| format!("left out: {entry}\n")).collect()
+}
+
+/// Has every command in full, as an event would, so that it can be sent again.
+fn left_out_json(plan: &Plan) -> Vec<Value> {
+    let entries = plan.left_out.iter().map(|entry| {
+        let commands = entry.commands.iter().map(|command| {
+            let mut shown = json!({
+                "verb": command.verb,
+                "request_id": command.request_id,
+                "actor": command.actor,
+                "principal": command.principal,
+            });
+            match &command.message {
+                Some(Logged::One(one)) => shown["command"] = json!(one),
+                Some(Logged::Batch(batch)) => shown["batch"] = json!(batch),
+                None => {}
+            }
+            shown
+        });
+        json!({
+            "index": entry.id.index,
+            "term": entry.id.term,
+            "log_time_ms": entry.time,
+            "commands": commands.collect::<Vec<_>>(),
+            "problem": entry.problem,
+        })
+    });
+    entries.collect()
+}
+
+/// Says what else may be lost. Refuses while the others can go on, or one of them has more.
+async fn warning(
+    config: &Config,
+    (credentials, use_tls): (&Credentials, bool),
+    survivor: &Survivor,
+) -> Result<String, BackupError> {
+    let (own, mut text) = (survivor.standing(), String::new());
     if let Some(damage) = &survivor.damage {
         text.push_str(&format!(
             "its own log is damaged, so prefer any other survivor: {damage}\n\

@@ -19,23 +19,27 @@ use super::Member;
 use super::NodeId;
 use super::StateMachine;
 use super::state_machine::decode_position;
+use super::state_machine::entry_id;
 use super::types::Entry;
 use super::types::LeaderId;
 use super::types::LogId;
 use super::types::StoredMembership;
 use super::types::Vote;
 use super::wire;
-use crate::codec::batch;
+use crate::codec::event;
 use crate::codec::event::Position;
 use crate::codec::keys;
 use crate::codec::local;
 use crate::codec::sha256::sha256;
+use crate::ledger::Event;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::ledger::epoch;
 use crate::proto::storage::v1 as storage;
 use crate::proto::v1;
 use crate::replica::Replica;
+use crate::replica::entry::EntryId;
+use crate::replica::summary::EntrySummary;
 use crate::store::Batch;
 use crate::store::Durability;
 use crate::store::LogStore;
@@ -47,7 +51,7 @@ use crate::store::StoreError;
 pub(crate) struct Bootstrap {
     pub revision: Revision,
     pub time: LogTime,
-    /// No entry of the state, and no vote of this node, is later.
+    /// No entry of the state or the log, and no vote of this node, is later.
     pub after: Position,
     /// The number of the new epoch.
     pub epoch: u64,
@@ -73,14 +77,26 @@ pub(crate) async fn begin(stores: &Opened, verb: &'static str) -> Result<(), Sto
 }
 
 impl Bootstrap {
-    /// Writes the same on every member.
-    pub(crate) async fn write(self, stores: &Opened) -> Result<(), StoreError> {
-        let Self { revision, time, after, epoch, cause, history, members } = self;
+    /// Writes the same on every member. The first leader begins the epoch, unless a sole member passes the epoch's
+    /// event and its reason in `started`.
+    pub(crate) async fn write(
+        self,
+        stores: &Opened,
+        started: Option<(&Event, &str)>,
+    ) -> Result<(), StoreError> {
+        let Self { mut revision, mut time, after, epoch, cause, history, members } = self;
         // No node has the id 0, so no leader's entry has this log id.
         let start =
             LogId { leader_id: LeaderId { term: after.term + 1, node_id: 0 }, index: after.index + 1 };
         let membership = Membership::new(vec![members.keys().copied().collect()], members)
             .map_err(|error| StoreError::new("name the members", error))?;
+        let mut batch = Batch::default();
+        if let Some((started, reason)) = started {
+            assert_eq!(started.revision, revision + 1, "an epoch begins where the state ends");
+            (revision, time) = (started.revision, started.time);
+            let position = Position { term: start.leader_id.term, index: start.index };
+            batch.put(Space::Events, keys::block(revision), event::write_alone(started, reason, position));
+        }
         let mut applied = storage::Applied {
             log_id: Some(wire::encode_log_id(start)),
             membership: Some(wire::encode_stored_membership(&StoredMembership::new(Some(start), membership))),
@@ -92,7 +108,6 @@ impl Bootstrap {
         let fingerprint = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));
         applied.lineage =
             Some(storage::Lineage { epoch, fingerprint, cause: cause.into(), start: applied.log_id });
-        let mut batch = Batch::default();
         batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
         stores.state.write(batch)?;
         stores.state.flush().await?;
@@ -125,19 +140,18 @@ impl Stopped {
     pub(crate) async fn survey(&self) -> io::Result<Survey> {
         let mut membership = decode_position(self.replica.position())?.last_membership.membership().clone();
         let mut last_batch = None;
-        self.visit_unapplied(|entry| {
+        self.visit(self.unapplied(), |entry| {
             match entry.payload {
                 EntryPayload::Membership(newer) => membership = newer,
-                EntryPayload::Normal(batch) => last_batch = Some(batch),
+                EntryPayload::Normal(batch) => last_batch = Some((entry_id(entry.log_id), batch)),
                 EntryPayload::Blank => {}
             }
             Ok(())
         })
         .await?;
-        let mut time = self.replica.log_time();
-        if let Some(last) = last_batch {
-            time = time.max(batch::Reader::open(&batch::unpack(&last.0)?, None)?.part().stamp.time);
-        }
+        // An entry that cannot be decoded is reported by the trial, and can be left out.
+        let stamped = last_batch.and_then(|(id, batch)| EntrySummary::new(id, Some(&batch.0[..])).time);
+        let time = self.replica.log_time().max(stamped.unwrap_or(0));
         let members = membership.nodes().map(|(id, member)| (*id, member.clone())).collect();
         Ok(Survey { members, voters: membership.voter_ids().collect(), time })
     }
@@ -148,8 +162,29 @@ impl Stopped {
         after(self.replica.position().last_applied.map(|id| id.index))..after(self.log.last_index())
     }
 
-    async fn visit_unapplied(&self, mut visit: impl FnMut(Entry) -> io::Result<()>) -> io::Result<()> {
-        let (mut log, Range { start: mut next, end }) = (self.log.clone(), self.unapplied());
+    /// Visits entries, each with its batch of requests unless it is the engine's own.
+    pub(crate) async fn visit_batches(
+        &self,
+        indexes: Range<u64>,
+        mut visit: impl FnMut(EntryId, Option<&[u8]>),
+    ) -> io::Result<()> {
+        self.visit(indexes, |entry| {
+            let batch = match &entry.payload {
+                EntryPayload::Normal(batch) => Some(&batch.0[..]),
+                EntryPayload::Membership(_) | EntryPayload::Blank => None,
+            };
+            visit(entry_id(entry.log_id), batch);
+            Ok(())
+        })
+        .await
+    }
+
+    async fn visit(
+        &self,
+        indexes: Range<u64>,
+        mut visit: impl FnMut(Entry) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (mut log, Range { start: mut next, end }) = (self.log.clone(), indexes);
         while next < end {
             let entries = log.limited_get_log_entries(next, end).await?;
             if entries.is_empty() {
@@ -163,10 +198,10 @@ impl Stopped {
         Ok(())
     }
 
-    /// Applies them, committed or not: any of them may have been acknowledged. Returns the latest term and index.
-    pub(crate) async fn apply_the_log(&self) -> io::Result<Position> {
+    /// Applies entries, committed or not: any of them may have been acknowledged. Returns the latest term and index.
+    pub(crate) async fn apply(&self, indexes: Range<u64>) -> io::Result<Position> {
         let machine = StateMachine(Arc::clone(&self.replica));
-        self.visit_unapplied(|entry| {
+        self.visit(indexes, |entry| {
             if let (_, true) = machine.apply_entry(entry)? {
                 self.replica.checkpoint()?;
             }
@@ -175,11 +210,14 @@ impl Stopped {
         .await?;
         self.replica.checkpoint()?;
         let (term, index) = self.replica.position().last_applied.map_or((0, 0), |id| (id.term, id.index));
-        Ok(Position { term: term.max(self.log.vote().map_or(0, |vote| vote.leader_id.term)), index })
+        // Entries that are left out count too: after a crash, a second recovery must not find them unapplied.
+        let (last_term, last_index) = self.log.last_position();
+        let voted = self.log.vote().map_or(0, |vote| vote.leader_id.term);
+        Ok(Position { term: term.max(last_term).max(voted), index: index.max(last_index) })
     }
 }
 
-async fn write_synced(log: &dyn LogStore, batch: Batch) -> Result<(), StoreError> {
+pub(crate) async fn write_synced(log: &dyn LogStore, batch: Batch) -> Result<(), StoreError> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     log.submit(batch, Durability::Synced, Box::new(move |result| drop(sender.send(result))));
     receiver.await.map_err(|_| StoreError::new("rewrite the log", "the store stopped before it was done"))?

@@ -190,7 +190,7 @@ pub(super) fn decode_position(position: LogPosition) -> Result<SnapshotMeta, Cor
     })
 }
 
-fn entry_id(LogId { leader_id, index }: LogId) -> EntryId {
+pub(super) fn entry_id(LogId { leader_id, index }: LogId) -> EntryId {
     EntryId { term: leader_id.term, leader: leader_id.node_id, index }
 }
 

@@ -11,6 +11,13 @@ use crate::ledger::Stamp;
 use crate::ledger::State;
 use crate::long_work::aside_if;
 
+#[cfg(test)]
+thread_local! {
+    /// Plants a panic in the entries for which it holds, after they have changed the state.
+    pub(crate) static PANICS_IF: std::cell::Cell<fn(&State, Stamp) -> bool> =
+        const { std::cell::Cell::new(|_, _| false) };
+}
+
 /// What an entry led to.
 #[derive(Debug)]
 pub struct Decided {
@@ -42,7 +49,10 @@ pub fn decide(
             events.add(applying.decide(requests), requests, commands);
         });
         if !reader.go_on()? {
-            return Ok(Decided { outcomes: applying.outcomes(), block: events.finish() });
+            let outcomes = applying.outcomes();
+            #[cfg(test)]
+            assert!(!PANICS_IF.get()(state, stamp), "a planted panic");
+            return Ok(Decided { outcomes, block: events.finish() });
         }
     }
 }

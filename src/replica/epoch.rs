@@ -92,9 +92,8 @@ pub(super) fn start_pending(
         .ok_or_else(|| Corrupt::new("the first entry of an epoch", "it has no clock"))?;
     let started =
         current.state.start_epoch(current.time, clock_ms, event::decode_epoch_cause(lineage.cause)?);
-    let (first, no_commands) = (started.revision, [[0u8; 0]; 0]);
-    let block =
-        Bytes::from(event::write_entry(&[started], &[], &no_commands, event::Position { term, index }));
+    let first = started.revision;
+    let block = Bytes::from(event::write_alone(&started, "", event::Position { term, index }));
     batch.put(Space::Events, keys::block(first), block.clone());
     Ok(Some(Fresh { first, block }))
 }

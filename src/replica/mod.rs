@@ -8,6 +8,8 @@
 //! |---|---|
 //! | `entry` | log entries and positions, as the consensus adapter hands them over |
 //! | `decide` | from the bytes of an entry to those of its events |
+//! | `fail_stop`, `summary` | ends a node that cannot apply an entry; an entry in words |
+//! | `trial` | applies entries in memory only, for a recovery |
 //! | `events` | reads stored events |
 //! | `recent_events` | hands just-applied events to the projections in memory |
 //! | `records` | the spaces in which rows are stored |
@@ -27,12 +29,15 @@ pub(crate) mod digest;
 pub(crate) mod entry;
 pub(crate) mod epoch;
 pub(crate) mod events;
+mod fail_stop;
 pub(crate) mod freeze;
 pub(crate) mod keyframe;
 pub(crate) mod point_in_time;
 pub(crate) mod recent_events;
 pub(crate) mod records;
 pub(crate) mod recovery;
+pub(crate) mod summary;
+pub(crate) mod trial;
 pub(crate) mod version;
 mod write_behind;
 
@@ -408,7 +413,9 @@ impl Replica {
             EntryBody::Blank | EntryBody::Membership(_) => None,
         };
         let mut familiar = self.familiar.lock().expect(NO_PANIC);
-        let reader = payload.as_deref().map(|bytes| Reader::open(bytes, Some(&mut familiar))).transpose()?;
+        let cache = Some(&mut *familiar);
+        let reader = payload.as_deref().map(|bytes| self.or_stop(id, bytes, || Reader::open(bytes, cache)));
+        let reader = reader.transpose()?;
         let (_applying, writing) = (self.applying(), self.writing());
         let mut current = self.current_mut();
         // That none is left out is seen to where they are read (`Log::check_complete`).
@@ -433,7 +440,8 @@ impl Replica {
             let position = event::Position { term: id.term, index: id.index };
             // A part of it may have been decided then, of which no event is stored: no row of that must be.
             let broken = |_: &_| self.is_broken.store(true, Ordering::SeqCst);
-            let decided = decide(&mut current.state, stamp, reader, position).inspect_err(broken)?;
+            let decided = self.or_stop(id, payload, || decide(&mut current.state, stamp, reader, position));
+            let decided = decided.inspect_err(broken)?;
             outcomes = decided.outcomes;
             if let Some(block) = decided.block.map(Bytes::from) {
                 batch.put(Space::Events, keys::block(first), block.clone());

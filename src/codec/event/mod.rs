@@ -72,6 +72,7 @@ pub(super) use tree::encode_versions;
 pub(super) use write::Unwritten;
 #[cfg(test)]
 pub(super) use write::write;
+pub(crate) use write::write_alone;
 pub use write::write_entry;
 
 const WHAT: &str = "an event";

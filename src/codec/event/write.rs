@@ -46,6 +46,13 @@ pub fn write_entry(
     block
 }
 
+/// The block of a single event that answers no request.
+pub(crate) fn write_alone(event: &Event, reason: &str, position: Position) -> Vec<u8> {
+    let mut block = block::begin(1);
+    block::add(&mut block, |bytes| write(bytes, event, position, reason, &mut Unwritten::Nothing));
+    block
+}
+
 /// Finds what the events of an entry answer.
 pub(super) struct Answered<'a, C> {
     /// Those whose events have not come yet.

@@ -75,6 +75,26 @@ async fn settled(cluster: &Cluster) -> Shell {
     Shell::new(cluster)
 }
 
+/// Reserves on a single node, and stops it with that entry in its log and not in its state, as a panic in `apply`
+/// would. Returns an index from which the log has no other command.
+async fn stop_with_an_unapplied_reservation(cluster: &mut Cluster, amount: u32) -> u64 {
+    let shell = Shell::new(cluster);
+    let (state, copy) = (cluster.nodes[0].data_dir.join("state"), file(&shell, "state"));
+    let copy_folder = |from: &str, to: &str| {
+        assert!(std::process::Command::new("cp").args(["-R", from, to]).status().expect("cp").success());
+    };
+    cluster.nodes[0].stop("TERM").await;
+    copy_folder(text(&state), &copy);
+    cluster.start_node(0);
+    cluster.leader().await;
+    let index = cluster.nodes[0].told().await.last_log_index + 1;
+    reserve(&shell, amount).await;
+    cluster.nodes[0].kill();
+    std::fs::remove_dir_all(&state).expect("removed");
+    copy_folder(&copy, text(&state));
+    index
+}
+
 /// Exports all events, and has each decided again.
 async fn audit(shell: &Shell) {
     let export = file(shell, "audit.jsonl");

@@ -50,6 +50,51 @@ async fn a_survivor_keeps_all_that_it_received_and_the_old_members_are_refused()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn entries_that_are_left_out_are_shown_and_recorded_for_the_auditor() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    reserve(&shell, 1).await;
+    let index = stop_with_an_unapplied_reservation(&mut cluster, 2).await;
+    let recover = format!("recover --config {} --before-entry", text(&cluster.nodes[0].config));
+    shell.failure(&format!("{recover} 1 --yes"), 1, &["already applied"]).await;
+    shell.failure(&format!("{recover} 99999 --yes"), 1, &["beyond the end"]).await;
+    let asked = ["left out: entry", "Reserve by \"alice\"", "nothing needs to be left out", "--yes"];
+    shell.failure(&format!("{recover} {index}"), 2, &asked).await;
+
+    let recovered = shell.run(&format!("{recover} {index} --yes --output json")).await;
+    assert_eq!(recovered.code, Some(0), "{recovered:?}");
+    let shown: serde_json::Value = serde_json::from_str(&recovered.stdout).expect("JSON");
+    let entries = shown["left_out"].as_array().expect("entries");
+    assert_eq!(entries[0]["index"], index);
+    let command = entries.iter().find_map(|entry| entry["commands"].get(0)).expect("a command");
+    assert_eq!(command["command"]["reserve"]["lines"][0]["amount"], "2", "{shown}");
+
+    cluster.start_node(0);
+    settled(&cluster).await;
+    reserve(&shell, 4).await;
+    assert_eq!(held(&shell).await, "5");
+    let events = shell.answer("events list --kind epoch_started").await;
+    assert!(events.contains(&format!("left out log entries {index} to")), "{events}");
+    audit(&shell).await;
+    let export = std::fs::read_to_string(file(&shell, "audit.jsonl")).expect("the export");
+    assert!(export.contains(command["request_id"].as_str().expect("an id")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_a_release_left_stuck_is_recovered_with_its_whole_log() {
+    let directory = crate::harness::Directory::new();
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/stuck-13.tar.gz");
+    let mut tar = std::process::Command::new("tar");
+    assert!(tar.args(["-xzf", archive]).current_dir(directory.path()).status().expect("tar").success());
+    let [config, data] = ["node1.toml", "node1"].map(|name| directory.path().join(name));
+    let words = ["recover", "--yes", "--config", text(&config), "--data-dir", text(&data)];
+    let recovered = crate::harness::run(&directory, &words).await;
+    assert!(recovered.code == Some(0) && recovered.stderr.contains("all of it is kept"), "{recovered:?}");
+    assert_eq!(std::fs::read_to_string(data.join("FORMAT")).expect("a format"), "quorate data 13\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_majority_that_has_no_leader_yet_is_not_gone() {
     let mut cluster = Cluster::of_three().await;
     cluster.converge().await;

@@ -123,6 +123,14 @@ async fn every_command_of_the_runbook_does_what_it_says() {
     reserve(&shell, 4).await;
     shell.failure(&format!("release {lost}"), 1, &["no hold"]).await;
 
+    let index = stop_with_an_unapplied_reservation(&mut cluster, 8).await.to_string();
+    let variables = [("CONFIG", text(&cluster.nodes[0].config)), ("INDEX", index.as_str())];
+    let symptom = "A log entry stops the nodes";
+    assert!(book.run(symptom, &cluster, &variables).await.contains("recorded in event"));
+    cluster.start_node(0);
+    assert_eq!(held(&shell).await, "5");
+    assert!(book.run(symptom, &cluster, &[]).await.contains("left out log entries"));
+
     book.blocks.retain(|_, blocks| !blocks.is_empty());
     assert!(book.blocks.is_empty(), "never run: {:?}", book.blocks);
 }

@@ -1,8 +1,13 @@
 //! From the data directory of a survivor to a cluster of that node alone.
 
+mod plan;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
+pub(crate) use self::plan::Plan;
 use super::BackupError;
 use super::restore;
 use crate::config::Config;
@@ -102,15 +107,17 @@ impl Survivor {
     }
 
     /// Returns where the old epoch ends. If it is interrupted, the node does not start until it is run again.
-    pub(crate) async fn recover(self) -> Result<Standing, BackupError> {
+    pub(crate) async fn recover(self, plan: &Plan) -> Result<Standing, BackupError> {
         bootstrap::begin(&self.stores, VERB).await?;
-        let after = self.node.apply_the_log().await.map_err(BackupError::failed)?;
-        let standing = self.standing();
+        let after = self.node.apply(plan.kept.clone()).await.map_err(BackupError::failed)?;
+        let standing = Standing { time: self.node.replica.log_time(), ..self.standing() };
         let Standing { revision, time, epoch, .. } = standing;
         // The members tell it from what another survivor would make.
         let (cause, history, members) = (v1::EpochCause::Recovery, Vec::new(), BTreeMap::from([self.me]));
+        // The record is written together with the cut, so it does not depend on the release that starts the node.
+        let record = plan.record();
         Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }
-            .write(&self.stores)
+            .write(&self.stores, record.as_deref().map(|reason| (&plan.epoch_started, reason)))
             .await?;
         Ok(standing)
     }

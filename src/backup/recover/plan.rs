@@ -1,0 +1,130 @@
+//! Decides in memory which entries a recovery keeps, and refuses one that would fail or would not help.
+
+use std::ops::Range;
+
+use super::Survivor;
+use crate::backup::BackupError;
+use crate::describe::utc;
+use crate::ledger::Event;
+use crate::replica::summary::EntrySummary;
+use crate::replica::summary::abridge;
+use crate::replica::trial::Trial;
+
+/// The epoch's event names the commands of this many entries.
+const ENTRIES_RECORDED: usize = 8;
+
+/// A recovery that has succeeded in memory.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    /// The indexes of the entries to apply.
+    pub kept: Range<u64>,
+    pub left_out: Vec<EntrySummary>,
+    pub warnings: Vec<String>,
+    pub(super) epoch_started: Event,
+}
+
+impl Plan {
+    /// The audit record of the entries that are left out, if any are.
+    pub(super) fn record(&self) -> Option<String> {
+        let (first, last) = (self.left_out.first()?.id.index, self.left_out.last()?.id.index);
+        let commands: usize = self.left_out.iter().map(|entry| entry.commands.len()).sum();
+        let entries = abridge(&self.left_out, ENTRIES_RECORDED, "; ");
+        Some(format!("left out log entries {first} to {last} (commands: {commands}); {entries}"))
+    }
+}
+
+struct EntryFailure {
+    entry: EntrySummary,
+    cause: String,
+}
+
+impl Survivor {
+    /// Plans to keep the whole log, or the entries before the index `before`. Writes nothing.
+    pub(crate) async fn plan(&self, before: Option<u64>, clock_ms: u64) -> Result<Plan, BackupError> {
+        let log = self.node.unapplied();
+        let end = before.map_or(Ok(log.end), |index| check_index(index, &log))?;
+        let (mut trial, failure) = self.try_entries(log.clone()).await?;
+        let reached = failure.as_ref().map_or(end, |failure| failure.entry.id.index.min(end));
+        if reached < log.end {
+            drop(trial);
+            trial = self.try_entries(log.start..reached).await?.0;
+        }
+        let epoch_started = trial.start_epoch(clock_ms);
+        // Checked first, so that the flag is never recommended in vain.
+        trial.tick(epoch_started.time).map_err(|cause| {
+            BackupError::Refused(format!(
+                "not recovered: a timed action that is due by {} fails: {cause}\n\
+                 it fails without entry {reached} and later ones, so it would stop the recovered node too\n\
+                 install a release with the fix, which loses nothing; or restore a backup from before the action was \
+                 set up",
+                utc(epoch_started.time)
+            ))
+        })?;
+        let mut warnings = Vec::new();
+        match failure {
+            Some(EntryFailure { entry, cause }) if reached < end => {
+                return Err(BackupError::Refused(format!(
+                    "not recovered: cannot apply log {entry}\n\
+                     cause: {cause}\n\
+                     install a release with the fix, which loses nothing; or give up this entry and all later ones \
+                     with --before-entry {reached}"
+                )));
+            }
+            Some(EntryFailure { entry, .. }) if end < entry.id.index => {
+                warnings.push(format!("the first entry that fails is {}, not {end}", entry.id.index));
+            }
+            None if before.is_some() => {
+                warnings
+                    .push("this release can apply the whole log, so nothing needs to be left out".to_owned());
+            }
+            _ => {}
+        }
+        // Log time was ahead of this clock, so there is time to remove the cause.
+        if self.time > epoch_started.time
+            && let Err(cause) = trial.tick(self.time)
+        {
+            let time = utc(self.time);
+            warnings.push(format!("a timed action will stop the node again by {time}: {cause}"));
+        }
+        let mut left_out = Vec::new();
+        self.node
+            .visit_batches(end..log.end, |id, batch| left_out.push(EntrySummary::new(id, batch)))
+            .await
+            .map_err(BackupError::failed)?;
+        Ok(Plan { kept: log.start..end, left_out, warnings, epoch_started })
+    }
+
+    /// Applies entries in memory, up to the first that fails.
+    async fn try_entries(&self, indexes: Range<u64>) -> Result<(Trial, Option<EntryFailure>), BackupError> {
+        let mut trial = Trial::open(&self.node.replica).map_err(BackupError::failed)?;
+        let mut failure: Option<EntryFailure> = None;
+        self.node
+            .visit_batches(indexes, |id, batch| {
+                if failure.is_none()
+                    && let Some(Err(cause)) = batch.map(|packed| trial.apply(packed))
+                {
+                    failure = Some(EntryFailure { entry: EntrySummary::new(id, batch), cause });
+                }
+            })
+            .await
+            .map_err(BackupError::failed)?;
+        Ok((trial, failure))
+    }
+}
+
+fn check_index(index: u64, unapplied: &Range<u64>) -> Result<u64, BackupError> {
+    if unapplied.contains(&index) {
+        return Ok(index);
+    }
+    let problem = if index < unapplied.start {
+        "is already applied or left out, and only a restore can undo an applied entry"
+    } else {
+        "is beyond the end of this node's log"
+    };
+    let choice = if unapplied.is_empty() {
+        "no entry is waiting to be applied, so omit --before-entry".to_owned()
+    } else {
+        format!("--before-entry takes {} to {} here", unapplied.start, unapplied.end - 1)
+    };
+    Err(BackupError::Refused(format!("entry {index} {problem}; {choice}")))
+}
