@@ -8,7 +8,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
-readonly RELEASED=57ea054
+readonly RELEASED=(57ea054 f3a006c)
 readonly MODEL=the_ledger_does_what_a_naive_ledger_does
 
 # Left to --full, by a part of their names.
@@ -111,9 +111,9 @@ suites() {
         cargo test --locked --workspace --no-fail-fast -- ${skip[@]+"${skip[@]}"}
 }
 
-rolling_upgrade() {
+rolling_upgrade() { # COMMIT
     local released
-    released=$(scripts/build-commit.sh "$RELEASED")
+    released=$(scripts/build-commit.sh "$1")
     QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
 }
 
@@ -169,7 +169,7 @@ else
     step "planted bugs" scripts/planted.sh --quick
     # Only that they work: speed is measured by scripts/bench.sh.
     step "benches" cargo test --workspace --bench ledger --bench events --bench steps
-    step "rolling upgrade from $RELEASED" rolling_upgrade
+    for commit in "${RELEASED[@]}"; do step "rolling upgrade from $commit" rolling_upgrade "$commit"; done
     step "installation" await_background
 fi
 running=""

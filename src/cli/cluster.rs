@@ -262,8 +262,13 @@ fn upgrade_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
     let current = nodes.iter().map(|node| node.cluster_version).max()?;
     let supported = nodes.iter().map(|node| node.max_cluster_version).min()?;
     let is_formed = nodes.iter().any(|node| node.role() == v1::Role::Leader);
+    // Without `--to`, the node that is asked takes the newest version of its own release.
+    let is_mixed = nodes.iter().any(|node| node.max_cluster_version > supported);
+    let to = if is_mixed { format!(" --to {supported}") } else { String::new() };
     (is_formed && supported > current).then(|| {
-        format!("every member supports cluster version {supported}; to use it, run: quorate cluster upgrade")
+        format!(
+            "every member supports cluster version {supported}; to use it, run: quorate cluster upgrade{to}"
+        )
     })
 }
 
@@ -424,6 +429,7 @@ mod tests {
         assert_eq!(row(&nodes(std::slice::from_ref(&leader)), 1)[11..13], ["12", "13"]);
         let hint = |other| upgrade_hint(&[leader.clone(), other]);
         assert!(hint(at(v1::Role::Follower, 12, 13)).is_some_and(|hint| hint.contains("version 13")));
+        assert!(hint(at(v1::Role::Follower, 12, 14)).is_some_and(|hint| hint.ends_with("--to 13")));
         assert_eq!(hint(at(v1::Role::Follower, 12, 12)), None);
         assert_eq!(hint(at(v1::Role::Follower, 13, 13)), None);
         assert_eq!(hint(at(v1::Role::Unreachable, 0, 0)), None);

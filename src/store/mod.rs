@@ -22,7 +22,7 @@ use bytes::Bytes;
 pub const FORMAT: u32 = 12;
 
 /// The newest storage format that this release opens.
-pub(crate) const NEWEST_FORMAT: u32 = 13;
+pub(crate) const NEWEST_FORMAT: u32 = 14;
 
 /// What has one of these numbers is read, too: it lacks only what is written since.
 const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];

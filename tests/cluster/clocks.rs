@@ -158,7 +158,10 @@ async fn an_upgrade_rescues_a_cluster_that_is_locked_out_at_version_12() {
     assert!(is_expired(&client.with_new_id(|id| create(&client, id, "after")).await));
 
     let upgraded = quorate(&cluster, "now", "cluster upgrade").await;
-    assert!(upgraded.stdout.contains("12 to 13") && upgraded.stdout.contains("reopened"), "{upgraded:?}");
+    assert!(
+        upgraded.stdout.contains("version 12 to ") && upgraded.stdout.contains("reopened"),
+        "{upgraded:?}"
+    );
     restart(&mut cluster, &[0], None).await;
     let next = id_at(request_time_ms(before) + 1);
     assert!(!create(&client, next, "next").await.expect("above all that was forgotten"));

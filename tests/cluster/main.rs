@@ -50,6 +50,7 @@ mod messages;
 mod misuse;
 mod names;
 mod over_time;
+mod overflow;
 mod overload;
 mod past;
 mod plans;

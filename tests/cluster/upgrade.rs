@@ -1,4 +1,4 @@
-//! The cluster version on real processes: raising it, what waits for it, and a rolling upgrade from the release.
+//! The cluster version on real processes: raising it, what waits for it, and a rolling upgrade from a release.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,6 +8,8 @@ use quorate::client::v1;
 use quorate::codec::command::encode;
 use quorate::ledger::Command;
 use quorate::ledger::Name;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::OLDEST;
 use quorate::ledger::version::UpgradeCluster;
 
 use crate::behind::PROGRESS;
@@ -28,6 +30,15 @@ use crate::load::Load;
 
 fn format_of(node: &Node) -> String {
     fs::read_to_string(node.data_dir.join("FORMAT")).expect("a data directory")
+}
+
+async fn assert_version(cluster: &Cluster, version: u32) {
+    cluster.converge().await;
+    for node in &cluster.nodes {
+        let status = node.told().await;
+        assert_eq!((status.cluster_version, status.max_cluster_version), (version, NEWEST));
+        assert_eq!(format_of(node), format!("quorate data {version}\n"));
+    }
 }
 
 fn delete_resource(name: &str) -> Command {
@@ -97,18 +108,18 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
     let refused = leader.upgrade_cluster(0).await.expect_err("a member is away");
     assert!(refused.to_string().contains(&format!("node {id} does not answer")), "{refused}");
     cluster.start_node(away);
-    eventually("the cluster is upgraded", async || client.upgrade_cluster(0).await.ok()).await;
+    eventually("the cluster is upgraded", async || client.upgrade_cluster(13).await.ok()).await;
 
-    assert_eq!(shell.answer("cluster upgrade").await, "nothing to change: the cluster is at version 13\n");
+    assert_eq!(
+        shell.answer("cluster upgrade --to 13").await,
+        "nothing to change: the cluster is at version 13\n"
+    );
     shell.failure("cluster upgrade --to 12", 4, &["never lowered"]).await;
-    shell.failure("cluster upgrade --to 99", 2, &["supports 12 to 13"]).await;
+    shell.failure("cluster upgrade --to 99", 2, &[&format!("supports 12 to {NEWEST}")]).await;
     assert_eq!(shell.answer("resource delete backups").await, "deleted: resource backups at revision 4\n");
-    cluster.converge().await;
-    for node in &cluster.nodes {
-        let status = node.told().await;
-        assert_eq!((status.cluster_version, status.max_cluster_version), (13, 13));
-        assert_eq!(format_of(node), "quorate data 13\n");
-    }
+    assert_version(&cluster, 13).await;
+    eventually("it is upgraded again", async || client.upgrade_cluster(0).await.ok()).await;
+    assert_version(&cluster, NEWEST).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,8 +168,7 @@ async fn a_node_that_joins_by_snapshot_learns_the_version_from_it() {
     cluster.nodes.push(new);
     cluster.start_node(away);
     let end = cluster.converge().await;
-    assert_eq!(cluster.nodes[3].told().await.cluster_version, 13);
-    assert_eq!(format_of(&cluster.nodes[3]), "quorate data 13\n");
+    assert_version(&cluster, NEWEST).await;
     history.check(&client, &end).await;
 }
 
@@ -178,7 +188,7 @@ async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the program of commit 57ea054 in QUORATE_RELEASED_BIN; run scripts/test.sh --full"]
+#[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/test.sh --full"]
 async fn released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost() {
     let released = PathBuf::from(std::env::var_os("QUORATE_RELEASED_BIN").expect("QUORATE_RELEASED_BIN"));
     let directory = Directory::new();
@@ -186,7 +196,10 @@ async fn released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost()
     let seats = vec![Seat { program: released.clone(), ..ours.clone() }];
     // A node that was away gets a snapshot, from either program.
     let settings = Settings { raft: SMALL_LOG, ..Settings::default() };
-    let mut cluster = Cluster::start_on(settings, seats, Some(directory)).await.formed_at(12).await;
+    let cluster = Cluster::start_on(settings, seats, Some(directory)).await;
+    // The version 12 release reports no version.
+    let previous = cluster.nodes[0].told().await.max_cluster_version.max(OLDEST);
+    let mut cluster = cluster.formed_at(previous).await;
     let history = History::default();
     let client = cluster.client(0);
     load::plant(&history, &client).await;
@@ -194,36 +207,46 @@ async fn released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost()
     let load = Load::start(&cluster, &history, 42);
 
     for at in 0..3 {
-        let refused = cluster.nodes[0].client().upgrade_cluster(0).await.expect_err("a node is too old");
-        let why = if at == 0 { "UNIMPLEMENTED" } else { "node 3 supports up to 12" };
-        assert!(refused.to_string().contains(why), "{refused}");
+        let refused = cluster.nodes[0].client().upgrade_cluster(NEWEST).await.expect_err("a node is too old");
+        let why = match (at, previous) {
+            (0, OLDEST) => "UNIMPLEMENTED".to_owned(),
+            (0, _) => format!("this node supports 12 to {previous}"),
+            _ => format!("node 3 supports up to {previous}"),
+        };
+        assert!(refused.to_string().contains(&why), "{refused}");
         replace(&mut cluster, &load, at, ours.program.clone()).await;
-        // The released nodes would stop on it, had it reached the log.
-        let message = v1::DeleteResourceRequest { resource: "backups".into(), ..Default::default() };
-        let refused = cluster.nodes[at].client().delete_resource(new_request_id(), message).await;
-        assert!(refused.is_err_and(|error| error.to_string().contains("quorate cluster upgrade")));
+        if previous == OLDEST {
+            // The released nodes would stop on it, had it reached the log.
+            let message = v1::DeleteResourceRequest { resource: "backups".into(), ..Default::default() };
+            let refused = cluster.nodes[at].client().delete_resource(new_request_id(), message).await;
+            assert!(refused.is_err_and(|error| error.to_string().contains("quorate cluster upgrade")));
+        }
     }
     replace(&mut cluster, &load, 1, released.clone()).await;
     replace(&mut cluster, &load, 1, ours.program.clone()).await;
 
     let upgraded = eventually("the version is raised", async || client.upgrade_cluster(0).await.ok()).await;
-    assert_eq!(upgraded.version, 13);
+    assert_eq!(upgraded.version, NEWEST);
     history.granted(&client, delete_resource("backups")).await;
     load.progress(PROGRESS).await;
     load.stop().await;
     let end = cluster.converge().await;
     history.check(&client, &end).await;
     let events = all_events(&client).await;
-    assert!(events.iter().any(|event| matches!(event.body, Some(v1::event::Body::ClusterUpgraded(_)))));
+    assert!(events.iter().any(|event| match &event.body {
+        Some(v1::event::Body::ClusterUpgraded(body)) => (body.previous, body.version) == (previous, NEWEST),
+        _ => false,
+    }));
 
     // There is no way back: the release refuses the data, and the cluster refuses the release.
     cluster.nodes[2].kill();
     cluster.nodes[2].run_as(released);
-    assert!(cluster.nodes[2].fails().await.stderr.contains("quorate data 13"));
+    assert!(cluster.nodes[2].fails().await.stderr.contains(&format!("quorate data {NEWEST}")));
     let mut old = cluster.node(4);
     old.write_config(&cluster.name, &[], &cluster.settings);
     old.start();
     old.told().await;
     let refused = cluster.nodes[cluster.leader().await].client().add_node(old.member()).await;
-    assert!(refused.as_ref().is_err_and(|error| error.to_string().contains("number 13")), "{refused:?}");
+    let why = format!("{} {NEWEST}", if previous == OLDEST { "number" } else { "cluster version" });
+    assert!(refused.as_ref().is_err_and(|error| error.to_string().contains(&why)), "{refused:?}");
 }

@@ -1,121 +1,49 @@
-//! The released data directories and export, under today's program.
+//! The released data directories, exports and backup, under today's program.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::io;
-use std::path::Path;
-use std::pin::Pin;
-use std::process::Stdio;
-use std::sync::Arc;
 
-use quorate::clock::SystemClock;
-use quorate::config;
-use quorate::config::StartArgs;
-use quorate::net::Connection;
-use quorate::net::Listener;
-use quorate::net::Net;
-use quorate::net::TcpNet;
-use quorate::rng::SystemRng;
-use quorate::server;
-use quorate::store::rocks::RocksStore;
+use quorate::ledger::version::NEWEST;
 use serde_json::Value;
+use serde_json::json;
 use tokio::process::Command;
 use tokio::runtime::Runtime;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
 
-use crate::free_port::free_port;
-use crate::released;
+use crate::FORMAT_12;
+use crate::FORMAT_13;
+use crate::RELEASES;
+use crate::Release;
+use crate::nodes::Nodes;
+use crate::nodes::quorate;
+use crate::nodes::text;
+use crate::nodes::unpack;
+use crate::nodes::with_nodes;
 
-const REVISION: u64 = 1_247;
-const NODES: [u32; 3] = [1, 2, 3];
+/// 40 days: holds accrue meanwhile, and a monthly period turns.
+const OUTAGE_MS: u64 = 40 * 24 * 3_600_000;
 
-/// The released data has its addresses in the log: each stands for a free port.
-struct FreePorts(BTreeMap<String, String>);
-
-type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
-
-impl Net for FreePorts {
-    fn bind<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {
-        TcpNet.bind(&self.0[address])
-    }
-
-    fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Connection> {
-        TcpNet.connect(&self.0[address])
-    }
-}
-
-/// The three nodes, wired as the program wires them.
-struct Nodes {
-    endpoints: Vec<String>,
-    stop: watch::Sender<()>,
-    running: JoinSet<Result<(), server::ServerError>>,
-}
-
-impl Nodes {
-    async fn start(folder: &Path) -> Self {
-        let fixed = NODES.into_iter().flat_map(|id| [17_100 + id, 17_200 + id]);
-        let free = || free_port().local_addr().expect("an address").to_string();
-        let net = Arc::new(FreePorts(fixed.map(|port| (format!("127.0.0.1:{port}"), free())).collect()));
-        let mut nodes = Self { endpoints: Vec::new(), stop: watch::Sender::new(()), running: JoinSet::new() };
-        for id in NODES {
-            let (config, data_dir) =
-                (folder.join(format!("node{id}.toml")), folder.join(format!("node{id}")));
-            let arguments = StartArgs { config, data_dir: Some(data_dir.clone()), ..Default::default() };
-            let config = config::load(&arguments).expect("the released configuration is read");
-            nodes.endpoints.push(net.0[&config.client.listen].clone());
-            let store = Box::new(RocksStore::new(data_dir));
-            let parts = server::Parts {
-                store,
-                clock: Arc::new(SystemClock),
-                net: net.clone(),
-                rng: Arc::new(SystemRng),
-            };
-            let mut stop = nodes.stop.subscribe();
-            nodes.running.spawn(server::run(config, parts, async move { drop(stop.changed().await) }));
-        }
-        for endpoint in &nodes.endpoints {
-            quorate(&["--endpoints", endpoint, "scope", "list"]).await;
-        }
-        nodes
-    }
-
-    async fn stop(self) {
-        self.stop.send_replace(());
-        for stopped in self.running.join_all().await {
-            stopped.expect("a node stops cleanly");
-        }
-    }
-
-    async fn ask(&self, node: usize, words: &[&str]) -> Vec<Value> {
-        let printed =
-            quorate(&[&["--endpoints", &self.endpoints[node], "--output", "json"], words].concat()).await;
-        printed.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
-    }
-
-    /// Every node gives the recorded answers, and its export extends the released checkpoint.
-    async fn check(&self, folder: &Path, revision: u64) {
-        let answers = fs::read_to_string(released("answers.jsonl")).expect("the answers");
-        let status = self.ask(0, &["cluster", "status", "--no-digest"]).await.remove(0);
-        let members = status["nodes"].as_array().expect("nodes").iter();
-        let keys: Vec<_> =
-            members.flat_map(|node| ["--key", node["verifier_key"].as_str().expect("a key")]).collect();
-        for node in 0..NODES.len() {
-            for line in answers.lines() {
-                let mut recorded: Value = serde_json::from_str(line).expect("a recorded answer");
-                let words: Vec<String> = serde_json::from_value(recorded["args"].take()).expect("arguments");
-                if words[0] == "usage" {
-                    // A projection answers as of now.
-                    recorded["stdout"][0]["revision"] = revision.into();
-                }
-                let words: Vec<_> = words.iter().map(String::as_str).collect();
-                let printed = Value::from(self.ask(node, &words).await);
-                assert_extends(&printed, &recorded["stdout"], &format!("node {}, {words:?}: ", node + 1));
+/// Every node gives the recorded answers, and its export extends the released checkpoint.
+async fn check(nodes: &Nodes, release: &Release) {
+    let answers = fs::read_to_string(release.file("answers.jsonl")).expect("the answers");
+    let checkpoint = release.file("checkpoint.txt");
+    let status = nodes.ask(0, &["cluster", "status", "--no-digest"]).await.remove(0);
+    let members = status["nodes"].as_array().expect("nodes").iter();
+    let keys = members.map(|node| node["verifier_key"].as_str().expect("a key"));
+    let mut flags = vec!["--checkpoint", text(&checkpoint), "--key", release.verifier_key];
+    flags.extend(keys.filter(|key| *key != release.verifier_key).flat_map(|key| ["--key", key]));
+    for node in 0..nodes.count() {
+        for line in answers.lines() {
+            let mut recorded: Value = serde_json::from_str(line).expect("a recorded answer");
+            let words: Vec<String> = serde_json::from_value(recorded["args"].take()).expect("arguments");
+            let words: Vec<_> = words.iter().map(String::as_str).collect();
+            let mut printed = Value::from(nodes.ask(node, &words).await);
+            if words[0] == "usage" {
+                // A projection answers as of now.
+                assert!(printed[0]["revision"].as_u64() >= Some(release.revision), "{printed}");
+                printed[0]["revision"] = release.revision.into();
             }
-            let export = folder.join(format!("export-{revision}-{node}.jsonl"));
-            quorate(&["--endpoints", &self.endpoints[node], "events", "export", "-o", text(&export)]).await;
-            verify(&export, &keys).await;
+            assert_extends(&printed, &recorded["stdout"], &format!("node {}, {words:?}: ", node + 1));
         }
+        nodes.verify_export(node, &flags).await;
     }
 }
 
@@ -139,78 +67,103 @@ fn assert_extends(now: &Value, then: &Value, at: &str) {
     }
 }
 
-async fn run(program: &str, words: &[&str]) -> String {
-    let mut command = Command::new(program);
-    let output =
-        command.args(words).stdin(Stdio::null()).kill_on_drop(true).output().await.expect("it starts");
-    assert!(output.status.success(), "{words:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).expect("UTF-8")
+fn state_digest(release: &Release) -> String {
+    let checkpoint = fs::read_to_string(release.file("checkpoint.txt")).expect("the checkpoint");
+    checkpoint.lines().find_map(|line| line.strip_prefix("state ")).expect("a digest").to_owned()
 }
 
-async fn quorate(words: &[&str]) -> String {
-    run(env!("CARGO_BIN_EXE_quorate"), &[&["--timeout", "60s"], words].concat()).await
-}
-
-async fn verify(export: &Path, keys: &[&str]) -> String {
-    quorate(&[&["verify", text(export), "--checkpoint", text(&released("checkpoint.txt"))], keys].concat())
-        .await
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().expect("a path in UTF-8")
-}
-
-fn formats(folder: &Path) -> [String; 3] {
-    NODES.map(|id| fs::read_to_string(folder.join(format!("node{id}/FORMAT"))).expect("a format"))
-}
-
-/// Runs the nodes on a runtime of their own: they let go of their directories when it ends, as a process would.
-fn with_nodes(folder: &Path, test: impl AsyncFnOnce(&Nodes)) {
-    Runtime::new().expect("a runtime").block_on(async {
-        let nodes = Nodes::start(folder).await;
-        test(&nodes).await;
-        nodes.stop().await;
-    });
-}
-
-#[test]
-fn released_data_gives_the_recorded_answers_before_and_after_the_upgrade() {
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
-    let folder = folder.path();
-    let mut tar = std::process::Command::new("tar");
-    assert!(
-        tar.arg("-xzf").arg(released("cluster.tar.gz")).current_dir(folder).status().expect("tar").success()
-    );
-    with_nodes(folder, async |nodes| {
-        nodes.check(folder, REVISION).await;
-        let checkpoint = fs::read_to_string(released("checkpoint.txt")).expect("the checkpoint");
-        let digest = checkpoint.lines().find_map(|line| line.strip_prefix("state ")).expect("a digest");
+fn gives_the_recorded_answers(release: &Release) {
+    let folder = unpack(&release.file("cluster.tar.gz"));
+    with_nodes(folder.path(), release.stopped_ms, async |nodes| {
+        check(nodes, release).await;
+        let digest = state_digest(release);
+        let stored =
+            json!({"revision": release.revision, "cluster_version": release.format, "digest": digest});
         for node in nodes.ask(0, &["cluster", "status"]).await[0]["nodes"].as_array().expect("nodes") {
-            let told = (node["revision"].as_u64(), node["cluster_version"].as_u64(), node["digest"].as_str());
-            assert_eq!(told, (Some(REVISION), Some(12), Some(digest)));
+            assert_extends(node, &stored, "the status");
         }
-        assert_eq!(formats(folder), ["quorate data 12\n"; 3]);
 
-        let upgraded = &nodes.ask(1, &["cluster", "upgrade"]).await[0];
-        assert_eq!(
-            (upgraded["previous_version"].as_u64(), upgraded["version"].as_u64()),
-            (Some(12), Some(13))
-        );
-        nodes.check(folder, REVISION + 1).await;
-        assert_eq!(formats(folder), ["quorate data 13\n"; 3]);
-        nodes.ask(2, &["resource", "delete", "floating_ips"]).await;
+        nodes.upgrade_from(release.format).await;
+        check(nodes, release).await;
+        nodes.assert_format(NEWEST);
+        nodes.command("resource delete floating_ips", 0).await;
     });
-    with_nodes(folder, async |nodes| {
-        nodes.check(folder, REVISION + 2).await;
+    with_nodes(folder.path(), release.stopped_ms + OUTAGE_MS, async |nodes| {
+        // Timers that are due fire before a command, so the export has their events.
+        nodes.command("scope create later", 0).await;
+        check(nodes, release).await;
         assert!(!nodes.ask(0, &["resource", "list"]).await[0].to_string().contains("floating_ips"));
     });
 }
 
+#[test]
+fn data_of_format_12_gives_the_recorded_answers_before_and_after_the_upgrade() {
+    gives_the_recorded_answers(&FORMAT_12);
+}
+
+#[test]
+fn data_of_format_13_gives_the_recorded_answers_before_and_after_the_upgrade() {
+    gives_the_recorded_answers(&FORMAT_13);
+}
+
+#[test]
+fn a_released_api_key_and_idempotency_key_work_before_and_after_the_upgrade() {
+    let folder = unpack(&FORMAT_13.file("cluster.tar.gz"));
+    let token = fs::read_to_string(folder.path().join("token")).expect("the token");
+    with_nodes(folder.path(), FORMAT_13.stopped_ms, async |nodes| {
+        for version in [13, NEWEST] {
+            if version == NEWEST {
+                nodes.upgrade_from(13).await;
+            }
+            let caller = nodes.ask(1, &["--token", token.as_str(), "auth", "whoami"]).await.remove(0);
+            assert_eq!(caller["principal"], "lead");
+            nodes.command(&format!("--token {token} scope create gw/b/at-{version}"), 0).await;
+            nodes.command(&format!("--token {token} resource delete floating_ips"), 6).await;
+            let again = nodes.command("reserve gw/c:vcpus=7 --commit --key pod-1", 0).await;
+            assert_extends(&again, &json!({"hold_id": 1348, "replayed": true}), "the retry");
+        }
+    });
+}
+
+#[test]
+fn the_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+    let (backup, config) = (FORMAT_13.file("ledger.backup"), folder.path().join("node1.toml"));
+    let settings = format!(
+        "cluster = 'released'\nnode_id = 11\ndata_dir = {:?}\n\
+         client.listen = '127.0.0.1:17101'\npeer.listen = '127.0.0.1:17201'\n\
+         [[members]]\nnode_id = 11\nclient_address = '127.0.0.1:17101'\npeer_address = '127.0.0.1:17201'\n",
+        folder.path().join("node1")
+    );
+    fs::write(&config, settings).expect("a configuration");
+    Runtime::new().expect("a runtime").block_on(async {
+        let report = quorate(&["backup", "verify", text(&backup), "--output", "json"]).await;
+        let report: Value = serde_json::from_str(&report).expect("JSON");
+        let digest = state_digest(&FORMAT_13);
+        let stored = json!({"revision": FORMAT_13.revision, "cluster_version": 13, "state_digest": digest});
+        assert_extends(&report, &stored, "the backup");
+        quorate(&["backup", "restore", text(&backup), "--config", text(&config)]).await;
+    });
+    with_nodes(folder.path(), FORMAT_13.stopped_ms + OUTAGE_MS, async |nodes| {
+        nodes.command("release --hold-key pod-1", 0).await;
+        assert!(!nodes.ask(0, &["events", "list", "--kind", "accrued"]).await.is_empty());
+        check(nodes, &FORMAT_13).await;
+        nodes.upgrade_from(13).await;
+        // The hold that accrues.
+        nodes.command("release 1350", 0).await;
+        check(nodes, &FORMAT_13).await;
+    });
+}
+
 #[tokio::test]
-async fn the_released_export_verifies() {
+async fn the_released_exports_verify() {
     let folder = tempfile::tempdir().expect("a folder");
     let export = folder.path().join("events.jsonl");
-    fs::write(&export, run("gzip", &["-dc", text(&released("events.jsonl.gz"))]).await).expect("a file");
-    let report = verify(&export, &[]).await;
-    assert!(report.contains(&REVISION.to_string()), "{report}");
+    for release in RELEASES {
+        let events = Command::new("gzip").arg("-dc").arg(release.file("events.jsonl.gz")).output().await;
+        fs::write(&export, events.expect("gzip").stdout).expect("a file");
+        let checkpoint = release.file("checkpoint.txt");
+        let report = quorate(&["verify", text(&export), "--checkpoint", text(&checkpoint)]).await;
+        assert!(report.contains(&release.revision.to_string()), "{report}");
+    }
 }

@@ -1,15 +1,50 @@
-//! What the released commit 57ea054 stored and promised still holds. `client/` is a program written against it, and
-//! `tests/cluster/upgrade.rs` runs its nodes beside ours.
+//! Everything that the released commits 57ea054 (format 12) and f3a006c (format 13) stored and promised still holds.
+//! `client/` is a program written against the first, and `tests/cluster/upgrade.rs` runs nodes of both beside ours.
 
 mod data;
 #[path = "../cluster/free_port.rs"]
 mod free_port;
+mod nodes;
 mod paths;
 mod protos;
+mod stuck;
 
 use std::path::Path;
 use std::path::PathBuf;
 
-fn released(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/format-12").join(file)
+fn fixture(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(name)
+}
+
+/// The ledger that a release left in `format-N/`.
+struct Release {
+    format: u32,
+    /// The revision of its last event.
+    revision: u64,
+    /// A minute after that event. No timer is due within half an hour of it.
+    stopped_ms: u64,
+    /// The key that signed its checkpoint.
+    verifier_key: &'static str,
+}
+
+const FORMAT_12: Release = Release {
+    format: 12,
+    revision: 1_247,
+    stopped_ms: 1_798_267_453_000,
+    verifier_key: "quorate/released/1+08d98ad0+AYyC2H8BEcKNPBnf6Tvp/xsCAO8CNdLTp5xK61kxaMGn",
+};
+
+const FORMAT_13: Release = Release {
+    format: 13,
+    revision: 1_362,
+    stopped_ms: 1_798_460_845_000,
+    verifier_key: "quorate/released/1+d9966274+AZcgehHuh0Qnv0oAd+1MnjJGF0y/tn9dTuAWeynu1d3c",
+};
+
+const RELEASES: [Release; 2] = [FORMAT_12, FORMAT_13];
+
+impl Release {
+    fn file(&self, name: &str) -> PathBuf {
+        fixture(&format!("format-{}/{name}", self.format))
+    }
 }

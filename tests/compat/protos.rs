@@ -5,13 +5,18 @@ use prost_reflect::DescriptorPool;
 use prost_types::FileDescriptorSet;
 use quorate::proto::v1;
 
-use crate::released;
+use crate::FORMAT_13;
+use crate::RELEASES;
+use crate::Release;
+
+/// These files differ between protobuf compilers.
+const WELL_KNOWN: &str = "google.protobuf";
 
 /// One line for each thing that a client may depend on.
 fn promises(descriptors: &[u8]) -> Vec<String> {
     let pool = DescriptorPool::decode(descriptors).expect("descriptors");
     let mut lines = Vec::new();
-    for message in pool.all_messages() {
+    for message in pool.all_messages().filter(|message| message.package_name() != WELL_KNOWN) {
         lines.push(format!("message {} in {}", message.full_name(), message.parent_file().name()));
         lines.extend(message.fields().map(|field| {
             let proto = field.field_descriptor_proto();
@@ -27,7 +32,7 @@ fn promises(descriptors: &[u8]) -> Vec<String> {
             )
         }));
     }
-    for of in pool.all_enums() {
+    for of in pool.all_enums().filter(|of| of.package_name() != WELL_KNOWN) {
         lines.push(format!("enum {} in {}", of.full_name(), of.parent_file().name()));
         lines.extend(
             of.values().map(|value| format!("{}: {} = {}", of.full_name(), value.name(), value.number())),
@@ -48,15 +53,17 @@ fn promises(descriptors: &[u8]) -> Vec<String> {
     lines
 }
 
-fn broken_by(descriptors: &[u8]) -> Vec<String> {
+fn broken_by(descriptors: &[u8], release: &Release) -> Vec<String> {
     let now = promises(descriptors);
-    let then = promises(&std::fs::read(released("descriptors.binpb")).expect("the released descriptors"));
+    let then = promises(&std::fs::read(release.file("descriptors.binpb")).expect("the released descriptors"));
     then.into_iter().filter(|promise| !now.contains(promise)).collect()
 }
 
 #[test]
 fn the_public_protos_have_no_breaking_change() {
-    assert_eq!(broken_by(v1::DESCRIPTORS), [""; 0]);
+    for release in RELEASES {
+        assert_eq!(broken_by(v1::DESCRIPTORS, &release), [""; 0], "format {}", release.format);
+    }
 }
 
 #[test]
@@ -65,7 +72,7 @@ fn a_renumbered_field_and_a_removed_rpc_are_breaking_changes() {
     let file = set.file.iter_mut().find(|file| file.name() == "quorate/v1/ledger.proto").expect("a file");
     file.message_type[0].field[0].number = Some(99);
     file.service[0].method.remove(0);
-    let broken = broken_by(&set.encode_to_vec());
+    let broken = broken_by(&set.encode_to_vec(), &FORMAT_13);
     let [field, rpc] = &broken[..] else { panic!("{broken:?}") };
     assert!(field.contains("ReserveResponse.hold_id = 1") && rpc.contains("Ledger.Reserve("), "{broken:?}");
 }

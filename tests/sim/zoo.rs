@@ -86,6 +86,8 @@ pub struct Keeper {
     schedules: Vec<(String, String, u64)>,
     /// Counts down to the first deletion of a resource, so that the upgrade which it needs may come among the faults.
     put_off: u64,
+    /// Rounds of work left at cluster version 13; at 0 an upgrade goes to the newest version.
+    rounds_at_13: u8,
     /// Whether a command of cluster version 13 was decided: from then on reservations and claims have idempotency keys.
     has_keys: bool,
     /// It needs cluster version 13, so it opens when `put_off` has run out.
@@ -113,6 +115,8 @@ impl Keeper {
             holds: Vec::new(),
             schedules: Vec::new(),
             put_off: if version == NEWEST { 0 } else { 1 + seed / 2 % 3 },
+            // The seed of the run is `seed / 100`.
+            rounds_at_13: if version < 13 && seed / 100 % 4 == 3 { 8 } else { 0 },
             has_keys: false,
             fair: None,
             has_garden,
@@ -123,6 +127,12 @@ impl Keeper {
     pub async fn work(&mut self) {
         if self.put_off == 0 {
             self.open_fair().await;
+            if self.rounds_at_13 > 0 {
+                self.rounds_at_13 -= 1;
+                if self.rounds_at_13 == 0 {
+                    self.upgrade().await;
+                }
+            }
         }
         let count = self.random.random_range(1..4);
         let mut commands: Vec<Command> = (0..count).map(|_| self.next(now_ms())).collect();
@@ -204,7 +214,8 @@ impl Keeper {
 
     /// Works only while every member answers, so it waits out the faults that are under way.
     async fn upgrade(&self) {
-        while let Err(error) = self.client.upgrade_cluster(0).await {
+        let version = if self.rounds_at_13 > 0 { 13 } else { NEWEST };
+        while let Err(error) = self.client.upgrade_cluster(version).await {
             trace::line(format_args!("keeper: not upgraded yet: {error}"));
             sleep(AGAIN * 5).await;
         }

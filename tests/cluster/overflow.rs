@@ -1,0 +1,84 @@
+//! Commands whose arithmetic would overflow are refused, and the cluster goes on serving.
+
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::Version;
+use serde_json::Value;
+
+use crate::command_line::Shell;
+use crate::harness::Cluster;
+use crate::harness::Settings;
+
+async fn accept(shell: &Shell, commands: &[&str]) {
+    for words in commands {
+        let finished = shell.run(words).await;
+        assert_eq!(finished.code, Some(0), "{words}: {finished:?}");
+    }
+}
+
+/// Previews a command and then sends it. Returns the exit code and the error of each.
+async fn refusals(shell: &Shell, words: &str) -> Vec<(Option<i32>, Value)> {
+    let mut errors = Vec::new();
+    for flag in [" --preview", ""] {
+        let finished = shell.run(&format!("{words}{flag} --output json")).await;
+        let mut printed: Value = serde_json::from_str(&finished.stdout).expect("JSON");
+        errors.push((finished.code, printed["error"].take()));
+    }
+    errors
+}
+
+async fn rescale_a_refunded_spend(shell: &Shell) {
+    accept(shell, &["scope create r", "quota set r api_calls unlimited"]).await;
+    accept(shell, &["reserve r:api_calls=1e11 --commit", "refund r:api_calls=1e11"]).await;
+    for (code, error) in refusals(shell, "resource update api_calls --decimals 18").await {
+        let reason = error["rejection"]["precondition_failed"]["reason"].as_str();
+        assert_eq!((code, reason), (Some(4), Some("DECIMALS_CONFLICT")), "{error}");
+    }
+}
+
+async fn reserve_after_a_huge_charge(shell: &Shell, version: Version) {
+    let commands = [
+        "scope create t",
+        "quota set t cost_usd 100",
+        "quota set t vcpus 8",
+        "quota set t api_calls 1000",
+        "price set vcpus 1 --per hour",
+        "reserve t:vcpus=1 --commit",
+        "reserve t:api_calls=100 --key h",
+        "price set api_calls 1e18",
+        "commit --hold-key h",
+    ];
+    accept(shell, &commands).await;
+    for (code, error) in refusals(shell, "reserve t:vcpus=1").await {
+        // An unknown outcome exits with 1 too.
+        let is_uncountable = code == Some(1) && error["code"] == "OUT_OF_RANGE";
+        assert!(code == Some(3) || (version == 13 && is_uncountable), "{code:?}: {error}");
+    }
+}
+
+async fn run_the_first_example(shell: &Shell) {
+    let readme = include_str!("../../README.md");
+    let (_, rest) = readme.split_once("<!-- first-session -->\n```\n").expect("the first example");
+    let mut runs = Vec::new();
+    for line in rest.lines().map_while(|line| line.strip_prefix("quorate ")) {
+        let words = line.split_once('#').map_or(line, |(words, _)| words);
+        runs.push(shell.run(words.trim_end()).await);
+    }
+    let codes: Vec<_> = runs.iter().map(|finished| finished.code).collect();
+    assert_eq!(codes, [0, 0, 0, 3, 0].map(Some), "{runs:?}");
+    assert!(runs[3].stderr.contains("short by 12"), "{runs:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_refuse_commands_that_overflow_and_then_run_the_first_example_of_the_readme() {
+    for version in 13..=NEWEST {
+        let cluster = Cluster::start(Settings::default()).await.formed_at(version).await;
+        let shell = Shell::new(&cluster);
+        rescale_a_refunded_spend(&shell).await;
+        reserve_after_a_huge_charge(&shell, version).await;
+        run_the_first_example(&shell).await;
+        cluster.converge().await;
+        for node in &cluster.nodes {
+            assert!(!node.log().contains("panicked"), "node {} at version {version}", node.id);
+        }
+    }
+}
