@@ -58,6 +58,9 @@ pub mod node;
 #[cfg(feature = "server")]
 mod notify;
 #[cfg(feature = "server")]
+#[doc(hidden)]
+pub mod panics;
+#[cfg(feature = "server")]
 pub mod projection;
 #[cfg(feature = "server")]
 mod proof;

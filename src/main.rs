@@ -16,9 +16,9 @@ use quorate::config;
 use quorate::config::Config;
 use quorate::config::Settings;
 use quorate::config::StartArgs;
-use quorate::long_work::has_outlived_its_runtime;
 use quorate::net::Net;
 use quorate::net::TcpNet;
+use quorate::panics;
 use quorate::planted;
 use quorate::rng::SystemRng;
 use quorate::server;
@@ -66,7 +66,7 @@ fn start(arguments: &StartArgs, http_listen: Option<&str>) -> Result<(), String>
 /// Sets up the process for a node: logging, the panic hook and the runtime.
 fn node_runtime(config: &Config) -> Result<Runtime, String> {
     telemetry::init(&config.log).map_err(|error| error.to_string())?;
-    abort_on_panic();
+    panics::abort_unless_caught();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     // Without the LIFO slot, tasks run in order and batches get larger. `cargo install --git` cannot set the flag, so
     // nothing but throughput may depend on this: blocking work goes through `long_work`, which hands the slot over.
@@ -115,18 +115,6 @@ async fn serve(
         rng: Arc::new(SystemRng),
     };
     server::run_with(settings, parts, stop).await
-}
-
-/// A panic is a broken invariant, in whatever task it happens: the node must not go on with the
-/// others.
-fn abort_on_panic() {
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        if !has_outlived_its_runtime(panic.payload()) {
-            report(panic);
-            std::process::abort();
-        }
-    }));
 }
 
 fn fail(message: &str) -> ExitCode {

@@ -26,11 +26,12 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("config", &["text_file", "ledger"]),
     ("proto", &[]),
     ("long_work", &[]),
+    ("panics", &["long_work"]),
     ("values", &[]),
     ("insight", &[]),
-    ("replica", &["ledger", "codec", "describe", "store", "proto", "clock", "long_work"]),
-    ("raft", &["replica", "ledger", "codec", "store", "net", "proto", "long_work"]),
-    ("projection", &["ledger", "codec", "proof", "describe", "store", "proto"]),
+    ("replica", &["ledger", "codec", "describe", "store", "proto", "clock", "long_work", "panics"]),
+    ("raft", &["replica", "ledger", "codec", "store", "net", "proto", "long_work", "panics"]),
+    ("projection", &["ledger", "codec", "proof", "describe", "store", "proto", "panics"]),
     ("rng", &[]),
     // What nodes relay to each other is protobuf, like what Raft sends.
     (
@@ -49,6 +50,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "store",
             "proto",
             "long_work",
+            "panics",
         ],
     ),
     (
@@ -68,6 +70,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "store",
             "proto",
             "long_work",
+            "panics",
         ],
     ),
     (
@@ -84,6 +87,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "ledger",
             "proto",
             "long_work",
+            "panics",
         ],
     ),
     ("notify", &["node", "tls", "config", "codec", "describe", "ledger", "proto"]),
@@ -92,7 +96,10 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("audit", &["text_file", "describe", "ledger", "codec", "proof", "proto"]),
     (
         "backup",
-        &["raft", "replica", "audit", "ledger", "codec", "proof", "describe", "store", "proto", "config"],
+        &[
+            "raft", "replica", "audit", "ledger", "codec", "proof", "describe", "store", "proto", "config",
+            "panics",
+        ],
     ),
     // A client that asks for much; it also measures the rules by themselves.
     ("bench", &["proto", "values", "client", "describe", "ledger"]),
@@ -124,6 +131,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
 
 /// What the composition root wires together.
 const ALL: &[&str] = &[
+    "panics",
     "notify",
     "auth",
     "tls",

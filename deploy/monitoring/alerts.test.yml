@@ -445,3 +445,21 @@ tests:
             exp_annotations:
               summary: "Channel ops has a notification that is over 10 minutes old."
               runbook: docs/channels.md#a-channel-fails
+
+  - name: a read panics on one node, and did long ago on another
+    interval: 1m
+    input_series:
+      - series: quorate_panics_total{cluster="a", instance="n1"}
+        values: 0x4 1x25
+      - series: quorate_panics_total{cluster="a", instance="n2"}
+        values: 3x30
+    alert_rule_test:
+      - {alertname: QuoratePanics, eval_time: 4m, exp_alerts: []}
+      - alertname: QuoratePanics
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "A read or a projection has panicked on n1: see its log."
+              runbook: docs/reads.md#when-a-read-panics
+      - {alertname: QuoratePanics, eval_time: 25m, exp_alerts: []}

@@ -58,6 +58,14 @@ groups:
           summary: "Node {{ $labels.instance }} reports a problem: see `quorate cluster status`."
           runbook: docs/operations.md#runbook
 
+      - alert: QuoratePanics
+        expr: increase(quorate_panics_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A read or a projection has panicked on {{ $labels.instance }}: see its log."
+          runbook: docs/reads.md#when-a-read-panics
+
       # QuorateNodeProblem warns earlier. Lower the bound for certificates that live only days.
       - alert: QuorateCertificateExpiring
         expr: quorate_certificate_expiry_timestamp_seconds - time() < 7 * 24 * 3600

@@ -48,6 +48,8 @@ pub fn operations(rpcs: &[Rpc]) -> String {
     });
     let ledger = rpcs.iter().filter(|rpc| matches!(rpc.kind, Kind::Ledger(_)));
     let ledger = lines(ledger, |rpc| format!("| Operation::{}", rpc.name()));
+    let queries = rpcs.iter().filter(|rpc| matches!(rpc.kind, Kind::Query));
+    let queries = lines(queries, |rpc| format!("| Self::{}", rpc.name()));
     let count = names.len();
     format!(
         "/// One per public RPC.
@@ -56,6 +58,7 @@ pub fn operations(rpcs: &[Rpc]) -> String {
         impl Operation {{
             pub(crate) const COUNT: usize = {count};
             pub(crate) fn name(self) -> &'static str {{ {names:?}[self as usize] }}
+            fn is_query(self) -> bool {{ matches!(self, {queries}) }}
         }}
         /// A pattern for the commands that the ledger decides.
         macro_rules! ledger_commands {{ () => {{ {ledger} }} }}

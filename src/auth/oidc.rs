@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::Mutex;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use jsonwebtoken::Algorithm;
@@ -107,7 +108,7 @@ impl Provider {
     }
 
     fn cached(&self) -> std::sync::MutexGuard<'_, Cached> {
-        self.cached.lock().expect("nothing panics while it holds the keys")
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn known(&self) -> Option<Arc<Known>> {

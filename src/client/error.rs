@@ -107,6 +107,11 @@ impl Details {
         UNTRIED.contains(&self.reason.as_deref()?).then_some(self.pause)
     }
 
+    /// Whether a bug has failed a read or a dry run, as it would on any node.
+    pub(super) fn say_panicked(&self) -> bool {
+        self.reason.as_deref() == Some("PANICKED")
+    }
+
     /// Whether a node had too much to do to try it.
     pub(super) fn say_overloaded(&self) -> bool {
         self.reason.as_deref() == Some(OVERLOADED)

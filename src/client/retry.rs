@@ -238,6 +238,7 @@ impl Failure {
         match status.code() {
             // Or sent in vain: it was not tried.
             _ if was_not_reached(status) || details.pause_of_untried().is_some() => Self::NotSent,
+            Code::Internal if details.say_panicked() => Self::Refused,
             // Besides what a node says on purpose, these are what a connection cut in the middle of
             // a call turns into, and what a node says whose fault stopped it in the middle.
             Code::Unavailable

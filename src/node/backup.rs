@@ -1,8 +1,10 @@
 //! Backups of this node, as streams of bytes. Commands wait only while the store is copied by hard links.
 
 use std::pin::Pin;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::Mutex;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,6 +26,7 @@ use crate::backup::write::Witness;
 use crate::backup::write::Writer;
 use crate::ledger::LogTime;
 use crate::long_work::aside;
+use crate::panics::Isolated;
 use crate::projection::proofs;
 use crate::proof::signed_note;
 use crate::proof::signed_note::NoteSigner;
@@ -80,12 +83,12 @@ impl Backups {
     }
 
     pub(crate) async fn scheduled(&self, deadline: Instant) -> Result<Chunks, Error> {
-        self.begin(false, None, deadline).await
+        Isolated::new("a backup", pin!(self.begin(false, None, deadline))).await.map_err(Error::panicked)?
     }
 
     /// Takes note of how a scheduled backup went: when it was due, or what kept it from being stored.
     pub(crate) fn report(&self, result: Result<LogTime, String>) {
-        let mut schedule = self.schedule.lock().expect("nothing panics while it holds the report");
+        let mut schedule = self.schedule.lock().unwrap_or_else(PoisonError::into_inner);
         match result {
             Ok(last_ms) => *schedule = ScheduleReport { last_ms, problem: None },
             Err(problem) => schedule.problem = Some(problem),
@@ -93,7 +96,7 @@ impl Backups {
     }
 
     pub(super) fn schedule(&self) -> ScheduleReport {
-        self.schedule.lock().expect("nothing panics while it holds the report").clone()
+        self.schedule.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     async fn begin(
@@ -120,7 +123,8 @@ impl Backups {
         let (sender, receiver) = mpsc::channel(1);
         let context = Arc::clone(&self.context);
         tokio::spawn(async move {
-            let end = produce(&context, writer, &sender).await;
+            let end = Isolated::new("a backup", pin!(produce(&context, writer, &sender))).await;
+            let end = end.unwrap_or_else(|panicked| Some(Err(Error::panicked(panicked))));
             // Before the reader learns of the end: it may ask for the next at once.
             drop(turn);
             if let Some(end) = end {

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 
 use super::Error;
 use super::ErrorKind;
@@ -53,7 +54,7 @@ impl DiskSpace {
     }
 
     fn lock(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().expect("nothing panics while it holds what was seen")
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// How the disk was when it was looked at last.

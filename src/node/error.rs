@@ -7,10 +7,14 @@ use tonic::Code;
 use tonic::Status;
 
 use crate::ledger::Revision;
+use crate::panics::Panicked;
 use crate::raft::NodeId;
 
 const NO_QUORUM: &str = "no quorum: this node cannot reach a majority of the voters; start the nodes that \
                                     are down, see: quorate cluster status";
+
+/// Begins the message of a caught panic, which has no kind of its own because [`ErrorKind`] is public and exhaustive.
+const PANICKED: &str = "a bug in Quorate";
 
 /// Why a node could not do what it was asked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -52,7 +56,7 @@ pub enum ErrorKind {
         /// What is left on it.
         free_bytes: u64,
     },
-    /// This node is broken and about to stop.
+    /// This node is broken and about to stop, or a bug has failed a read.
     Fault,
 }
 
@@ -60,6 +64,20 @@ impl Error {
     /// An error of a kind.
     pub fn new(kind: ErrorKind, problem: impl fmt::Display) -> Self {
         Self { kind, problem: problem.to_string(), pause: Duration::ZERO }
+    }
+
+    /// A read has panicked. The cause stays in the log, since it may show the data of other tenants.
+    pub(crate) fn panicked(_: Panicked) -> Self {
+        Self::bug("this call panicked and changed nothing; the node goes on, and its log has the cause")
+    }
+
+    pub(super) fn bug(problem: impl fmt::Display) -> Self {
+        Self::new(ErrorKind::Fault, format!("{PANICKED}: {problem}"))
+    }
+
+    /// Whether it comes of a caught panic, which a retry would only repeat.
+    pub(crate) fn is_panic(&self) -> bool {
+        self.kind == ErrorKind::Fault && self.problem.starts_with(PANICKED)
     }
 
     pub(super) fn too_late() -> Self {

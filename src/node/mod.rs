@@ -221,8 +221,14 @@ impl Node {
         ));
         let prover =
             Arc::new(Prover::new(context.clone(), reads.clone(), projections.clone(), tree.clone(), signer));
-        let status =
-            ClusterStatus::new(context.clone(), clock.clone(), disk.clone(), backups.clone(), verifier_key);
+        let status = ClusterStatus::new(
+            context.clone(),
+            clock.clone(),
+            disk.clone(),
+            backups.clone(),
+            projections.clone(),
+            verifier_key,
+        );
         let membership = Membership::new(&context, status, &tree);
 
         let proposer = Proposer { context: context.clone(), clock: clock.clone(), writes: writes.clone() };

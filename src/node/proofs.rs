@@ -1,5 +1,6 @@
 //! Checkpoints and proofs of the event tree.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
 use crate::ledger::Revision;
+use crate::panics::Isolated;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::projection::proofs;
@@ -97,9 +99,10 @@ impl Prover {
                 let prover = Arc::clone(self);
                 // It is made to its end, whoever still waits for it: the next call finds it.
                 let making = tokio::spawn(async move {
-                    let made = prover.make_checkpoint(least, Instant::now() + MAKING).await?;
+                    let work = pin!(prover.make_checkpoint(least, Instant::now() + MAKING));
+                    let made = Isolated::new("a checkpoint", work).await.map_err(Error::panicked)??;
                     *last = Some(made.clone());
-                    Ok(made)
+                    Ok::<_, Error>(made)
                 });
                 let made = timeout_at(deadline, making).await.map_err(|_| late())?;
                 made.map_err(|error| {

@@ -2,6 +2,7 @@
 //! reaches or refused; it is never relayed again, so two nodes that take each other for the leader
 //! cannot send a command in circles.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,12 +10,15 @@ use tonic::Request;
 use tonic::Response;
 use tonic::Status;
 
+use super::Error;
 use super::Node;
 use super::deadline::deadline;
 use super::read::read_index::ReadPoint;
 use super::write::forward;
 use super::write::forward::Replies;
 use crate::long_work::aside_if;
+use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::proto::peer::v1 as peer;
 use crate::proto::peer::v1::relay_server;
 use crate::proto::v1;
@@ -64,7 +68,8 @@ impl relay_server::Relay for RelayService {
         &self,
         request: Request<peer::TreeHeadRequest>,
     ) -> Result<Response<peer::TreeHeadReply>, Status> {
-        let (size, root) = self.0.tree.tree_head(request.into_inner().size)?;
+        let head = isolate("the tree check", || self.0.tree.tree_head(request.into_inner().size));
+        let (size, root) = head.map_err(Error::panicked)??;
         Ok(Response::new(peer::TreeHeadReply { size, root: root.0.to_vec() }))
     }
 
@@ -72,7 +77,8 @@ impl relay_server::Relay for RelayService {
         &self,
         request: Request<v1::StatusRequest>,
     ) -> Result<Response<v1::StatusResponse>, Status> {
-        let status = self.0.own_status(request.into_inner().digest).await;
+        let status = pin!(self.0.own_status(request.into_inner().digest));
+        let status = Isolated::new("Status", status).await.map_err(Error::panicked)?;
         Ok(Response::new(v1::StatusResponse { cluster: self.0.cluster().to_owned(), nodes: vec![status] }))
     }
 

@@ -18,6 +18,7 @@ mod transport;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 
 use tokio::task::JoinSet;
 
@@ -67,7 +68,7 @@ impl Channel {
     }
 
     pub(crate) fn health(&self) -> MutexGuard<'_, Health> {
-        self.health.lock().expect("nothing panics while it holds the health")
+        self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

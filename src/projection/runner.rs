@@ -4,6 +4,8 @@
 //! What was folded is written when somebody waits for it, when much has come together, or when it has waited long
 //! enough: one projection after the other, so that what is made of them need not be in memory for all
 //! at once.
+//!
+//! A projection that panics stops at its last write until it is rebuilt or loaded again. The others go on.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,6 +27,7 @@ use crate::codec::event::stored::Gist;
 use crate::codec::event::stored::Stored;
 use crate::codec::event::stored::Touched;
 use crate::ledger::Revision;
+use crate::panics::isolate;
 use crate::store::Batch;
 
 /// A page ends with the block with which it has so many bytes, abridged…
@@ -86,6 +89,30 @@ struct Slot {
     /// Whether what is about to be written was all there was then.
     has_all: bool,
     is_catching_up: bool,
+    /// It has panicked, so its memory cannot be trusted. Its records are whole.
+    has_failed: bool,
+}
+
+impl Slot {
+    /// Runs code of the projection; `None` if that panics.
+    fn guard<T>(
+        &mut self,
+        work: impl FnOnce(&mut Self) -> Result<T, ProjectionError>,
+    ) -> Result<Option<T>, ProjectionError> {
+        let name = self.projection.about().name;
+        let result = isolate(format_args!("the projection {name}"), || work(self));
+        result.inspect_err(|_| self.fail()).ok().transpose()
+    }
+
+    fn fail(&mut self) {
+        (self.has_failed, self.folded) = (true, self.written);
+    }
+
+    /// Takes up its records, which show a revision.
+    fn load(&mut self, views: &Views<'_>, revision: Revision) -> Result<(), ProjectionError> {
+        (self.folded, self.written, self.has_failed) = (revision, revision, false);
+        self.guard(|slot| slot.projection.load(views)).map(drop)
+    }
 }
 
 /// All projections of a node.
@@ -107,8 +134,14 @@ impl Runner {
         journal: Arc<dyn Journal>,
         projections: Vec<Box<dyn Projection>>,
     ) -> Result<Self, ProjectionError> {
-        let slot =
-            |projection| Slot { projection, folded: 0, written: 0, has_all: false, is_catching_up: false };
+        let slot = |projection| Slot {
+            projection,
+            folded: 0,
+            written: 0,
+            has_all: false,
+            is_catching_up: false,
+            has_failed: false,
+        };
         let slots = projections.into_iter().map(slot).collect();
         let (to_write, unwritten, asked) = (Vec::new(), None, BTreeSet::new());
         let mut runner = Self { journal, slots, generation: 0, to_write, unwritten, asked };
@@ -126,6 +159,16 @@ impl Runner {
         self.slots.iter().map(progress).collect()
     }
 
+    /// The projections that have panicked, unless they are about to be retried.
+    pub(crate) fn failed(&self) -> Vec<&'static str> {
+        let failed = self.slots.iter().filter(|slot| slot.has_failed);
+        failed.map(|slot| slot.projection.about().name).filter(|name| !self.asked.contains(name)).collect()
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Slot> {
+        self.slots.iter().filter(|slot| !slot.has_failed)
+    }
+
     /// Has a projection made anew.
     pub fn rebuild(&mut self, name: &'static str) {
         self.asked.insert(name);
@@ -138,7 +181,7 @@ impl Runner {
     /// Whether the next step takes longer than a moment.
     pub fn has_much_to_do(&self) -> bool {
         let head = self.journal.head();
-        let least = self.slots.iter().map(|slot| slot.folded).min().unwrap_or(head);
+        let least = self.running().map(|slot| slot.folded).min().unwrap_or(head);
         let is_anew = !self.asked.is_empty() || self.generation != self.journal.generation();
         is_anew || !self.to_write.is_empty() || head.saturating_sub(least) > FEW_EVENTS
     }
@@ -150,7 +193,13 @@ impl Runner {
         if !generation.is_multiple_of(2) {
             return Ok(Next::Later);
         }
-        match self.step_within(wanted, is_due) {
+        let Ok(result) = isolate("all projections", || self.step_within(wanted, is_due)) else {
+            // The panic was in code that they share, such as the decoding of events.
+            self.slots.iter_mut().for_each(Slot::fail);
+            self.cancel_work();
+            return Ok(Next::Idle);
+        };
+        match result {
             // What was read was of two generations.
             Err(_) if self.journal.generation() != generation => Ok(Next::Later),
             result => result,
@@ -168,8 +217,8 @@ impl Runner {
             return Ok(Next::Later);
         }
         let head = self.journal.head();
-        let furthest = self.slots.iter().map(|slot| slot.folded).max().unwrap_or(head);
-        let least = self.slots.iter().map(|slot| slot.folded).min().unwrap_or(head);
+        let furthest = self.running().map(|slot| slot.folded).max().unwrap_or(head);
+        let least = self.running().map(|slot| slot.folded).min().unwrap_or(head);
         // First what is new, for those that are near it.
         if furthest < head {
             self.fold_page(furthest)?;
@@ -179,12 +228,13 @@ impl Runner {
         }
         let pending = |slot: &Slot| slot.folded - slot.written;
         let most = self.slots.iter().map(pending).max().unwrap_or(0);
-        let is_done = self.slots.iter().all(|slot| slot.folded >= head);
+        let awaits_retry = |slot: &Slot| slot.has_failed && self.asked.contains(slot.projection.about().name);
+        let is_done = self.running().all(|slot| slot.folded >= head) && !self.slots.iter().any(awaits_retry);
         let waited_for = |slot: &Slot| slot.written < wanted && (is_done || slot.folded >= wanted);
         let many = (self.journal.scopes() / SCOPES_PER_UNWRITTEN).clamp(MOST_UNWRITTEN, MOST_EVER_UNWRITTEN);
         let are_many = most >= many as u64
-            || self.slots.iter().any(|slot| slot.projection.records() >= many * RECORDS_PER_EVENT);
-        if most > 0 && (are_many || is_due || self.slots.iter().any(waited_for)) {
+            || self.running().any(|slot| slot.projection.records() >= many * RECORDS_PER_EVENT);
+        if most > 0 && (are_many || is_due || self.running().any(waited_for)) {
             let has_news = |at: &usize| pending(&self.slots[*at]) > 0;
             self.to_write = (0..self.slots.len()).rev().filter(has_news).collect();
             self.slots.iter_mut().for_each(|slot| slot.has_all = slot.folded >= head);
@@ -197,21 +247,24 @@ impl Runner {
         })
     }
 
-    /// Takes up what the store holds now.
-    fn load(&mut self) -> Result<(), ProjectionError> {
-        self.generation = self.journal.generation();
+    fn cancel_work(&mut self) {
         self.to_write.clear();
         self.unwritten = None;
         self.asked.clear();
+    }
+
+    /// Takes up what the store holds now.
+    fn load(&mut self) -> Result<(), ProjectionError> {
+        self.generation = self.journal.generation();
+        self.cancel_work();
         let store = Arc::clone(self.journal.store());
         for slot in &mut self.slots {
             let about = slot.projection.about();
             let views = Views::new(&*store, about);
             match views.revision()? {
                 Some(revision) => {
-                    (slot.folded, slot.written) = (revision, revision);
                     slot.is_catching_up = false;
-                    slot.projection.load(&views)?;
+                    slot.load(&views, revision)?;
                 }
                 None => {
                     (slot.folded, slot.written) = (0, 0);
@@ -239,6 +292,11 @@ impl Runner {
         // What it has is of events that are gone, or may be at any time, and it would not have it any more.
         if about.needs_all_events && let_go > 0 && written >= Some(removed) {
             tracing::warn!(name, let_go, "a projection is not made anew: events that it needs were removed");
+            if let Some(written) = written
+                && slot.has_failed
+            {
+                slot.load(&views, written)?;
+            }
             slot.is_catching_up = slot.folded < self.journal.head();
             return Ok(true);
         }
@@ -246,16 +304,17 @@ impl Runner {
         let mut cleared = ViewBatch::new(&mut batch, about);
         // What was let go of stays until all projections are past it: not a moment longer.
         let horizon = written.map_or(removed, |written| written.min(let_go).max(removed));
-        let reached = slot.projection.clear(&views, &mut cleared, horizon)?;
+        let Some(reached) = slot.guard(|slot| slot.projection.clear(&views, &mut cleared, horizon))? else {
+            return Ok(true);
+        };
         cleared.reached(reached);
         // Whatever stands in the way of it: it is cleared before anything is folded into it.
         match self.journal.write(self.generation, batch)? {
             Written::Done => {
                 let slot = self.slots.iter_mut().find(|slot| slot.projection.about().name == name);
                 let slot = slot.expect("it was there just now");
-                (slot.folded, slot.written) = (reached, reached);
                 slot.is_catching_up = reached < self.journal.head();
-                slot.projection.load(&views)?;
+                slot.load(&views, reached)?;
             }
             Written::Busy(_) => {
                 self.asked.insert(name);
@@ -274,6 +333,7 @@ impl Runner {
         let asked = &self.asked;
         let mut here: Vec<(Views<'_>, &mut Slot)> = slots
             .iter_mut()
+            .filter(|slot| !slot.has_failed)
             .filter(|slot| slot.folded == from && !asked.contains(slot.projection.about().name))
             .map(|slot| (Views::new(&*store, slot.projection.about()), slot))
             .collect();
@@ -318,7 +378,11 @@ impl Runner {
                 let about = slot.projection.about();
                 let mut batch = Batch::default();
                 let mut part = ViewBatch::new(&mut batch, about);
-                slot.projection.write(&Views::new(&*store, about), &mut part)?;
+                let views = Views::new(&*store, about);
+                if slot.guard(|slot| slot.projection.write(&views, &mut part))?.is_none() {
+                    self.to_write.pop();
+                    return Ok(Next::More);
+                }
                 part.reached(slot.folded);
                 batch
             }
@@ -391,8 +455,8 @@ impl<'a> Events<'a> {
             });
             begin = (bytes, touched);
         }
-        for (views, slot) in slots {
-            fold(views, slot, &events)?;
+        for (views, slot) in slots.iter_mut().filter(|(_, slot)| !slot.has_failed) {
+            slot.guard(|slot| fold(views, slot, &events))?;
         }
         self.bytes.clear();
         self.touched.clear();

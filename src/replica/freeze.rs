@@ -10,6 +10,7 @@ use super::Replica;
 use crate::ledger::Revision;
 use crate::ledger::version::Version;
 use crate::long_work::aside;
+use crate::panics::fatal;
 use crate::store::Snapshot;
 use crate::store::StoreError;
 
@@ -32,7 +33,7 @@ impl Replica {
         self.checkpoint()?;
         self.store.flush().await?;
         loop {
-            if let Some(frozen) = aside(|| self.try_freeze())? {
+            if let Some(frozen) = aside(|| fatal(|| self.try_freeze()))? {
                 return Ok(frozen);
             }
             sleep(BUSY).await;

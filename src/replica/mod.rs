@@ -10,6 +10,7 @@
 //! | `decide` | from the bytes of an entry to those of its events |
 //! | `fail_stop`, `summary` | ends a node that cannot apply an entry; an entry in words |
 //! | `trial` | applies entries in memory only, for a recovery |
+//! | `dry_run` | previews on the live state, which is reloaded if one panics |
 //! | `events` | reads stored events |
 //! | `recent_events` | hands just-applied events to the projections in memory |
 //! | `records` | the spaces in which rows are stored |
@@ -26,6 +27,7 @@
 
 pub(crate) mod decide;
 pub(crate) mod digest;
+mod dry_run;
 pub(crate) mod entry;
 pub(crate) mod epoch;
 pub(crate) mod events;
@@ -74,13 +76,13 @@ use crate::codec::local;
 use crate::ledger;
 use crate::ledger::LogTime;
 use crate::ledger::Outcome;
-use crate::ledger::Request;
 use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::ledger::rows::Changes;
 use crate::ledger::rows::RowKey;
 use crate::long_work::aside;
 use crate::long_work::wait_aside;
+use crate::panics::fatal;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::storage::v1 as storage;
@@ -196,37 +198,6 @@ impl Replica {
         self.current().time
     }
 
-    /// What a request would lead to at a time, or at that of the last entry if that is later: decides
-    /// it, lets `look` see the state after it, what was decided and the revision there is, and leaves
-    /// everything as it was. Whoever reads or applies waits meanwhile.
-    pub fn preview_with<T>(
-        &self,
-        time: LogTime,
-        request: &Request,
-        look: impl FnOnce(&State, &ledger::Applied, Revision) -> T,
-    ) -> T {
-        let mut current = self.current_mut();
-        let time = time.max(current.time);
-        let revision = current.state.revision();
-        ledger::preview_with(&mut current.state, time, request, |state, applied| {
-            look(state, applied, revision)
-        })
-    }
-
-    /// Decides each reservation as if it were the only one, and returns the revision. Reads and entries wait meanwhile.
-    pub(crate) fn dry_run_each(
-        &self,
-        time: LogTime,
-        actor: &Arc<str>,
-        reservations: &[ledger::command::Reserve],
-        visit: ledger::DryRunVisitor<'_>,
-    ) -> Revision {
-        let mut current = self.current_mut();
-        let time = time.max(current.time);
-        ledger::dry_run_each(&mut current.state, time, actor, reservations, visit);
-        current.state.revision()
-    }
-
     /// The last applied entry and membership.
     pub(crate) fn position(&self) -> LogPosition {
         self.current().position.clone()
@@ -273,7 +244,7 @@ impl Replica {
         if self.generation() != generation {
             return Ok(Written::Gone);
         }
-        self.write(&writing, batch)?;
+        fatal(|| self.write(&writing, batch))?;
         Ok(Written::Done)
     }
 
@@ -303,7 +274,7 @@ impl Replica {
         match current.state.changed_count() {
             0 => Ok(false),
             // Few changes may be the turn of many rows.
-            _ => aside(|| self.write_rows(&writing, &mut current)),
+            _ => aside(|| fatal(|| self.write_rows(&writing, &mut current))),
         }
     }
 

@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 
 use bytes::Bytes;
 
@@ -71,7 +72,7 @@ impl FreshEvents {
     }
 
     fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().expect("nothing panics while it holds the newest events")
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -12,6 +12,8 @@ mod http;
 mod listen;
 mod reflection;
 mod security;
+#[cfg(test)]
+mod tests;
 
 use std::future::Future;
 use std::io;

@@ -39,6 +39,7 @@ use crate::ledger::Rejection;
 use crate::long_work::Aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::panics::Isolated;
 use crate::proto::v1;
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
@@ -111,7 +112,10 @@ impl Service {
     async fn run_message(&self, caller: &Caller, batch: v1::BatchRequest) -> Result<Bytes, Failure> {
         command::check_batch(batch.commands.len())?;
         if batch.atomic {
-            return Ok(self.run_atomic(caller, batch).await?.encode_to_vec().into());
+            let response =
+                Isolated::when(batch.validate_only, "a dry run", pin!(self.run_atomic(caller, batch)))
+                    .await??;
+            return Ok(response.encode_to_vec().into());
         }
         if batch.validate_only {
             let problem = "is for atomic batches; of this one each command would find another state";

@@ -33,6 +33,8 @@ use crate::ledger::holders::Holder;
 use crate::ledger::rejection::Blocking;
 use crate::ledger::rejection::Rule;
 use crate::long_work::aside_if;
+use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::proto::v1;
 
 /// What came of a command that was carried out, or would be.
@@ -100,7 +102,7 @@ impl Service {
         let key = IssuedKey::complete(caller, &mut message);
         let result = if is_dry_run {
             // Boxed: it is rare, and would make the future of every command large.
-            Box::pin(self.preview(caller, message)).await
+            Isolated::new("a dry run", Box::pin(self.preview(caller, message))).await?
         } else {
             self.decide(caller, message).await
         };
@@ -299,7 +301,9 @@ fn explain(state: &State, rights: &Rights, failure: Failure, count: usize, now: 
                     && rights.at(blocking.quota.scope.as_str()).has(Permission::View);
                 explanation(state, blocking, if is_told { count } else { 0 }, now)
             };
-            blocking.iter().enumerate().map_while(explanation).collect()
+            let all = || blocking.iter().enumerate().map_while(explanation).collect::<Vec<_>>();
+            // The denial is decided, so after a panic it is told without them.
+            isolate("the explanations of a denial", all).unwrap_or_default()
         }
         _ => Vec::new(),
     };

@@ -28,6 +28,7 @@ use crate::node::watch::NoEvents;
 use crate::node::watch::Start;
 use crate::node::watch::Wanted;
 use crate::node::watch::Watcher;
+use crate::panics::isolate_stream;
 use crate::proto::v1;
 use crate::proto::v1::watch_response;
 
@@ -99,7 +100,8 @@ impl Service {
         if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
             self.check_position(from, epoch_id)?;
         }
-        Ok(guard.over(Box::pin(messages(Arc::clone(&self.node), watcher?))))
+        let shown = guard.over(Box::pin(messages(Arc::clone(&self.node), watcher?)));
+        Ok(Box::pin(isolate_stream("a watch", shown)))
     }
 
     /// Refuses to go on after events that a restore or a recovery has lost.

@@ -16,6 +16,7 @@ use crate::ledger::key;
 use crate::node;
 use crate::node::ErrorKind;
 use crate::node::watch::NoEvents;
+use crate::panics::Panicked;
 use crate::proto::v1;
 
 const MALFORMED: &str = "MALFORMED";
@@ -62,6 +63,12 @@ impl From<Malformed> for Failure {
 impl From<node::Error> for Failure {
     fn from(error: node::Error) -> Self {
         Self::Failed(error)
+    }
+}
+
+impl From<Panicked> for Failure {
+    fn from(panicked: Panicked) -> Self {
+        Self::Failed(node::Error::panicked(panicked))
     }
 }
 
@@ -156,7 +163,7 @@ impl Failure {
                 (code(rejection), reason(rejection), describe::sentence(&message))
             }
             Self::Failed(error) | Self::NoEvents(NoEvents::Failed(error)) => {
-                (error.kind.code(), failure_reason(error.kind), error.problem.clone())
+                (error.kind.code(), failure_reason(error), error.problem.clone())
             }
             Self::NoEvents(error @ NoEvents::Compacted { .. }) => {
                 (Code::OutOfRange, "EVENTS_COMPACTED", error.to_string())
@@ -184,8 +191,8 @@ pub(crate) fn truncate(text: &str, characters: usize) -> String {
     }
 }
 
-fn failure_reason(kind: ErrorKind) -> &'static str {
-    match kind {
+fn failure_reason(error: &node::Error) -> &'static str {
+    match error.kind {
         ErrorKind::Unavailable => "",
         ErrorKind::Overloaded => "OVERLOADED",
         ErrorKind::Untried => "NOT_TRIED",
@@ -194,6 +201,7 @@ fn failure_reason(kind: ErrorKind) -> &'static str {
         ErrorKind::Compacted { .. } => "HISTORY_COMPACTED",
         ErrorKind::NotYet => "NOT_YET",
         ErrorKind::NoRoom { .. } => "DISK_NEARLY_FULL",
+        ErrorKind::Fault if error.is_panic() => "PANICKED",
         ErrorKind::Fault => "FAULT",
     }
 }

@@ -2,6 +2,7 @@
 //! forwarded, so that its own retries are safe.
 
 use std::sync::Mutex;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -55,7 +56,7 @@ impl Service {
     }
 
     async fn recent_times(&self, deadline: Instant) -> Result<Times, Error> {
-        let last = || self.last_times.lock().expect("nothing panics while it holds the time");
+        let last = || self.last_times.lock().unwrap_or_else(PoisonError::into_inner);
         let known = last().filter(|(_, told)| told.elapsed() < FRESH);
         if let Some((Times { log, day }, told)) = known {
             let elapsed = u64::try_from(told.elapsed().as_millis()).expect("it is fresh");

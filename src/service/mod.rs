@@ -82,6 +82,7 @@ mod usage;
 mod walk;
 mod what_if;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,6 +111,7 @@ use crate::config::envoy::EnvoySettings;
 use crate::ledger::text::EXTENDED_SINCE;
 use crate::node::Node;
 use crate::notify::Channels;
+use crate::panics::Isolated;
 
 /// The timeout of a caller that sets none.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -162,7 +164,8 @@ impl Service {
     /// Answers a request that has no side effects.
     pub(crate) async fn query<Q: Query>(&self, caller: &Caller, query: Q) -> Result<Q::Response, Failure> {
         let begun = Instant::now();
-        let result = self.answer(caller, query).await;
+        // The boundary of an adapter does not cover the reads that it makes for a command.
+        let result = Isolated::new(Q::OPERATION.name(), pin!(self.answer(caller, query))).await?;
         self.metrics.note_call(Q::OPERATION, begun.elapsed());
         result
     }

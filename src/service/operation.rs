@@ -41,3 +41,10 @@ pub(crate) trait Query: Texts + Clone + Send {
 }
 
 include!(concat!(env!("OUT_DIR"), "/operations.rs"));
+
+impl Operation {
+    /// Whether it changes nothing, so that its panic fails only the call.
+    pub(crate) fn only_reads(self) -> bool {
+        self.is_query() || matches!(self, Self::Watch | Self::PreparePlan | Self::CreateBackup)
+    }
+}

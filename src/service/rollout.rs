@@ -35,6 +35,8 @@ use crate::ledger::rollout;
 use crate::long_work::wait_aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::proto::v1;
 
 /// Most bytes of one uploaded plan.
@@ -51,6 +53,8 @@ const MAX_CALLS: usize = 4;
 
 /// A caller that reads nothing for so long loses its call.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+const ACTIVITY: &str = "the check of a plan";
 
 type Response = Result<v1::PreparePlanResponse, Failure>;
 type Responses = Box<dyn Iterator<Item = v1::PreparePlanResponse> + Send>;
@@ -99,16 +103,18 @@ impl Service {
         let service = self.clone();
         tokio::spawn(async move {
             let _permit = permit;
+            let check = Box::pin(service.check_plan(&caller, request, time, part_bytes));
             let checked = tokio::select! {
                 biased;
                 () = sender.closed() => return,
-                checked = Box::pin(service.check_plan(&caller, request, time, part_bytes)) => checked,
+                checked = Isolated::new(ACTIVITY, check) => checked,
             };
             drop(service);
-            let responses: Box<dyn Iterator<Item = Response> + Send> = match checked {
-                Ok(responses) => Box::new(responses.map(Ok)),
-                Err(failure) => Box::new(std::iter::once(Err(failure))),
-            };
+            let responses: Box<dyn Iterator<Item = Response> + Send> =
+                match checked.map_err(Failure::from).flatten() {
+                    Ok(responses) => Box::new(isolated(responses)),
+                    Err(failure) => Box::new(std::iter::once(Err(failure))),
+                };
             let (mut responses, mut slot) = (responses.peekable(), slot);
             while let Some(response) = responses.next() {
                 // Whoever has the last response may send the next plan at once.
@@ -165,6 +171,17 @@ impl Service {
         let Message::ApplyPlan(request) = message else { unreachable!("it stays what it is") };
         Ok(request.plan.unwrap_or_default())
     }
+}
+
+/// Responses are encoded on demand. A panic in that becomes the last one.
+fn isolated(mut responses: Responses) -> impl Iterator<Item = Response> + Send {
+    std::iter::from_fn(move || {
+        let next = isolate(ACTIVITY, || responses.next());
+        if next.is_err() {
+            responses = Box::new(std::iter::empty());
+        }
+        next.map_err(Failure::from).transpose()
+    })
 }
 
 /// Joins the pieces of a plan.

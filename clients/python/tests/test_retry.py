@@ -31,6 +31,7 @@ def test_retries_keep_one_id_and_the_next_call_gets_another(node):
         ([PROXY], OutcomeUnknown),
         ([lambda _: b"\xff"], OutcomeUnknown),
         ([failure("RESOURCE_EXHAUSTED", "DISK_NEARLY_FULL")], Fault),
+        ([failure("INTERNAL", "PANICKED")], Fault),
     ],
 )
 def test_an_error_accounts_for_every_attempt(node, answers, expected):

@@ -46,6 +46,7 @@ export function classify(address: string, status: StatusObject): Failure {
     const delay = detail(status, RetryInfoSchema)?.retryDelay;
     return new Failure("untried", fault(reason === "OVERLOADED" ? reason : "UNAVAILABLE"), delay && durationMs(delay));
   }
+  if (reason === "PANICKED") return new Failure("refused", fault(reason));
   if (AMBIGUOUS_CODES.includes(status.code)) return new Failure("ambiguous", fault("UNAVAILABLE"));
   if (status.code === Code.UNIMPLEMENTED) return new Failure("refused", fault("UNIMPLEMENTED"));
   if (!info || !reason) return new Failure("unreadable", fault("BAD_RESPONSE"));

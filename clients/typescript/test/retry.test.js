@@ -27,6 +27,7 @@ for (const [sentence, reserve, name] of [
   ["a revocation after overload is a rejection", [overloaded, revoked], "RejectionError"],
   ["a proxy's status leaves the outcome unknown", [failure("NOT_FOUND")], "UnknownOutcomeError"],
   ["a full disk is a fault", [failure("RESOURCE_EXHAUSTED", "DISK_NEARLY_FULL")], "FaultError"],
+  ["a caught panic is a fault", [failure("INTERNAL", "PANICKED")], "FaultError"],
 ]) {
   test(`${sentence}, and does not fail open`, async (t) => {
     const { client, requests } = await fakeNode(t, { reserve }, { breaker: { threshold: 1, failOpen: true } });

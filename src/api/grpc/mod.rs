@@ -39,6 +39,7 @@ use super::metadata;
 use crate::long_work::Aside;
 use crate::node::Node;
 use crate::node::deadline::Came;
+use crate::panics::Isolated;
 use crate::service;
 use crate::service::Failure;
 use crate::service::Operation;
@@ -88,8 +89,9 @@ impl Service<Request<Body>> for Services {
     fn call(&mut self, mut request: Request<Body>) -> Answering {
         let all = &*self.0;
         let Some(operation) = dispatch::operation_at(request.uri().path()) else {
-            let answer = Box::pin(all.others.clone().call(request));
-            return Answering { answer: Either::Left(answer), max_message_bytes: None };
+            let answer: Answer = Box::pin(all.others.clone().call(request));
+            let answer = Isolated::new("health or reflection", Either::Left(answer));
+            return Answering { answer, max_message_bytes: None };
         };
         let received_at = Instant::now();
         request.extensions_mut().insert(Came(received_at));
@@ -113,6 +115,7 @@ impl Service<Request<Body>> for Services {
                 }) as Answer)
             }
         };
+        let answer = Isolated::when(operation.only_reads(), operation.name(), answer);
         Answering { answer, max_message_bytes: Some(all.adapter.max_message_bytes) }
     }
 }
@@ -144,7 +147,7 @@ impl All {
 
 /// The answer to a call, on its way.
 pub struct Answering {
-    answer: Either<Answer, Aside<Answer>>,
+    answer: Isolated<Either<Answer, Aside<Answer>>>,
     /// What the service says that no message may be larger than.
     max_message_bytes: Option<usize>,
 }
@@ -153,7 +156,10 @@ impl Future for Answering {
     type Output = Result<Response<Body>, Infallible>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Ok(answer) = ready!(Pin::new(&mut self.answer).poll(cx));
+        let answer = match ready!(Pin::new(&mut self.answer).poll(cx)) {
+            Ok(Ok(answer)) => answer,
+            Err(panicked) => tonic::Status::from(Failure::from(panicked)).into_http(),
+        };
         Poll::Ready(Ok(match self.max_message_bytes {
             Some(most) => size_limit::explained(answer, most),
             None => answer,

@@ -32,6 +32,8 @@ use super::sign_in;
 use crate::api::metadata;
 use crate::ledger::Malformed;
 use crate::long_work::aside_if;
+use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::DEFAULT_TIMEOUT;
@@ -96,9 +98,11 @@ pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: 
             is_command = route.is_command() && !call.message.has_field_by_name("validate_only");
             rated = rate_limit::is_sent_for(route.operation)
                 .then(|| (call.caller.clone(), rate_limit::lines_of(&call.message)));
-            (route.handler)(call).await
+            let is_dry_run = route.is_command() && !is_command;
+            Isolated::when(is_dry_run, route.operation.name(), (route.handler)(call)).await?
         });
-        route.operation.schedule(handled).await
+        let operation = route.operation;
+        Isolated::when(operation.only_reads(), operation.name(), operation.schedule(handled)).await?
     };
     let mut response = match answered.await {
         Ok(response) => response,
@@ -107,7 +111,9 @@ pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: 
         }
     };
     if let Some((caller, lines)) = rated {
-        rate_limit::add(&shared.service, &caller, &lines, &mut response);
+        // The command is decided, so after a panic it is told without these headers.
+        let add = || rate_limit::add(&shared.service, &caller, &lines, &mut response);
+        drop(isolate("the rate limits of a response", add));
     }
     response
 }

@@ -21,6 +21,7 @@ use super::openapi;
 use super::problem::Problem;
 use super::sign_in;
 use crate::long_work::aside;
+use crate::panics::Isolated;
 use crate::service::Caller;
 use crate::service::DEFAULT_TIMEOUT;
 
@@ -51,7 +52,8 @@ pub(super) fn router(shared: Arc<Shared>) -> Router {
             .service
             .authorize_scrape(&Caller::until(session, tokio::time::Instant::now() + DEFAULT_TIMEOUT))
             .await?;
-        let text = shared.service.scrape((shared.is_ready)().await).await;
+        let is_ready = (shared.is_ready)().await;
+        let text = Isolated::new("a scrape", Box::pin(shared.service.scrape(is_ready))).await?;
         Ok::<_, Problem>(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text))
     };
     let document = async |headers: HeaderMap| {

@@ -12,6 +12,7 @@ use super::json;
 use crate::ledger::Malformed;
 use crate::node::ErrorKind;
 use crate::node::watch::NoEvents;
+use crate::panics::Panicked;
 use crate::proto::rest::v1 as rest;
 use crate::proto::v1;
 use crate::service::ErrorDetail;
@@ -147,6 +148,12 @@ impl From<Failure> for Problem {
 impl From<Malformed> for Problem {
     fn from(error: Malformed) -> Self {
         Failure::from(error).into()
+    }
+}
+
+impl From<Panicked> for Problem {
+    fn from(panicked: Panicked) -> Self {
+        Failure::from(panicked).into()
     }
 }
 

@@ -104,7 +104,11 @@ impl Client {
             match self.dry_run(plan, prune).await {
                 Err(error) if needs_parts(&error) => {}
                 // The command itself reports a rejection, or the outcome of an earlier attempt.
-                Ok(_) | Err(ClientError::Rejected { .. }) => return Ok(None),
+                // But after a dry run that panicked, it would stop the nodes.
+                Err(ClientError::Rejected { status, .. }) if status.code() != Code::Internal => {
+                    return Ok(None);
+                }
+                Ok(_) => return Ok(None),
                 Err(error) => return Err(error),
             }
         }

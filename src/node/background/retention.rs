@@ -163,7 +163,8 @@ impl Compactor {
         self.writes.decide(request, Instant::now() + PATIENCE).await.map(Some)
     }
 
-    /// Removes what was let go of from the disk, once rows and projections are past it.
+    /// Removes what was let go of from the disk, once rows and projections are past it. A failed projection keeps all
+    /// events, so that it can resume.
     async fn remove_events(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
         let generation = self.context.replica.generation();
         let horizon = self.context.state().compacted_at();

@@ -16,6 +16,7 @@ use crate::long_work::aside;
 use crate::node::Error;
 use crate::node::context::Context;
 use crate::node::read::projections::Projections;
+use crate::panics::isolate;
 use crate::projection::ProjectionError;
 use crate::projection::proofs;
 use crate::projection::proofs::Tree;
@@ -42,7 +43,8 @@ pub(in crate::node) async fn run(scrubber: Weak<Scrubber>) {
     let mut after = 0;
     while let Some(scrubber) = scrubber.upgrade() {
         let began = Instant::now();
-        let checked = aside(|| scrubber.scrub(after));
+        let checked =
+            isolate("the scrub", || aside(|| scrubber.scrub(after))).map_err(Error::panicked).flatten();
         let least = began.elapsed() * REST_PER_WORK;
         let rest = match checked {
             Ok(Some(Checked { last, bytes })) => {
@@ -54,7 +56,7 @@ pub(in crate::node) async fn run(scrubber: Weak<Scrubber>) {
                 after = 0;
                 LONG_REST
             }
-            // It has been reported: the process ends.
+            // It has been reported. A fault ends the process; after a panic the page is tried again.
             Err(_) => LONG_REST,
         };
         drop(scrubber);

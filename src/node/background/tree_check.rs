@@ -4,6 +4,7 @@
 //! that are not those that were decided: it stops rather than serve them.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::Weak;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use crate::node::Error;
 use crate::node::context::Context;
 use crate::node::read::event_tree::ANSWER;
 use crate::node::read::event_tree::EventTree;
+use crate::panics::Isolated;
 use crate::projection::proofs::Tree;
 use crate::proof::merkle::Hash;
 use crate::raft::Member;
@@ -32,7 +34,9 @@ pub(in crate::node) async fn run(check: Weak<TreeCheck>) {
         let Some(check) = check.upgrade() else {
             return;
         };
-        if let Err(error) = check.compare_trees().await {
+        // A panic is logged at its boundary.
+        let compared = Isolated::new("the tree check", pin!(check.compare_trees())).await;
+        if let Ok(Err(error)) = compared {
             // It has been reported: the process ends.
             tracing::error!(%error, "the event trees could not be compared");
         }

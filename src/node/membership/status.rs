@@ -20,6 +20,7 @@ use crate::node::backup::Backups;
 use crate::node::context::Context;
 use crate::node::context::NOT_FORMED;
 use crate::node::disk_space::DiskSpace;
+use crate::node::read::projections::Projections;
 use crate::node::time::LeaderClock;
 use crate::proto::v1;
 use crate::raft::Member;
@@ -42,6 +43,7 @@ pub(in crate::node) struct ClusterStatus {
     disk: Arc<DiskSpace>,
     pub(super) addresses: Arc<Addresses>,
     backups: Arc<Backups>,
+    projections: Arc<Projections>,
     verifier_key: String,
     pub(in crate::node) security: OnceLock<SecurityReport>,
     pub(in crate::node) channels: OnceLock<ChannelReport>,
@@ -59,6 +61,7 @@ impl ClusterStatus {
         clock: Arc<LeaderClock>,
         disk: Arc<DiskSpace>,
         backups: Arc<Backups>,
+        projections: Arc<Projections>,
         verifier_key: String,
     ) -> Self {
         let addresses = Arc::new(Addresses::new(context.clone(), verifier_key.clone()));
@@ -68,6 +71,7 @@ impl ClusterStatus {
             disk,
             addresses,
             backups,
+            projections,
             verifier_key,
             security: OnceLock::new(),
             channels: OnceLock::new(),
@@ -193,6 +197,7 @@ impl ClusterStatus {
                 of_time,
                 backups.problem,
                 of_channels,
+                self.projections.problem(),
             ]
             .into_iter()
             .flatten()

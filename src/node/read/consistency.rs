@@ -7,6 +7,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::Mutex;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -59,12 +60,12 @@ pub(super) struct Freshness(Mutex<Option<Instant>>);
 impl Freshness {
     /// The state shows everything that was acknowledged before this moment.
     pub(super) fn note(&self, moment: Instant) {
-        let mut known = self.0.lock().expect("nothing panics while it holds a moment");
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         *known = (*known).max(Some(moment));
     }
 
     pub(super) fn known(&self) -> Option<Instant> {
-        *self.0.lock().expect("nothing panics while it holds a moment")
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the state shows everything that was acknowledged so long before a moment.

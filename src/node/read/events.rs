@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -96,7 +97,7 @@ impl Exporting {
     }
 
     fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().expect("nothing panics while it holds what is exported")
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

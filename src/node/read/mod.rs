@@ -16,6 +16,8 @@ pub(super) mod point_in_time;
 pub(super) mod projections;
 pub(super) mod read_index;
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,6 +50,7 @@ use crate::ledger::LogTime;
 use crate::ledger::Request;
 use crate::ledger::Revision;
 use crate::ledger::State;
+use crate::panics::fatal;
 use crate::planted::Bug;
 use crate::planted::planted;
 use crate::proto::peer::v1 as peer;
@@ -314,7 +317,9 @@ impl ReadPath {
             let problem = format!("{} is not past yet: log time is {}", utc(time), utc(now));
             return Err(Error::new(ErrorKind::NotYet, problem));
         }
-        self.writes.tick(deadline).await?;
+        // A read may get here, and the write queue must not outlive a panic.
+        let mut tick = pin!(self.writes.tick(deadline));
+        poll_fn(|cx| fatal(|| tick.as_mut().poll(cx))).await?;
         self.check_passed(time)
     }
 

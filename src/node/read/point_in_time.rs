@@ -5,9 +5,11 @@
 //! asks again.
 
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 use std::sync::Weak;
 
 use tokio::sync::mpsc;
@@ -21,6 +23,7 @@ use crate::long_work::aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::node::context::Context;
+use crate::panics::Isolated;
 use crate::replica::point_in_time::PastError;
 
 /// How many states are kept: each takes as much memory as the node's own.
@@ -48,7 +51,7 @@ struct Kept(Mutex<VecDeque<Arc<State>>>);
 
 impl Kept {
     fn lock(&self) -> MutexGuard<'_, VecDeque<Arc<State>>> {
-        self.0.lock().expect("nothing panics while it holds them")
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn find(&self, revision: Revision) -> Option<Arc<State>> {
@@ -92,8 +95,9 @@ pub(in crate::node) async fn run(past: Weak<PastStates>, mut wanted: mpsc::Recei
         let Some(past) = past.upgrade() else {
             return;
         };
+        let built = Isolated::new("a point-in-time read", pin!(past.put_together(revision))).await;
         // Who asked may have gone meanwhile: it is kept for his next question.
-        drop(reply.send(past.put_together(revision).await));
+        drop(reply.send(built.map_err(Error::panicked).flatten()));
     }
 }
 

@@ -93,10 +93,30 @@ impl Journal for Stored {
     }
 }
 
+/// The state of the runner, as of its last step.
+#[derive(PartialEq)]
+struct Report {
+    all: Vec<Progress>,
+    failed: Vec<&'static str>,
+}
+
+impl Report {
+    fn of(runner: &Runner) -> Self {
+        Self { all: runner.progress(), failed: runner.failed() }
+    }
+}
+
+fn failure_text(name: &str) -> String {
+    format!(
+        "the projection {name} has panicked and stopped, see the node's log; restart the node, or send it: \
+         quorate projection rebuild {name}"
+    )
+}
+
 /// What the rest of the node sees of its projections.
 pub(in crate::node) struct Projections {
     context: Arc<Context>,
-    progress: watch::Receiver<Vec<Progress>>,
+    progress: watch::Receiver<Report>,
     wanted: watch::Sender<Revision>,
     rebuild: mpsc::Sender<&'static str>,
 }
@@ -104,7 +124,7 @@ pub(in crate::node) struct Projections {
 /// The side that works.
 pub(in crate::node) struct Worker {
     runner: Runner,
-    progress: watch::Sender<Vec<Progress>>,
+    progress: watch::Sender<Report>,
     wanted: watch::Receiver<Revision>,
     rebuild: mpsc::Receiver<&'static str>,
     events: watch::Receiver<replica::Progress>,
@@ -112,16 +132,18 @@ pub(in crate::node) struct Worker {
 }
 
 impl Worker {
-    /// What all projections show.
+    /// The revision that all running projections show.
     fn least_written(&self) -> Revision {
-        self.progress.borrow().iter().map(|progress| progress.revision).min().unwrap_or(0)
+        let report = self.progress.borrow();
+        let running = report.all.iter().filter(|progress| !report.failed.contains(&progress.about.name));
+        running.map(|progress| progress.revision).min().unwrap_or(0)
     }
 
     /// Says how far the projections are.
     fn publish(&self) {
         self.progress.send_if_modified(|shown| {
-            let progress = self.runner.progress();
-            std::mem::replace(shown, progress.clone()) != progress
+            let before = std::mem::replace(shown, Report::of(&self.runner));
+            before != *shown
         });
     }
 }
@@ -132,7 +154,7 @@ pub(in crate::node) fn open(
     retention: projection::usage::Retention,
 ) -> Result<(Arc<Projections>, Worker), ProjectionError> {
     let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention))?;
-    let (progress, shown) = watch::channel(runner.progress());
+    let (progress, shown) = watch::channel(Report::of(&runner));
     let (wanted, asked) = watch::channel(0);
     let (rebuild, to_rebuild) = mpsc::channel(16);
     let (events, faults) = (context.replica.progress(), context.faults.clone());
@@ -209,10 +231,16 @@ pub(in crate::node) async fn run(mut worker: Worker) {
 impl Projections {
     /// How far the projections of this node are.
     pub(in crate::node) fn progress(&self) -> Vec<Progress> {
-        self.progress.borrow().clone()
+        self.progress.borrow().all.clone()
     }
 
-    /// Waits until a projection shows an event. Returns the revision that it shows.
+    /// Describes the failed projections, for the status.
+    pub(in crate::node) fn problem(&self) -> Option<String> {
+        let texts: Vec<_> = self.progress.borrow().failed.iter().copied().map(failure_text).collect();
+        (!texts.is_empty()).then(|| texts.join("; "))
+    }
+
+    /// Waits until a projection shows an event, or has failed. Returns the revision that it shows.
     pub(in crate::node) async fn projected(
         &self,
         name: &'static str,
@@ -225,11 +253,16 @@ impl Projections {
             more
         });
         let mut progress = self.progress.clone();
-        let find = |all: &Vec<Progress>| all.iter().find(|progress| progress.about.name == name).copied();
-        let reached = |all: &Vec<Progress>| {
-            find(all).is_some_and(|progress| progress.revision >= revision && !progress.is_catching_up)
+        let find = |report: &Report| report.all.iter().find(|progress| progress.about.name == name).copied();
+        let reached = |report: &Report| {
+            report.failed.contains(&name)
+                || find(report)
+                    .is_some_and(|progress| progress.revision >= revision && !progress.is_catching_up)
         };
         match timeout_at(deadline, progress.wait_for(reached)).await {
+            Ok(Ok(shown)) if shown.failed.contains(&name) => {
+                Err(Error::bug(format!("on node {}, {}", self.context.id, failure_text(name))))
+            }
             Ok(Ok(shown)) => Ok(find(&shown).map_or(revision, |progress| progress.revision)),
             Ok(Err(_)) => Err(Error::new(ErrorKind::Fault, "this node is stopping")),
             Err(_) => {
@@ -281,7 +314,7 @@ impl Projections {
     /// Whether a projection is being made.
     pub(in crate::node) fn is_catching_up(&self, name: &str) -> bool {
         let progress = self.progress.borrow();
-        progress.iter().any(|progress| progress.about.name == name && progress.is_catching_up)
+        progress.all.iter().any(|progress| progress.about.name == name && progress.is_catching_up)
     }
 
     /// Has this node make a projection anew.
@@ -293,7 +326,9 @@ impl Projections {
             return Err(Error::new(ErrorKind::Invalid, problem));
         };
         let removed = self.context.state().compacted_at();
-        if progress.about.needs_all_events && removed > 0 {
+        // The runner resumes a failed projection that it cannot make anew.
+        let has_failed = self.progress.borrow().failed.contains(&progress.about.name);
+        if progress.about.needs_all_events && removed > 0 && !has_failed {
             let problem = format!(
                 "the events up to {removed} were removed, and {name} would be wrong if it was made of the others \
                  alone: to have it anew, replace this node, which then takes what another one has"

@@ -21,6 +21,7 @@ mod watcher;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -132,7 +133,7 @@ impl Watches {
     }
 
     fn tail(&self) -> MutexGuard<'_, Tail> {
-        self.tail.lock().expect("nothing panics while it holds the tail")
+        self.tail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Begins to watch. An initial snapshot is at least of revision `oldest`.

@@ -1,5 +1,6 @@
 //! Follows what is applied, and tells the watchers.
 
+use std::pin::pin;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use tokio::time::sleep;
 use super::NoEvents;
 use super::Watches;
 use crate::ledger::Revision;
+use crate::panics::Isolated;
 use crate::replica::Progress;
 
 /// How long to let more come together before watchers are woken again.
@@ -58,13 +60,14 @@ impl Watches {
 
     /// Reads one page; returns where the next begins, if it is still wanted.
     async fn read_into_tail(&self, from: Revision, head: Revision) -> Result<Option<Revision>, NoEvents> {
-        let read = self.events_from(from, PAGE).await;
+        let read = Isolated::new("the tail of watches", pin!(self.events_from(from, PAGE))).await;
         let mut tail = self.tail();
         match read {
-            Ok(events) => tail.extend(events),
+            Ok(Ok(events)) => tail.extend(events),
             // A snapshot came that begins later: who waits for what is not there is told so there.
-            Err(NoEvents::Compacted { .. }) => tail.skip(head),
-            Err(error) => return Err(error),
+            // After a panic, too, each watcher reads the disk, and fails by itself.
+            Ok(Err(NoEvents::Compacted { .. })) | Err(_) => tail.skip(head),
+            Ok(Err(error)) => return Err(error),
         }
         Ok(tail.wanted(head))
     }

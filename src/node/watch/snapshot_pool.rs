@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::Mutex;
+use std::sync::PoisonError;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -39,7 +40,7 @@ impl Shown {
 
     /// To be read now; nothing when it was taken back.
     pub(super) fn read(&self, now: Instant) -> Option<Arc<State>> {
-        let mut state = self.state.lock().expect("nothing panics while it holds a state");
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let (state, last) = state.as_mut()?;
         *last = now;
         Some(Arc::clone(state))
@@ -47,7 +48,7 @@ impl Shown {
 
     /// Whether somebody still reads it. Otherwise it is taken back.
     fn is_read(&self, now: Instant) -> bool {
-        let mut state = self.state.lock().expect("nothing panics while it holds a state");
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.take_if(|(_, last)| now.duration_since(*last) >= PATIENCE);
         state.is_some()
     }

@@ -4,6 +4,7 @@
 #![allow(clippy::cast_possible_truncation)] // Of small numbers.
 
 mod expected;
+mod isolation;
 mod source;
 
 use self::expected::*;

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -137,7 +138,7 @@ impl Default for Sessions {
 
 impl Sessions {
     fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().expect("nothing panics while it holds the sessions")
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -18,6 +18,8 @@ use crate::ledger::automation::Monitor;
 use crate::ledger::automation::Named;
 use crate::ledger::automation::Placed;
 use crate::ledger::rejection::QuotaName;
+use crate::panics::Isolated;
+use crate::service::Failure;
 use crate::service::Service;
 use crate::service::page;
 
@@ -72,14 +74,17 @@ impl Service {
                     continue;
                 }
                 let QuotaName { scope, resource } = &quota;
-                let found = if alert.kind == AlertKind::Forecast {
-                    // Hysteresis: a forecast near the horizon would flap.
-                    let slack = if is_firing { alert.within_ms / 4 } else { 0 };
-                    self.exhaustion(scope, resource, alert.within_ms + slack).await
-                } else {
-                    self.recent_anomaly(scope, resource, alert.within_ms).await
-                };
-                match found {
+                let search = Box::pin(async {
+                    if alert.kind == AlertKind::Forecast {
+                        // Hysteresis: a forecast near the horizon would flap.
+                        let slack = if is_firing { alert.within_ms / 4 } else { 0 };
+                        self.exhaustion(scope, resource, alert.within_ms + slack).await
+                    } else {
+                        self.recent_anomaly(scope, resource, alert.within_ms).await
+                    }
+                });
+                let found = Isolated::new("the evaluation of an alert", search).await;
+                match found.map_err(Failure::from).flatten() {
                     Ok(detail) if detail.is_some() == is_firing => {}
                     Ok(detail) => {
                         let finding = AutomationChange::ReportFinding {

@@ -33,6 +33,8 @@ use crate::ledger::Path;
 use crate::ledger::RequestId;
 use crate::ledger::Revision;
 use crate::ledger::command::MAX_LINES;
+use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::proto::envoy::Code;
 use crate::proto::envoy::Entry;
 use crate::proto::envoy::Header;
@@ -148,7 +150,8 @@ impl Service {
             charges.iter().partition(|charge| charge.action == Action::Check);
         self.decide_charges(caller, checks, &mut decision).await?;
         self.decide_charges(caller, spends, &mut decision).await?;
-        self.show_bounds(caller, &charges, &mut decision);
+        // The charges are decided, so after a panic they are told without their bounds.
+        drop(isolate("the rate limits of a response", || self.show_bounds(caller, &charges, &mut decision)));
         Ok(decision)
     }
 
@@ -237,7 +240,7 @@ impl Service {
     async fn send_charges(&self, caller: &Caller, charges: &[&Charge]) -> Result<Revision, Failure> {
         let asked = charge::command(charges)?;
         if charges[0].action == Action::Check {
-            return Box::pin(self.look(caller, None, asked)).await.map(|_| 0);
+            return Isolated::new("a dry run", Box::pin(self.look(caller, None, asked))).await?.map(|_| 0);
         }
         let request = command::identified(caller, RequestId::default(), asked);
         Ok(command::result(self.propose_for(caller, request).await?)?.revision)

@@ -37,6 +37,7 @@ use crate::ledger::Rejection;
 use crate::long_work::aside;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::panics::isolated_count;
 use crate::proto::v1;
 
 /// Upper bounds, in seconds.
@@ -253,6 +254,8 @@ impl Service {
         );
         let help = "Share of checks and reads since the start that the replica answered without the leader.";
         gauge(&now, "quota_cache_hit_ratio", help, metrics.hit_ratio());
+        let help = "Panics that failed a read or a projection, and not the node.";
+        register(&now, IntCounter::new("quorate_panics_total", help)).inc_by(isolated_count());
         aside(|| {
             channels::collect(&now, self);
             let time = self.now_ms();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 
 use prometheus::IntCounter;
 use prometheus::Registry;
@@ -137,7 +138,7 @@ struct Counts {
 
 impl Violations {
     fn lock(&self) -> MutexGuard<'_, Counts> {
-        self.0.lock().expect("nothing panics while it counts")
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn note(&self, blocking: &[Blocking], settings: MetricsSettings) {

@@ -32,6 +32,7 @@ use crate::ledger::Revision;
 use crate::ledger::access::Permission;
 use crate::node::Error;
 use crate::node::ErrorKind;
+use crate::panics::Isolated;
 use crate::proto::v1;
 use crate::proto::v1::RepairOutcome;
 
@@ -45,7 +46,7 @@ impl Service {
         request: v1::ReconcileRequest,
     ) -> Result<v1::ReconcileResponse, Failure> {
         // Boxed: it would make the future of the adapters large.
-        Box::pin(self.run_reconcile(caller, request)).await
+        Isolated::when(!request.apply, "Reconcile", Box::pin(self.run_reconcile(caller, request))).await?
     }
 
     async fn run_reconcile(

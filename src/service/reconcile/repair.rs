@@ -140,7 +140,7 @@ impl Service {
 
 /// Earlier repairs may have taken effect, so the call as a whole was neither untried nor rejected.
 fn interrupted(failure: Failure) -> Failure {
-    if matches!(&failure, Failure::Failed(error) if error.kind == ErrorKind::Fault) {
+    if matches!(&failure, Failure::Failed(error) if error.kind == ErrorKind::Fault && !error.is_panic()) {
         return failure;
     }
     let cause = failure.detail(MESSAGE_CHARACTERS).message;

@@ -62,9 +62,9 @@ def classify(address: str, status: AioRpcError) -> AttemptError:
         pause = retry.retry_delay.ToMilliseconds() / 1000
         # Backpressure is no outage, or a client that floods would fail open.
         return AttemptError(Kind.NOT_TRIED, Fault(message, reason, is_outage=reason == "NOT_TRIED"), pause)
-    if code in AMBIGUOUS_CODES:
+    if code in AMBIGUOUS_CODES and reason != "PANICKED":
         return unavailable(Kind.AMBIGUOUS, message)
-    if code == StatusCode.UNIMPLEMENTED or reason in ("DISK_NEARLY_FULL", "KEY_TABLE_FULL"):
+    if code == StatusCode.UNIMPLEMENTED or reason in ("DISK_NEARLY_FULL", "KEY_TABLE_FULL", "PANICKED"):
         return AttemptError(Kind.REFUSED, Fault(message, reason or code.name))
     if not reason:
         return AttemptError(Kind.FOREIGN, Fault(message, code.name))

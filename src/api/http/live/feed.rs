@@ -14,6 +14,7 @@ use tokio::time::timeout_at;
 use super::alerts;
 use super::messages;
 use crate::ledger::Malformed;
+use crate::panics::isolate_stream;
 use crate::proto::rest::v1 as rest;
 use crate::proto::rest::v1::LiveType;
 use crate::proto::v1;
@@ -135,9 +136,10 @@ pub(super) async fn open(
     }
     let window = Duration::from_millis(request.coalesce_ms);
     let feed = Feed { service, watch, filter, types, resumed, window, bookmark_at: Instant::now() };
-    Ok(Box::pin(stream::try_unfold(feed, async |mut feed| {
+    let updates: Updates = Box::pin(stream::try_unfold(feed, async |mut feed| {
         Ok(feed.next().await?.map(|update| (update, feed)))
-    })))
+    }));
+    Ok(Box::pin(isolate_stream("live updates", updates)))
 }
 
 /// The messages of one window, in order. A usage update replaces the one before it of the same quota, and takes the

@@ -32,6 +32,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::MutexGuard;
+use std::sync::PoisonError;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::sync::Notify;
@@ -83,7 +84,7 @@ impl Addresses {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("nothing panics while it holds the addresses")
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn book(&self) -> &AddressBook {
