@@ -45,7 +45,7 @@ impl Claim {
         match Box::pin(client.claim_key(new_request_id(), question)).await {
             Ok(response) => Ok(response.replayed.then_some(response.revision)),
             // What stands in the way is reported when the key is used.
-            Err(ClientError::Rejected { .. }) => Ok(None),
+            Err(ClientError::Rejected { status, .. }) if status.code() != tonic::Code::Internal => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

@@ -77,7 +77,9 @@ impl Context<'_> {
         let time = match self.client.get_time(v1::GetTimeRequest {}).await {
             Ok(time) => time,
             // An older release.
-            Err(ClientError::Rejected { .. }) => return Ok(()),
+            Err(ClientError::Rejected { status, .. }) if status.code() != tonic::Code::Internal => {
+                return Ok(());
+            }
             Err(error) => return Err(error.into()),
         };
         match time.log_time_ms.saturating_sub(time.time_of_day_ms) {
