@@ -17,7 +17,7 @@ use crate::ledger::billing::Charged;
 use crate::ledger::billing::CostKey;
 use crate::ledger::billing::Costing;
 use crate::ledger::billing::HOUR;
-use crate::ledger::billing::MAX_HOURLY;
+use crate::ledger::bounds::MAX_HOURLY;
 use crate::ledger::price::PriceKey;
 use crate::ledger::price::PriceStep;
 use crate::proto::storage::v1 as storage;

@@ -17,6 +17,7 @@ use rust_decimal::Decimal;
 
 use super::Corrupt;
 use super::number;
+use super::sum::Sum;
 use crate::ledger::Amount;
 use crate::ledger::amount::number_of;
 
@@ -149,7 +150,9 @@ impl<'a> Fields<'a> {
     #[inline(never)]
     fn any_decimal(&self, digits: &[u8]) -> Result<Decimal, Corrupt> {
         let text = std::str::from_utf8(digits).map_err(|error| self.corrupt(error))?;
-        number::parse("an amount", text).map_err(|error| self.corrupt(error))
+        // Only a counter has more digits than a decimal, and projections only chart counters.
+        number::parse("an amount", text)
+            .or_else(|error| Sum::parse(text).map(Sum::approximate).ok_or_else(|| self.corrupt(error)))
     }
 
     #[cold]

@@ -33,6 +33,7 @@ pub mod rejection;
 pub mod rows;
 pub(crate) mod settings;
 pub mod sha256;
+pub(crate) mod sum;
 #[cfg(test)]
 mod tests;
 mod timing;

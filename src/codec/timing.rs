@@ -6,17 +6,17 @@ use super::Corrupt;
 use super::automation::decode_autoscale;
 use super::automation::encode_autoscale;
 use super::event::Decimals;
-use super::event::decode_amount;
+use super::event::decode_total;
 use super::number;
 use crate::ledger::Malformed;
 use crate::ledger::ResourceId;
+use crate::ledger::bounds::MAX_DEFICIT;
 use crate::ledger::calendar::Anchor;
 use crate::ledger::calendar::Every;
 use crate::ledger::calendar::Zone;
 use crate::ledger::calendar::parse_span;
 use crate::ledger::calendar::span_text;
 use crate::ledger::meter::Bucket;
-use crate::ledger::meter::MAX_DEFICIT;
 use crate::ledger::meter::Meter;
 use crate::ledger::meter::PeriodUse;
 use crate::ledger::timing::Rate;
@@ -106,7 +106,7 @@ pub(super) fn decode_meter(
     resource: ResourceId,
     decimals: Decimals<'_>,
 ) -> Result<Meter, Corrupt> {
-    let amount = |text: &str| decode_amount(WHAT, text, resource, decimals);
+    let amount = |text: &str| decode_total(WHAT, text, resource, decimals);
     let period = |row: storage::PeriodRow| {
         Ok(PeriodUse {
             start: row.start_ms,

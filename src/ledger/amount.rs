@@ -6,29 +6,24 @@
 
 use std::cmp::Ordering;
 use std::fmt;
-use std::num::NonZeroU8;
+use std::num::NonZeroU64;
 
 use rust_decimal::Decimal;
 
-/// The largest amount or limit a command may name: 10^18.
-pub const MAX_AMOUNT: Decimal = Decimal::from_parts(0xA764_0000, 0x0DE0_B6B3, 0, false, 0);
-
-/// The most decimals a resource may have.
-pub const MAX_DECIMALS: u8 = 18;
-
-/// Units are below this.
-const UNITS_END: i128 = 1 << 96;
+pub use super::bounds::MAX_AMOUNT;
+pub use super::bounds::MAX_DECIMALS;
+use super::bounds::MAX_TOTAL;
+use super::bounds::MAX_UNITS;
 
 /// A non-negative quantity of one resource, at the scale of that resource.
 ///
-/// It is what a decimal is, 96 bits of digits and a scale, in a form that adds and compares at
-/// once: of one resource only the digits differ.
+/// Digits and a scale, in a form that adds and compares at once: of one resource only the digits differ. It has the
+/// 96 bits of a decimal; only the total of an account can have more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Amount {
     low: u64,
-    high: u32,
-    /// One more than the scale. It is never 0, so that whatever has an amount or none needs no more room.
-    scale: NonZeroU8,
+    /// The upper digits, and in the lowest byte one more than the scale: never 0, so an `Option` takes no more room.
+    high: NonZeroU64,
 }
 
 impl PartialOrd for Amount {
@@ -41,7 +36,7 @@ impl PartialOrd for Amount {
 impl Ord for Amount {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        assert_eq!(self.scale, other.scale, "amounts of one resource have one scale");
+        assert_eq!(self.scale(), other.scale(), "amounts of one resource have one scale");
         self.units().cmp(&other.units())
     }
 }
@@ -69,8 +64,7 @@ impl Amount {
     /// Nothing, at the scale of a resource.
     #[inline]
     pub fn zero(decimals: u8) -> Self {
-        let scale = NonZeroU8::MIN.checked_add(decimals).expect("a resource has few decimals");
-        Self { low: 0, high: 0, scale }
+        Self { low: 0, high: NonZeroU64::MIN.saturating_add(decimals.into()) }
     }
 
     /// A number as an amount of a resource with `decimals`. Zero is an amount.
@@ -99,54 +93,60 @@ impl Amount {
     /// The sum, or `None` when it has too many digits to be exact.
     #[inline]
     pub fn checked_add(self, other: Self) -> Option<Self> {
-        assert_eq!(self.scale, other.scale, "amounts of one resource have one scale");
+        assert_eq!(self.scale(), other.scale(), "amounts of one resource have one scale");
         self.of_units(self.units() + other.units())
     }
 
     /// The difference, or `None` when it would be negative.
     #[inline]
     pub fn checked_sub(self, other: Self) -> Option<Self> {
-        assert_eq!(self.scale, other.scale, "amounts of one resource have one scale");
-        self.of_units(self.units() - other.units())
+        assert_eq!(self.scale(), other.scale(), "amounts of one resource have one scale");
+        Some(self.units() - other.units()).filter(|units| *units >= 0).map(|units| self.total(units))
     }
 
     /// The difference, or zero when it would be negative.
     #[inline]
     pub fn saturating_sub(self, other: Self) -> Self {
-        self.checked_sub(other).unwrap_or(Self { low: 0, high: 0, ..self })
+        self.checked_sub(other).unwrap_or(self.total(0))
     }
 
-    /// The digits as an integer: the amount times 10^decimals. Below 2^96.
+    /// The digits as an integer: the amount times 10^decimals. Below 2^96, or 2^116 for a total.
     #[inline]
     pub fn units(self) -> i128 {
-        i128::from(self.high) << 64 | i128::from(self.low)
+        i128::from(self.high.get() >> 8) << 64 | i128::from(self.low)
     }
 
     /// How many digits after the point: the decimals of the resource.
     #[inline]
     pub fn scale(self) -> u8 {
-        self.scale.get() - 1
+        self.high.get().to_le_bytes()[0] - 1
     }
 
     /// The amount of so many units at the scale of this one; `None` when negative or too large to
     /// be counted exactly.
     #[inline]
     pub fn of_units(self, units: i128) -> Option<Self> {
-        let high = u32::try_from(units >> 64).ok()?;
-        let low = u64::try_from(units & i128::from(u64::MAX)).ok()?;
-        Some(Self { low, high, ..self })
+        (0..=MAX_UNITS).contains(&units).then(|| self.total(units))
+    }
+
+    /// The nearest total to so many units, at the scale of this one.
+    #[inline]
+    #[allow(clippy::cast_possible_truncation, reason = "the digits are split into two words")]
+    pub(crate) fn total(self, units: i128) -> Self {
+        let units = units.clamp(0, MAX_TOTAL).cast_unsigned();
+        Self { low: units as u64, high: Self::zero(self.scale()).high | ((units >> 64) as u64) << 8 }
     }
 
     /// As [`Amount::of_units`], with the nearest amount that can be counted.
     #[inline]
     pub(crate) fn clamped(self, units: i128) -> Self {
-        self.of_units(units.clamp(0, UNITS_END - 1)).expect("it is in range")
+        self.total(units.min(MAX_UNITS))
     }
 
-    /// The sum, or the greatest amount that can be counted.
+    /// The sum, as a total.
     #[inline]
-    pub(crate) fn saturating_add(self, other: Self) -> Self {
-        self.clamped(self.units() + other.units())
+    pub(crate) fn plus(self, other: Self) -> Self {
+        self.total(self.units() + other.units())
     }
 
     /// The same value with at least as many decimals; `None` when that has too many digits.
@@ -158,20 +158,20 @@ impl Amount {
     /// The amount times a ratio of 1 or more, cut toward zero; the greatest amount that can be
     /// counted when it would be more.
     pub fn times(self, ratio: Decimal) -> Self {
-        // A ratio has few digits (at most 10^7), so that the product fits.
-        let product = self.units() * ratio.mantissa() / 10i128.pow(ratio.scale());
-        self.of_units(product.min(UNITS_END - 1)).expect("a ratio is not negative")
+        self.clamped(self.units().saturating_mul(ratio.mantissa()) / 10i128.pow(ratio.scale()))
     }
 
     /// Whether it is nothing.
     #[inline]
     pub fn is_zero(self) -> bool {
-        self.low == 0 && self.high == 0
+        self.units() == 0
     }
 
-    /// The number without trailing zeros.
+    /// The number without trailing zeros. A total of over 28 digits loses its last decimals; `to_string` has them all.
     pub fn number(self) -> Decimal {
-        number_of(self.units(), self.scale()).expect("an amount is a number").normalize()
+        let without = |cut: u8| number_of(self.units() / 10i128.pow(cut.into()), self.scale() - cut);
+        let number = number_of(self.units(), self.scale()).or_else(|| (1..=self.scale()).find_map(without));
+        number.map_or(Decimal::MAX, |number| number.normalize())
     }
 }
 
@@ -179,7 +179,7 @@ impl Amount {
 #[inline]
 pub fn number_of(units: i128, scale: u8) -> Option<Decimal> {
     let digits = units.unsigned_abs();
-    if digits >= UNITS_END.unsigned_abs() {
+    if digits > MAX_UNITS.unsigned_abs() {
         return None;
     }
     let word = |shift: u32| u32::try_from(digits >> shift & u128::from(u32::MAX)).ok();
@@ -189,7 +189,15 @@ pub fn number_of(units: i128, scale: u8) -> Option<Decimal> {
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Most of them, and much faster.
-        if self.high == 0 && self.scale() == 0 { self.low.fmt(f) } else { self.number().fmt(f) }
+        if self.high == NonZeroU64::MIN {
+            return self.low.fmt(f);
+        }
+        if self.units() <= MAX_UNITS {
+            return self.number().fmt(f);
+        }
+        let mut text = self.units().to_string();
+        text.insert(text.len() - usize::from(self.scale()), '.');
+        f.pad_integral(true, "", text.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 
@@ -217,7 +225,7 @@ mod tests {
 
     #[test]
     fn a_sum_that_would_be_rounded_is_refused() {
-        let most = Amount { low: u64::MAX, high: u32::MAX, ..Amount::zero(18) };
+        let most = Amount::zero(18).total(MAX_UNITS);
         let least = Amount { low: 1, ..Amount::zero(18) };
         assert_eq!(most.checked_add(least), None);
     }

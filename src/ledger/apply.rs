@@ -307,9 +307,7 @@ pub(super) fn sweep(
     // All of it: commands of this entry must not be decided under limits that have ended. Each was
     // scheduled by a command of its own.
     while let Some((_, due)) = state.policy_deadlines.first().copied().filter(|(time, _)| *time <= now) {
-        let decision =
-            decide::due(Context { state, now, actor: &nobody, places_later: false, force: false }, due);
-        happened(state, now, Cause::Time, decision, events);
+        by_time(state, now, &nobody, events, |cx| decide::due(cx, due));
     }
     for expired in 0..SWEEP {
         let Some(hold) = next_due(state, now) else {
@@ -319,10 +317,25 @@ pub(super) fn sweep(
             hand_over(events);
             warm_due(state, now);
         }
-        let decision =
-            decide::expire(Context { state, now, actor: &nobody, places_later: false, force: false }, hold);
-        happened(state, now, Cause::Time, decision, events);
+        by_time(state, now, &nobody, events, |cx| decide::settle::expire(cx, hold));
     }
+}
+
+/// Time cannot be refused. If a cost is uncountable, as one that cluster version 13 admitted can be, a rejection goes
+/// on record and the countable part is charged.
+fn by_time(
+    state: &mut State,
+    now: LogTime,
+    actor: &std::sync::Arc<str>,
+    events: &mut Vec<Event>,
+    decide: impl Fn(Context<'_>) -> decide::Decided,
+) {
+    let decide = |state: &State, force| decide(Context { state, now, actor, places_later: false, force });
+    let decision = decide(state, false).unwrap_or_else(|rejection| {
+        happened(state, now, Cause::Time, decide::rejected("Accrue", rejection), events);
+        decide(state, true).expect("a capped cost is countable")
+    });
+    happened(state, now, Cause::Time, decision, events);
 }
 
 /// The hold that expires next, if its time is up.

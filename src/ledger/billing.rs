@@ -5,13 +5,16 @@
 
 use std::sync::Arc;
 
+use ethnum::I256;
+
 use super::LogTime;
 use super::amount::Amount;
+use super::bounds::CENTURY_HOURS;
+use super::bounds::MAX_TOTAL;
 use super::calendar::HOUR_MS;
 use super::hold::HoldId;
 use super::hold::HoldLine;
 use super::hold::Tags;
-use super::meter::divide_up;
 use super::quota::Enforcement;
 use super::resource::ResourceId;
 use super::resource::ResourceKind;
@@ -21,9 +24,6 @@ use super::state::State;
 
 /// Accruals are counted in units × milliseconds; so many make a unit.
 pub(crate) const HOUR: i128 = HOUR_MS as i128;
-
-/// The most units that a line accrues in an hour, so that products with times stay in range.
-pub(crate) const MAX_HOURLY: i128 = 1 << 72;
 
 /// What a live hold costs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,11 +98,11 @@ impl Billing {
 }
 
 /// The lines without a time to live at and below an account: by `time` they have accrued
-/// (`hourly` × `time` − `offset`) / [`HOUR`]. The sums wrap, so that every term can be taken out again.
+/// (`hourly` × `time` − `offset`) / [`HOUR`].
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Burn {
     hourly: i128,
-    offset: i128,
+    offset: I256,
     /// As it stands among the deadlines.
     dry_at: Option<LogTime>,
 }
@@ -124,8 +124,14 @@ impl State {
         if self.burns.is_empty() {
             return 0;
         }
-        let accrued = |burn: &Burn| burn.hourly.wrapping_mul(now.into()).wrapping_sub(burn.offset) / HOUR;
-        self.burns.get(&(scope, budget)).map_or(0, accrued).max(0)
+        let Some(burn) = self.burns.get(&(scope, budget)) else { return 0 };
+        let accrued = self.width().wrap(I256::new(burn.hourly) * i128::from(now) - burn.offset) / HOUR;
+        accrued.clamp(I256::ZERO, MAX_TOTAL.into()).as_i128()
+    }
+
+    /// The units that those holds accrue there in a century.
+    pub(super) fn century_of_accrual(&self, scope: ScopeId, budget: ResourceId) -> i128 {
+        self.burns.get(&(scope, budget)).map_or(0, |burn| burn.hourly.saturating_mul(CENTURY_HOURS))
     }
 
     /// Replaces the billing of a hold, with all that follows from it.
@@ -143,12 +149,12 @@ impl State {
     pub(super) fn add_burn(&mut self, billing: &Billing, sign: i128) {
         for line in billing.lines.iter().filter(|line| !billing.prepaid && !line.hourly.is_zero()) {
             let hourly = line.hourly.units();
-            let offset = hourly.wrapping_mul(billing.since.into()).wrapping_sub(line.remainder.into());
+            let offset = I256::new(hourly) * i128::from(billing.since) - i128::from(line.remainder);
             let mut next = Some(line.key.scope);
             while let Some(scope) = next {
                 let burn = self.burns.entry((scope, line.key.budget)).or_default();
                 burn.hourly += sign * hourly;
-                burn.offset = burn.offset.wrapping_add(offset.wrapping_mul(sign));
+                burn.offset += offset * sign;
                 self.watch_exhaustion(scope, line.key.budget);
                 next = self.scope(scope).parent;
             }
@@ -170,26 +176,35 @@ impl State {
         };
     }
 
+    /// The deadlines depend on the arithmetic of the cluster version.
+    pub(super) fn watch_all_exhaustions(&mut self) {
+        for (scope, budget) in self.burns.keys().copied().collect::<Vec<_>>() {
+            self.watch_exhaustion(scope, budget);
+        }
+    }
+
     /// The units that an account has left at a time, before what is accruing; `None` when nothing limits it.
     pub(super) fn room_for_accrual(&self, scope: ScopeId, budget: ResourceId, time: LogTime) -> Option<i128> {
         let account = self.account(scope, budget)?;
         let quota =
             account.quota.as_ref().filter(|quota| quota.policy.terms().enforcement != Enforcement::Off)?;
         let used = quota.period_at(time).map_or(account.used, |period| period.used);
-        Some(quota.ceiling(time)?.amount.units() - used.units() - account.held.units())
+        Some(quota.ceiling_in(self.width(), time)?.amount.units() - used.units() - account.held.units())
     }
 
     /// It follows from rows alone, so that a restart finds the same. Two periods are enough: an accrual touches the
     /// account at each boundary.
     fn dry_at(&self, scope: ScopeId, budget: ResourceId, burn: Burn) -> Option<LogTime> {
         let quota = self.account(scope, budget)?.quota.as_ref().filter(|_| burn.hourly > 0)?;
+        let offset = self.width().wrap(burn.offset);
         let within = |start: LogTime, end: LogTime| {
             let room = self.room_for_accrual(scope, budget, start)?;
-            let time = divide_up((room * HOUR).checked_add(burn.offset)?, burn.hourly);
+            let dry = Some(I256::new(room) * HOUR + offset).filter(|dry| self.width().wrap(*dry) == *dry)?;
+            let time = (dry + burn.hourly - 1).div_euclid(burn.hourly.into());
             LogTime::try_from(time.max(start.into())).ok().filter(|time| *time < end)
         };
         // What begins to accrue touches no account, so the stored period may be long over.
-        let began = LogTime::try_from(burn.offset / burn.hourly).unwrap_or(0);
+        let began = LogTime::try_from(offset / burn.hourly).unwrap_or(0);
         let (start, end) =
             quota.period_at(began).map_or((0, LogTime::MAX), |period| (period.start, period.end));
         let in_this =

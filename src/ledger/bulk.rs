@@ -363,6 +363,22 @@ impl Parts<'_> {
 
     /// Sets a quota, unless it is so already. Its loans stay on top of the limit.
     fn set(&mut self, scope: ScopeId, resource: ResourceId, policy: &Policy) -> Done {
+        // Not by recursion: a chain of loans can be longer than the stack is deep.
+        let mut pending = vec![(scope, policy.clone())];
+        while let Some((scope, policy)) = pending.pop() {
+            self.set_or_recall(scope, resource, &policy, &mut pending)?;
+        }
+        Ok(())
+    }
+
+    /// If a loan is in the way, ends it and leaves both of its sides `pending`.
+    fn set_or_recall(
+        &mut self,
+        scope: ScopeId,
+        resource: ResourceId,
+        policy: &Policy,
+        pending: &mut Vec<(ScopeId, Policy)>,
+    ) -> Done {
         let found = self.state.scope(scope);
         let policy = &*self.state.keeping_scaled_limit(found, resource, policy);
         // Said by hand it stays, also where a rule is about to change it.
@@ -375,8 +391,8 @@ impl Parts<'_> {
         let now = match self.state.with_loans(found, resource, policy) {
             Ok(now) => now,
             Err(loan) => {
-                self.recall(scope, &loan)?;
-                return self.set(scope, resource, policy);
+                pending.extend([(scope, policy.clone()), self.recall(scope, &loan)?]);
+                return Ok(());
             }
         };
         let command = SetQuota {
@@ -390,8 +406,8 @@ impl Parts<'_> {
         self.run(&Command::SetQuota(Box::new(command)))
     }
 
-    /// Ends a loan that the new policy of one side cannot carry. The other side keeps its lasting limit.
-    fn recall(&mut self, side: ScopeId, loan: &Transfer) -> Done {
+    /// Ends a loan that the new policy of one side cannot carry. Returns the other side with its lasting policy.
+    fn recall(&mut self, side: ScopeId, loan: &Transfer) -> Result<(ScopeId, Policy), Rejection> {
         let other = if loan.from == side { loan.to } else { loan.from };
         let declared = self.state.declared_policy(self.state.scope(other), loan.resource);
         let declared = declared.expect("a loan keeps the quotas of its sides").into_owned();
@@ -401,7 +417,7 @@ impl Parts<'_> {
             id: loan.id,
             if_version: None,
         }))?;
-        self.set(other, loan.resource, &declared)
+        Ok((other, declared))
     }
 
     fn plan(&mut self, plan: &Plan) -> Done {

@@ -12,6 +12,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
 use super::LogTime;
+use super::bounds::END_OF_TIME;
 use super::quota::MAX_DURATION_MS;
 
 const SECOND_MS: u64 = 1000;
@@ -19,9 +20,6 @@ pub(super) const HOUR_MS: u64 = 3600 * SECOND_MS;
 pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
 /// The mean of the Gregorian calendar.
 const MONTH_MS: u64 = 2_629_746 * SECOND_MS;
-
-/// The year 9000. The period that has begun by then never ends: calendars stop soon after.
-pub(super) const END_OF_TIME: LogTime = 221_845_392_000_000;
 
 /// A Monday that is also the first day of a year.
 const DEFAULT_ANCHOR: DateTime = DateTime::constant(2001, 1, 1, 0, 0, 0, 0);

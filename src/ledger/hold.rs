@@ -91,7 +91,7 @@ impl HoldLine {
     /// Held and committed together.
     #[inline]
     pub fn live(&self) -> Amount {
-        self.held.checked_add(self.used).expect("the accounts of the line counted more than this sum")
+        self.held.plus(self.used)
     }
 
     /// Whether nothing is left of it.

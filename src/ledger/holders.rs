@@ -24,7 +24,7 @@ pub struct Holder {
 
 impl Holder {
     fn live(&self) -> Amount {
-        self.held.saturating_add(self.used)
+        self.held.plus(self.used)
     }
 }
 
@@ -49,7 +49,7 @@ impl State {
 
     /// What a hold takes of a resource at or below a scope, if anything.
     fn holder(&self, hold: &Hold, scope: ScopeId, resource: ResourceId) -> Option<Holder> {
-        let sum = |before: Amount, more| before.saturating_add(more);
+        let sum = |before: Amount, more| before.plus(more);
         let lines = hold.lines.iter().filter(|line| line.resource == resource);
         lines
             .filter(|line| self.is_within(line.scope, scope))

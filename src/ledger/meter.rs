@@ -5,6 +5,8 @@
 
 use super::LogTime;
 use super::amount::Amount;
+use super::bounds::MAX_DEFICIT;
+use super::bounds::Width;
 use super::hold::Hold;
 use super::quota::Clocks;
 use super::quota::Policy;
@@ -13,9 +15,6 @@ use super::scope::Account;
 use super::scope::ScopeId;
 use super::state::State;
 use super::timing::Rate;
-
-/// Debt beyond this is forgiven, so that sums stay in range.
-pub(crate) const MAX_DEFICIT: i128 = 1 << 124;
 
 /// What a quota counts over time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -80,8 +79,8 @@ impl Tokens {
     }
 
     /// How many more tokens it would need for so many units, its debt included.
-    pub(super) fn missing(&self, units: i128) -> Amount {
-        self.burst.clamped(units - self.burst.units() + divide_up(self.deficit, self.rate.per_ms.into()))
+    pub(super) fn missing(&self, units: i128, width: Width) -> Amount {
+        width.total(self.burst, units - self.burst.units() + divide_up(self.deficit, self.rate.per_ms.into()))
     }
 
     #[inline]
@@ -90,9 +89,13 @@ impl Tokens {
         spare >= 0 && self.deficit <= spare * i128::from(self.rate.per_ms)
     }
 
+    /// Its deficit after so many units are taken.
+    pub(super) fn deficit_after(&self, units: i128) -> i128 {
+        units.saturating_mul(self.rate.per_ms.into()).saturating_add(self.deficit)
+    }
+
     fn without(&self, units: i128) -> Bucket {
-        let deficit = units.saturating_mul(self.rate.per_ms.into()).saturating_add(self.deficit);
-        Bucket { deficit: deficit.min(MAX_DEFICIT), at: self.now }
+        Bucket { deficit: self.deficit_after(units).min(MAX_DEFICIT), at: self.now }
     }
 }
 
@@ -150,10 +153,10 @@ impl Metering {
 
     /// The use of a period after a change.
     #[inline]
-    pub(super) fn used(self, period: &PeriodUse, change: i128) -> Amount {
+    pub(super) fn used(self, period: &PeriodUse, change: i128, width: Width) -> Amount {
         let counts = self.spent_at.is_some_and(|time| time >= period.start)
             && (change >= 0 || self.held_since >= period.start);
-        if counts { period.used.clamped(period.used.units() + change) } else { period.used }
+        if counts { width.total(period.used, period.used.units() + change) } else { period.used }
     }
 }
 
@@ -190,7 +193,7 @@ impl Quota {
             balance.min(timing.rollover.map_or(0, Amount::units))
         });
         let window = calendar.period(index, now);
-        let (used, rolled_over) = (last.used.clamped(-balance), last.used.clamped(balance));
+        let (used, rolled_over) = (last.used.total(-balance), last.used.total(balance));
         PeriodUse { start: window.start, end: window.end, used, rolled_over }
     }
 
@@ -224,10 +227,11 @@ impl Quota {
 
     /// Counts a change of `used`, and the units by which usage grows.
     #[inline]
-    pub(super) fn count(&mut self, metering: Metering, used_change: i128, growth: i128) {
+    pub(super) fn count(&mut self, metering: Metering, used_change: i128, growth: i128, width: Width) {
         self.turn(metering.at);
         if let Some(period) = self.meter().period {
-            self.meter_mut().period = Some(PeriodUse { used: metering.used(&period, used_change), ..period });
+            self.meter_mut().period =
+                Some(PeriodUse { used: metering.used(&period, used_change, width), ..period });
         }
         if metering.takes_tokens
             && growth > 0
@@ -296,13 +300,14 @@ pub struct Standing {
     pub limit: Option<Amount>,
     /// Of a budget that has a period or was reset.
     pub period: Option<PeriodUse>,
+    width: Width,
 }
 
 impl Standing {
     /// used + held + accruing.
     #[inline]
     pub fn taken(&self) -> Amount {
-        self.used.clamped(self.used.units() + self.held.units() + self.accruing.units())
+        self.width.total(self.used, self.used.units() + self.held.units() + self.accruing.units())
     }
 
     /// max(0, limit − taken); `None` without a limit of its own.
@@ -326,13 +331,15 @@ impl State {
     #[inline]
     pub fn standing(&self, scope: ScopeId, account: &Account, now: LogTime) -> Standing {
         let period = account.quota.as_ref().and_then(|quota| quota.period_at(now));
-        let raised = |limit: Amount| period.map_or(limit, |period| limit.saturating_add(period.rolled_over));
+        let width = self.width();
+        let raised = |limit: Amount| period.map_or(limit, |period| width.sum(limit, period.rolled_over));
         Standing {
             used: period.map_or(account.used, |period| period.used),
             held: account.held,
-            accruing: account.used.clamped(self.accruing(scope, account.resource, now)),
+            accruing: width.total(account.used, self.accruing(scope, account.resource, now)),
             limit: account.limit().map(raised),
             period,
+            width,
         }
     }
 }

@@ -8,6 +8,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `amount`, `name`, `labels`, `request/` | values: exact amounts, paths and names, request ids |
+//! | `bounds` | the bounds on amounts, totals, prices, rates and times |
 //! | `text` | the characters of names; which need cluster version 13 |
 //! | `resource`, `scope`, `quota`, `hold` | what the state is made of |
 //! | `tree`, `template`, `transfer` | what there is once per tree, and between scopes |
@@ -45,6 +46,7 @@ pub mod apply;
 pub mod automation;
 pub mod billing;
 pub mod booking;
+pub(crate) mod bounds;
 mod bulk;
 pub mod calendar;
 mod changed;

@@ -1,10 +1,12 @@
 //! Prices: what a unit of a resource adds to a budget, by scope and by time.
 
+use ethnum::I256;
 use rust_decimal::Decimal;
 
 use super::LogTime;
 use super::amount::Amount;
-use super::meter::divide_up;
+use super::bounds::MAX_UNITS;
+use super::bounds::Width;
 use super::resource::ResourceId;
 use super::resource::ResourceKind;
 use super::scope::ScopeId;
@@ -16,8 +18,8 @@ pub const COST: &str = "cost_usd";
 /// How many prices of one key are kept, scheduled ones included.
 pub const MAX_STEPS: usize = 256;
 
-/// A product is cut to this many units, which no account can count.
-const UNCOUNTABLE: i128 = 1 << 96;
+/// A product is cut to this many units, which no event can charge.
+const UNCOUNTABLE: i128 = MAX_UNITS + 1;
 
 /// What is priced, where, and in which budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,13 +62,14 @@ pub(super) fn with_step(steps: &[PriceStep], new: PriceStep) -> Vec<PriceStep> {
 }
 
 /// amount × price in units of the budget, rounded up.
-fn product(units: i128, scale: u8, price: Decimal, decimals: u8) -> i128 {
+fn product(units: i128, scale: u8, price: Decimal, decimals: u8, width: Width) -> i128 {
     let price =
         price.mantissa().saturating_mul(10i128.pow(u32::from(decimals).saturating_sub(price.scale())));
     let one = 10i128.pow(scale.into());
-    let (whole, fraction) = (units / one, units % one);
-    let of_fraction = fraction.checked_mul(price).map_or(UNCOUNTABLE, |product| divide_up(product, one));
-    whole.saturating_mul(price).saturating_add(of_fraction).min(UNCOUNTABLE)
+    if width == Width::Narrow && (units % one).checked_mul(price).is_none() {
+        return UNCOUNTABLE;
+    }
+    ((I256::new(units) * price + one - 1) / one).min(UNCOUNTABLE.into()).as_i128()
 }
 
 impl State {
@@ -76,16 +79,41 @@ impl State {
         self.prices.range(key.unwrap_or(first)..).map(|(key, steps)| (*key, &steps[..]))
     }
 
+    #[inline]
+    pub(super) fn tariff(&self) -> Tariff<'_> {
+        Tariff { state: self, set: None, moved: None }
+    }
+}
+
+/// The prices of a state, as they are or as a command would make them.
+#[derive(Clone, Copy)]
+pub(super) struct Tariff<'a> {
+    pub(super) state: &'a State,
+    /// A price with other steps.
+    pub(super) set: Option<(PriceKey, &'a [PriceStep])>,
+    /// A scope with another parent.
+    pub(super) moved: Option<(ScopeId, ScopeId)>,
+}
+
+impl Tariff<'_> {
     /// The prices of a resource that bear on a scope, the nearest first.
     fn prices_on(
         &self,
         scope: ScopeId,
         resource: ResourceId,
     ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
-        let scopes = self.path_up(scope).map(|scope| Some(scope.id)).chain([None]);
+        let parent = |scope: &ScopeId| match self.moved {
+            Some((moved, parent)) if moved == *scope => Some(parent),
+            _ => self.state.scope(*scope).parent,
+        };
+        let scopes = std::iter::successors(Some(scope), parent).map(Some).chain([None]);
         scopes.flat_map(move |scope| {
             let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
-            self.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (key.budget, &steps[..]))
+            let set = self.set.filter(|(set, _)| *set == key(set.budget.0));
+            let stored =
+                self.state.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (*key, &steps[..]));
+            let kept = stored.filter(move |(key, _)| set.is_none_or(|(set, _)| set != *key));
+            kept.chain(set).map(|(key, steps)| (key.budget, steps))
         })
     }
 
@@ -98,7 +126,7 @@ impl State {
         time: LogTime,
     ) -> Vec<Flow> {
         let mut flows = self.direct_flows(scope, resource, amount.units(), time);
-        if self.resource(resource).kind == ResourceKind::Capacity {
+        if self.state.resource(resource).kind == ResourceKind::Capacity {
             let onward =
                 flows.iter().flat_map(|flow| self.direct_flows(scope, flow.budget, flow.units, time));
             flows.extend(onward.collect::<Vec<_>>());
@@ -112,8 +140,13 @@ impl State {
             if let Some(price) = step_at(steps, time).and_then(|step| step.amount)
                 && flows.iter().all(|nearer| nearer.budget != budget)
             {
-                let units =
-                    product(units, self.resource(priced).decimals, price, self.resource(budget).decimals);
+                let units = product(
+                    units,
+                    self.state.resource(priced).decimals,
+                    price,
+                    self.state.resource(budget).decimals,
+                    self.state.width(),
+                );
                 flows.push(Flow { priced, budget, units });
             }
         }
@@ -121,13 +154,8 @@ impl State {
         flows
     }
 
-    /// The first time from one on at which [`State::flows`] may change.
-    pub(super) fn next_price_change(
-        &self,
-        scope: ScopeId,
-        resource: ResourceId,
-        from: LogTime,
-    ) -> Option<LogTime> {
+    /// The first time from one on at which [`Tariff::flows`] may change.
+    pub(super) fn next_change(&self, scope: ScopeId, resource: ResourceId, from: LogTime) -> Option<LogTime> {
         let onward = self.prices_on(scope, resource).flat_map(|(budget, _)| self.prices_on(scope, budget));
         let next = |(_, steps): (_, &[PriceStep])| {
             steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)

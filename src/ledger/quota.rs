@@ -7,6 +7,10 @@ use rust_decimal::Decimal;
 use super::LogTime;
 use super::Revision;
 use super::amount::Amount;
+pub use super::bounds::MAX_DURATION_MS;
+pub use super::bounds::MAX_OVERCOMMIT;
+pub use super::bounds::OVERCOMMIT_DECIMALS;
+use super::bounds::Width;
 use super::meter::Bucket;
 use super::meter::Meter;
 use super::timing::Timing;
@@ -15,15 +19,6 @@ use crate::planted::planted;
 
 /// Most changes and overrides that wait on one quota.
 pub const MAX_SCHEDULED: usize = 32;
-
-/// The greatest overcommit ratio.
-pub const MAX_OVERCOMMIT: Decimal = Decimal::from_parts(1000, 0, 0, false, 0);
-
-/// Most decimals of an overcommit ratio.
-pub const OVERCOMMIT_DECIMALS: u32 = 4;
-
-/// The longest duration a policy or a hold may name: 100 years, in milliseconds.
-pub const MAX_DURATION_MS: u64 = 100 * 366 * 24 * 60 * 60 * 1000;
 
 /// A ceiling.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -486,7 +481,14 @@ impl Quota {
         let Some(period) = self.period_at(now) else { return Some(ceiling) };
         let turns = ceiling.rule == Rule::HardLimit && self.policy.timing().period.is_some();
         let rule = if turns { Rule::PeriodLimit } else { ceiling.rule };
-        Some(Ceiling { amount: ceiling.amount.saturating_add(period.rolled_over), rule })
+        Some(Ceiling { amount: ceiling.amount.plus(period.rolled_over), rule })
+    }
+
+    /// As [`Quota::ceiling`], in the arithmetic of a cluster version.
+    #[inline]
+    pub(super) fn ceiling_in(&self, width: Width, now: LogTime) -> Option<Ceiling> {
+        self.ceiling(now)
+            .map(|Ceiling { amount, rule }| Ceiling { amount: width.total(amount, amount.units()), rule })
     }
 
     #[inline]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::amount::Amount;
 use super::billing::HOUR;
-use super::billing::MAX_HOURLY;
-use super::meter::MAX_DEFICIT;
+use super::bounds::MAX_DEFICIT;
+use super::bounds::MAX_HOURLY;
 use super::quota::Limit;
 use super::quota::Planned;
 use super::quota::Policy;
@@ -99,7 +99,7 @@ impl Scale {
         amount.with_decimals(self.0).expect("the decision saw that every amount fits")
     }
 
-    /// For what no account bounds.
+    /// For figures that narrow cluster versions do not check.
     fn nearest(self, amount: Amount) -> Amount {
         amount.with_decimals(self.0).unwrap_or(Amount::zero(self.0).clamped(i128::MAX))
     }

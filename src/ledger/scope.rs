@@ -117,7 +117,7 @@ impl Account {
     /// used + held.
     #[inline]
     pub fn taken(&self) -> Amount {
-        self.used.checked_add(self.held).expect("every reservation checked this sum before it was granted")
+        self.used.plus(self.held)
     }
 
     /// The effective limit now, when it is an amount.

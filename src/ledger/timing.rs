@@ -2,6 +2,7 @@
 
 use super::amount::Amount;
 use super::automation::Autoscale;
+use super::bounds::MAX_BUCKET;
 use super::calendar::Anchor;
 use super::calendar::Calendar;
 use super::calendar::Every;
@@ -12,9 +13,6 @@ use super::version::Version;
 
 /// The first cluster version with periods, rates, prices and bookings.
 pub(super) const SINCE: Version = 13;
-
-/// A bucket counts units × milliseconds. This bound leaves room for debt.
-const MAX_BUCKET: i128 = 1 << 120;
 
 /// So much per duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -17,7 +17,7 @@ pub type Version = u32;
 pub const OLDEST: Version = 12;
 
 /// The newest version that this release supports.
-pub const NEWEST: Version = 13;
+pub const NEWEST: Version = 14;
 
 /// Raises the cluster version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

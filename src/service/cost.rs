@@ -13,6 +13,7 @@ use super::page;
 use super::size;
 use crate::codec::command;
 use crate::codec::number;
+use crate::codec::sum::Sum;
 use crate::ledger::Amount;
 use crate::ledger::LogTime;
 use crate::ledger::Malformed;
@@ -44,9 +45,9 @@ fn grouping(by: &str) -> Result<Grouping, Malformed> {
 struct Period {
     window: Window,
     /// Of the scope's own quota.
-    limit: Option<Decimal>,
+    limit: Option<Amount>,
     /// What that quota counts, if the period is its own: a reset or a move changes it without a charge.
-    spent: Option<Decimal>,
+    spent: Option<Sum>,
     decimals: u8,
 }
 
@@ -61,34 +62,34 @@ impl Period {
         let has_period = scope.quota(cost).is_some_and(|quota| quota.policy.timing().period.is_some());
         Ok(Self {
             window: nearest.unwrap_or_else(|| Calendar::new(Every::Month, None, None).period_at(now)),
-            limit: standing.and_then(|standing| standing.limit).map(Amount::number),
+            limit: standing.and_then(|standing| standing.limit),
             spent: standing
                 .filter(|_| has_period)
-                .map(|standing| standing.used.saturating_add(standing.accruing).number()),
+                .map(|standing| standing.used.plus(standing.accruing).into()),
             decimals: state.resource(cost).decimals,
         })
     }
 
-    fn projection(&self, spent: Decimal, now: LogTime) -> v1::CostProjection {
+    fn projection(&self, spent: Sum, now: LogTime) -> v1::CostProjection {
         let Window { start, end } = self.window;
         let (length, elapsed) = (Decimal::from(end - start), Decimal::from(now.saturating_sub(start).max(1)));
-        let projected = spent.saturating_mul(length / elapsed).round_dp(self.decimals.into());
+        let projected = spent.approximate().saturating_mul(length / elapsed).round_dp(self.decimals.into());
         v1::CostProjection {
             start_ms: start,
             end_ms: end,
-            spent: number::write(spent),
+            spent: spent.to_string(),
             projected: number::write(projected),
-            limit: self.limit.map(number::write),
+            limit: self.limit.map(|limit| limit.to_string()),
         }
     }
 }
 
-pub(super) fn sum(costs: &[(String, Decimal)]) -> Decimal {
-    costs.iter().fold(Decimal::ZERO, |sum, (_, cost)| sum.saturating_add(*cost))
+pub(super) fn sum(costs: &[(String, Sum)]) -> Sum {
+    costs.iter().map(|(_, cost)| *cost).sum()
 }
 
 /// The groups by their names, the largest first.
-pub(super) fn ranked(state: &State, sums: BTreeMap<Group, Decimal>) -> Vec<(String, Decimal)> {
+pub(super) fn ranked(state: &State, sums: BTreeMap<Group, Sum>) -> Vec<(String, Sum)> {
     let name = |group| match group {
         Group::Named(name) => name,
         Group::Priced(Some(resource)) => state.resource(resource).name.to_string(),
@@ -120,25 +121,23 @@ impl Service {
             let spent = match period.spent {
                 Some(spent) => spent,
                 None => report
-                    .sums(&Grouping::Resource, (period.window.start, LogTime::MAX))?
+                    .exact_sums(&Grouping::Resource, (period.window.start, LogTime::MAX))?
                     .into_values()
-                    .fold(Decimal::ZERO, Decimal::saturating_add),
+                    .sum(),
             };
-            Ok((report.sums(&by, span)?, spent))
+            Ok((report.exact_sums(&by, span)?, spent))
         };
         let ((sums, spent), revision) = self.read_views(costs::ABOUT, wanted, read).await?;
         let sums = ranked(&self.node.state(), sums);
-        let row = |(group, cost): &(String, Decimal)| v1::CostRow {
-            group: group.clone(),
-            cost: number::write(*cost),
-        };
+        let row =
+            |(group, cost): &(String, Sum)| v1::CostRow { group: group.clone(), cost: cost.to_string() };
         let mut rows: Vec<_> = sums.iter().take(MOST_ROWS).map(row).collect();
         rows.truncate(size::fitting(&rows, size::MAX_LIST_BYTES));
         let omitted = &sums[rows.len()..];
         Ok(v1::GetCostReportResponse {
             rows,
-            total: number::write(sum(&sums)),
-            omitted_cost: (!omitted.is_empty()).then(|| number::write(sum(omitted))),
+            total: sum(&sums).to_string(),
+            omitted_cost: (!omitted.is_empty()).then(|| sum(omitted).to_string()),
             from_ms,
             to_ms,
             period: Some(period.projection(spent, now)),

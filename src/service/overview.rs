@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use std::collections::BinaryHeap;
 use std::ops::Bound;
 
-use rust_decimal::Decimal;
-
 use super::Caller;
 use super::Failure;
 use super::Service;
@@ -14,7 +12,7 @@ use super::normalize::text::nfc;
 use super::page;
 use super::summary;
 use super::summary::has_status;
-use crate::codec::number;
+use crate::codec::sum::Sum;
 use crate::codec::view;
 use crate::ledger::LogTime;
 use crate::ledger::Path;
@@ -283,7 +281,7 @@ fn entry(state: &State, scope: &Scope, now: LogTime) -> v1::TreeEntry {
 }
 
 /// Used, held, taken and the limit at the tops of a subtree.
-type Sums = (Decimal, Decimal, Decimal, Option<Decimal>);
+type Sums = (Sum, Sum, Sum, Option<Sum>);
 
 fn totals(
     state: &State,
@@ -295,13 +293,13 @@ fn totals(
     let mut add = |top: &Scope| {
         for account in top.accounts() {
             let standing = state.standing(top.id, account, now);
-            let zero = Decimal::ZERO;
+            let zero = Sum::default();
             let (used, held, taken, limit) =
                 sums.entry(account.resource).or_insert((zero, zero, zero, Some(zero)));
-            *used = used.saturating_add(standing.used.number());
-            *held = held.saturating_add(standing.held.number());
-            *taken = taken.saturating_add(standing.taken().number());
-            *limit = limit.zip(standing.limit).map(|(sum, more)| sum.saturating_add(more.number()));
+            *used += standing.used;
+            *held += standing.held;
+            *taken += standing.taken();
+            *limit = limit.zip(standing.limit).map(|(sum, more)| [sum, more.into()].into_iter().sum());
         }
     };
     match page::within(path)? {
@@ -315,10 +313,10 @@ fn totals(
     let total = |(id, (used, held, taken, limit)): (ResourceId, Sums)| v1::ResourceTotal {
         resource: state.resource(id).name.to_string(),
         unit: state.resource(id).unit.clone(),
-        used: number::write(used),
-        held: number::write(held),
-        limit: limit.map(number::write),
-        utilization: limit.and_then(|limit| summary::percent(taken, limit)),
+        used: used.to_string(),
+        held: held.to_string(),
+        limit: limit.map(|limit| limit.to_string()),
+        utilization: limit.and_then(|limit| summary::percent(taken.approximate(), limit.approximate())),
         quotas: quotas.get(&id).copied().unwrap_or(0),
     };
     Ok(sums.into_iter().take(MAX_TOTALS).map(total).collect())

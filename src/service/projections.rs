@@ -10,6 +10,7 @@ use super::page;
 use super::size;
 use crate::codec::command;
 use crate::codec::number;
+use crate::codec::sum::Sum;
 use crate::ledger::Malformed;
 use crate::ledger::ResourceId;
 use crate::ledger::Revision;
@@ -118,7 +119,7 @@ impl Service {
             // It may have been deleted since it was found; nothing is taken of it then.
             let taken = state.account(account.0, account.1);
             let (used, held) =
-                taken.map_or_else(Default::default, |taken| (taken.used.number(), taken.held.number()));
+                taken.map_or_else(Default::default, |taken| (Sum::from(taken.used), Sum::from(taken.held)));
             (state.time(), u32::from(state.resource(account.1).decimals), used, held)
         };
         let (from, to) = match (request.from_ms, request.to_ms) {
@@ -147,8 +148,8 @@ impl Service {
         };
         Ok(v1::GetUsageSeriesResponse {
             buckets: buckets.into_iter().map(bucket).collect(),
-            used: number::write(used),
-            held: number::write(held),
+            used: used.to_string(),
+            held: held.to_string(),
             revision,
         })
     }

@@ -11,6 +11,7 @@ use super::page;
 use super::size;
 use super::walk::Walk;
 use crate::codec::number;
+use crate::codec::sum::Sum;
 use crate::codec::view;
 use crate::ledger::Amount;
 use crate::ledger::LogTime;
@@ -154,19 +155,19 @@ fn sums(
         Some(path) => state.scope_at(path).into_iter().collect(),
         None => state.trees_from("").collect(),
     };
-    let mut taken: BTreeMap<ResourceId, (Decimal, Decimal)> = BTreeMap::new();
+    let mut taken: BTreeMap<ResourceId, (Sum, Sum)> = BTreeMap::new();
     for (top, account) in tops.iter().flat_map(|top| top.accounts().iter().map(|account| (top.id, account))) {
         if is_wanted(account, resource) && Some(account.resource) > after {
             let (used, held) = taken.entry(account.resource).or_default();
-            *used = used.saturating_add(state.standing(top, account, now).used.number());
-            *held = held.saturating_add(account.held.number());
+            *used += state.standing(top, account, now).used;
+            *held += account.held;
         }
     }
     let mut counts = counted(state, &tops, resource, now);
-    let sum = |(id, (used, held)): (ResourceId, (Decimal, Decimal))| v1::UsageSum {
+    let sum = |(id, (used, held)): (ResourceId, (Sum, Sum))| v1::UsageSum {
         resource: state.resource(id).name.to_string(),
-        used: number::write(used),
-        held: number::write(held),
+        used: used.to_string(),
+        held: held.to_string(),
         counts: counts.as_mut().map(|counts| counts.remove(&id).unwrap_or_default()),
     };
     taken.into_iter().map(sum).collect()
@@ -250,16 +251,15 @@ pub(super) fn consumer_view(
     let lineage = || lineage().filter(|scope| sight.sees(scope.path.as_str()));
     let quotas = resources.into_iter().map(|id| {
         let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
-        let least = |amounts: &mut dyn Iterator<Item = Amount>| {
-            amounts.min_by_key(|amount| amount.number()).map(|amount| amount.to_string())
-        };
-        let taken = standing(scope).map_or(Decimal::ZERO, |own| own.taken().number());
+        let least =
+            |amounts: &mut dyn Iterator<Item = Amount>| amounts.min().map(|amount| amount.to_string());
+        let taken = standing(scope).map_or_else(Sum::default, |own| own.taken().into());
         let resource = state.resource(id);
         v1::ConsumerQuota {
             resource: resource.name.to_string(),
             unit: resource.unit.clone(),
             limit: least(&mut lineage().filter_map(|scope| standing(scope)?.limit)),
-            used: number::write(taken),
+            used: taken.to_string(),
             available: least(&mut lineage().filter_map(|scope| room(state, scope, id, now))),
             hidden_limit: unseen().any(|scope| room(state, scope, id, now).is_some()),
         }

@@ -42,6 +42,7 @@ use super::policy::encode_clock;
 use super::rejection;
 use super::required;
 use super::settings;
+use super::sum::Sum;
 use crate::ledger::Amount;
 use crate::ledger::Body;
 use crate::ledger::Cause;
@@ -405,8 +406,8 @@ fn decode_touched(message: v1::Touched, decimals: Decimals<'_>) -> Result<Touche
         path: path("scope", &message.scope).map_err(&malformed)?,
         resource,
         name: name("resource", &message.resource).map_err(&malformed)?,
-        used: decode_amount(WHAT, &message.used, resource, decimals)?,
-        held: decode_amount(WHAT, &message.held, resource, decimals)?,
+        used: decode_total(WHAT, &message.used, resource, decimals)?,
+        held: decode_total(WHAT, &message.held, resource, decimals)?,
         sequence: message.sequence,
         used_change: change("used_change", &message.used_change)?,
         held_change: change("held_change", &message.held_change)?,
@@ -423,6 +424,17 @@ pub(super) fn decode_amount(
 ) -> Result<Amount, Corrupt> {
     let number = number::parse("an amount", text).map_err(Corrupt::from_malformed(what))?;
     amount_at_scale(what, number, resource, decimals)
+}
+
+/// As [`decode_amount`], for a counter, which may have more digits.
+pub(super) fn decode_total(
+    what: &'static str,
+    text: &str,
+    resource: ResourceId,
+    decimals: Decimals<'_>,
+) -> Result<Amount, Corrupt> {
+    let wide = || Sum::parse(text)?.total(decimals(resource)?);
+    decode_amount(what, text, resource, decimals).or_else(|corrupt| wide().ok_or(corrupt))
 }
 
 /// A number as an amount of a resource.
@@ -449,5 +461,5 @@ fn decode_optional(
     resource: ResourceId,
     decimals: Decimals<'_>,
 ) -> Result<Option<Amount>, Corrupt> {
-    if text.is_empty() { Ok(None) } else { decode_amount(WHAT, text, resource, decimals).map(Some) }
+    if text.is_empty() { Ok(None) } else { decode_total(WHAT, text, resource, decimals).map(Some) }
 }

@@ -2,7 +2,7 @@
 
 use super::Decimals;
 use super::WHAT;
-use super::decode_amount;
+use super::decode_total;
 use super::hold::decode_line;
 use super::hold::decode_origin;
 use super::hold::decode_overruns;
@@ -141,7 +141,7 @@ pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, C
             Body::QuotaReset {
                 scope: ScopeId(body.scope_id),
                 resource,
-                used: decode_amount(WHAT, &body.used, resource, decimals)?,
+                used: decode_total(WHAT, &body.used, resource, decimals)?,
                 version: body.version,
             }
         }

@@ -24,6 +24,7 @@ use super::event::Decimals;
 use super::event::decode_amount;
 use super::event::decode_rules;
 use super::event::decode_template;
+use super::event::decode_total;
 use super::event::decode_versions;
 use super::event::encode_rules;
 use super::event::encode_template;
@@ -422,8 +423,8 @@ fn decode_account(row: storage::AccountRow, decimals: Decimals<'_>) -> Result<Ac
     let quota = row.quota.map(|quota| decode_quota(quota, resource, decimals)).transpose()?;
     Ok(Account {
         resource,
-        used: decode_amount(WHAT, &row.used, resource, decimals)?,
-        held: decode_amount(WHAT, &row.held, resource, decimals)?,
+        used: decode_total(WHAT, &row.used, resource, decimals)?,
+        held: decode_total(WHAT, &row.held, resource, decimals)?,
         sequence: row.sequence,
         version: row.version,
         quota,

@@ -153,7 +153,7 @@ impl Reading<'_> {
     }
 
     fn reason(&self, direction: Option<Direction>, lasted_ms: u64, change: i128) -> String {
-        let (taken, effective) = (self.limit.clamped(self.taken), self.limit.clamped(self.effective(0)));
+        let (taken, effective) = (self.limit.total(self.taken), self.limit.clamped(self.effective(0)));
         let usage = format!(
             "utilization is {}% ({taken} of {effective})",
             percent_text(self.taken, effective.units().max(1))

@@ -136,7 +136,7 @@ impl State {
         let mut drawn: Vec<Amount> = booking.lines.iter().map(|line| line.amount.clamped(0)).collect();
         for line in lines {
             if let Some(position) = self.line_drawn_on(booking, line) {
-                drawn[position] = drawn[position].saturating_add(line.live());
+                drawn[position] = self.width().sum(drawn[position], line.live());
             }
         }
         drawn

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use super::Context;
+use super::Decided;
 use super::Decision;
 use super::Rejection;
 use super::State;
@@ -12,7 +13,7 @@ use super::charge::Admission;
 use super::charge::Change;
 use super::joint::LineChange;
 use super::joint::Step;
-use super::quota_name;
+use super::overflow::uncountable;
 use super::spend::own_spend;
 use crate::ledger::LogTime;
 use crate::ledger::amount::Amount;
@@ -22,7 +23,9 @@ use crate::ledger::billing::Charged;
 use crate::ledger::billing::CostKey;
 use crate::ledger::billing::Costing;
 use crate::ledger::billing::HOUR;
-use crate::ledger::billing::MAX_HOURLY;
+use crate::ledger::bounds::MAX_HOURLY;
+use crate::ledger::bounds::MAX_UNITS;
+use crate::ledger::bounds::Width;
 use crate::ledger::calendar::HOUR_MS;
 use crate::ledger::event::Body;
 use crate::ledger::hold::HoldId;
@@ -92,28 +95,28 @@ fn through(
     let billable = || step.after.iter().filter(|line| state.is_billable(line));
     billable().for_each(|line| add_line(state, &mut items, line, time, step.expires_at));
     let price_change = billable()
-        .filter_map(|line| state.next_price_change(line.scope, line.resource, time.saturating_add(1)))
+        .filter_map(|line| state.tariff().next_change(line.scope, line.resource, time.saturating_add(1)))
         .min();
 
     let prepaid = step.expires_at.is_some();
     let was_accruing = before.is_some_and(|billing| !billing.prepaid);
     let (mut changes, mut charges, mut lines) = (Vec::new(), Vec::new(), Vec::new());
-    let mut countable = BTreeMap::new();
+    let mut rooms = BTreeMap::new();
+    // Narrow cluster versions never refuse a step that gives back, and cap its cost instead.
+    let may_cap = admission.caps_cost || !admission.is_checked && state.width() == Width::Narrow;
     for (key, item) in items {
         let zero = Amount::zero(state.resource(key.budget).decimals);
         let ahead =
             if item.ahead > 0 { divide_up(item.ahead.saturating_add(item.remainder), HOUR) } else { 0 };
-        // What gives back cannot be refused, so its cost stops at what the root can count.
-        let room = countable.entry(key.budget).or_insert_with(|| countable_at_root(state, key, zero));
-        *room += item.held_before;
+        let room = rooms.entry(key.budget).or_insert_with(|| Countable::of(state, key, step.after));
         let wanted = [item.accrued + item.spent, item.held + ahead];
-        let [used, held] = wanted.map(|units| {
-            let taken = units.min(*room);
-            *room -= taken.max(0);
-            taken
-        });
-        if admission.is_checked && ([used, held] != wanted || item.hourly > MAX_HOURLY) {
-            return Err(Rejection::Uncountable(vec![quota_name(state, state.scope(key.scope), key.budget)]));
+        let [used, held] = room.take(wanted, item.held_before);
+        if !may_cap
+            && ([used, held] != wanted
+                || item.hourly > MAX_HOURLY
+                || used < -MAX_UNITS && state.width() == Width::Wide)
+        {
+            return Err(uncountable(state, (key.scope, key.budget)));
         }
         let settled = if was_accruing { item.accrued.min(used.max(0)) } else { 0 };
         let accrues = !prepaid && item.hourly > item.hourly_before;
@@ -146,9 +149,33 @@ fn through(
     Ok(Some(Bill { changes, costing: Costing { charges, billing, labels: Costing::labels_of(step.tags) } }))
 }
 
-fn countable_at_root(state: &State, key: CostKey, zero: Amount) -> i128 {
-    let root = state.path_up(key.scope).last().expect("a path has a root");
-    zero.clamped(i128::MAX).units() - root.account(key.budget).map_or(0, |account| account.taken().units())
+/// The units of a budget that a step can still charge.
+struct Countable {
+    /// Left of the root's total.
+    total: i128,
+    /// Left of the amounts that one event can use, and one hold can hold.
+    amounts: [i128; 2],
+}
+
+impl Countable {
+    fn of(state: &State, key: CostKey, lines: &[HoldLine]) -> Self {
+        let root = state.path_up(key.scope).last().and_then(|root| root.account(key.budget));
+        let held = lines.iter().filter(|line| line.resource == key.budget).map(|line| line.held.units());
+        let held = if state.width() == Width::Wide { held.sum() } else { 0 };
+        let total = state.width().max_total() - root.map_or(0, |account| account.taken().units());
+        Self { total, amounts: [MAX_UNITS, (MAX_UNITS - held).max(0)] }
+    }
+
+    /// As much as fits of what is to be used and held, in place of what was held.
+    fn take(&mut self, mut wanted: [i128; 2], held_before: i128) -> [i128; 2] {
+        self.total += held_before;
+        for (units, left) in wanted.iter_mut().zip(&mut self.amounts) {
+            *units = self.total.min(*left).min(*units);
+            self.total -= 0.max(*units);
+            *left -= 0.max(*units);
+        }
+        wanted
+    }
 }
 
 /// The cost of budget that is spent or taken back.
@@ -159,7 +186,9 @@ fn add_spends(state: &State, items: &mut Items, changes: &[LineChange], time: Lo
         if used == 0 || counted.kind == ResourceKind::Capacity {
             continue;
         }
-        for flow in state.flows(scope, resource, Amount::zero(counted.decimals).clamped(used.abs()), time) {
+        for flow in
+            state.tariff().flows(scope, resource, Amount::zero(counted.decimals).clamped(used.abs()), time)
+        {
             let mut units = flow.units;
             if used < 0 {
                 let left = refundable.entry((scope, flow.budget)).or_insert_with(|| {
@@ -182,7 +211,7 @@ fn add_line(
     time: LogTime,
     expires_at: Option<NonZeroU64>,
 ) {
-    let flows = |amount, time| state.flows(line.scope, line.resource, amount, time);
+    let flows = |amount, time| state.tariff().flows(line.scope, line.resource, amount, time);
     if state.resource(line.resource).kind == ResourceKind::Budget {
         return flows(line.held, time)
             .iter()
@@ -192,7 +221,7 @@ fn add_line(
     let (mut from, end) = (time, expires_at.map_or(0, NonZeroU64::get));
     while from < end {
         let to =
-            state.next_price_change(line.scope, line.resource, from + 1).map_or(end, |next| next.min(end));
+            state.tariff().next_change(line.scope, line.resource, from + 1).map_or(end, |next| next.min(end));
         for flow in flows(line.live(), from) {
             let item = item(items, line.scope, &flow);
             item.ahead = item.ahead.saturating_add(flow.units.saturating_mul((to - from).into()));
@@ -215,10 +244,10 @@ fn next_settlement(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Op
 }
 
 /// Settles a hold, since its time has come.
-pub(super) fn accrue(cx: Context<'_>, id: HoldId) -> Decision {
+pub(super) fn accrue(cx: Context<'_>, id: HoldId) -> Decided {
     let hold = cx.state.hold(id).expect("what is billed is live");
     let due = cx.state.billing(id).and_then(|billing| billing.due).expect("it is due");
-    let admission = Admission::unchecked(Metering::accrued(due));
+    let admission = Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::accrued(due)) };
     let step = Step {
         before: Some(hold),
         after: &hold.lines,
@@ -226,11 +255,11 @@ pub(super) fn accrue(cx: Context<'_>, id: HoldId) -> Decision {
         tags: hold.tags.as_ref(),
         ..Step::new(Vec::new())
     };
-    let bill = through(cx, &step, admission, due).ok().flatten().expect("a billing is always settled");
+    let bill = through(cx, &step, admission, due)?.expect("a billing is always settled");
     let charges = charge::charges(cx.state, bill.changes.into_iter());
-    let admitted = charge::admit(cx, &charges, admission).expect("its cost can be counted");
+    let admitted = charge::admit(cx, &charges, admission)?;
     let body = Body::Accrued { hold: id, origin: hold.origin(), through: due };
-    Decision { body: body.with_cost(Some(bill.costing)), touched: admitted.touched }
+    Ok(Decision { body: body.with_cost(Some(bill.costing)), touched: admitted.touched })
 }
 
 /// Says that a budget is dry.

@@ -156,7 +156,7 @@ impl<'a> Outlook<'a> {
             };
             start = self.end_of(&excess, more, true);
         }
-        let number = |units| self.zero.clamped(units).number();
+        let number = |units| cx.state.width().total(self.zero, units).number();
         let blocking = Blocking {
             quota: quota_name(cx.state, cx.state.scope(scope), resource),
             rule: Rule::Booked,
@@ -319,7 +319,7 @@ pub(super) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let (scope, name) = (&state.scope(place.0).path, &state.resource(place.1).name);
     let violation = |(id, excess): (BookingId, Excess)| {
         let [limit, booked, holds] =
-            [excess.limit, excess.booked, excess.holds].map(|units| after.zero.clamped(units));
+            [excess.limit, excess.booked, excess.holds].map(|units| state.width().total(after.zero, units));
         format!(
             "booking {id} would break at {}: {scope} {name} would have a limit of {limit}, with {booked} booked and \
                  {holds} in holds; cancel it, or force the change",

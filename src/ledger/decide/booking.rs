@@ -83,7 +83,7 @@ fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &
     });
     let mut holds: Vec<_> = if excess.holds > 0 { alive.collect() } else { Vec::new() };
     holds.sort_unstable();
-    let number = |units| outlook.zero.clamped(units).number();
+    let number = |units| state.width().total(outlook.zero, units).number();
     BookingConflict {
         quota: quota_name(state, charge.scope, charge.resource),
         at: excess.at,

@@ -9,6 +9,9 @@ use super::quota_name;
 use crate::ledger::LogTime;
 use crate::ledger::amount::Amount;
 use crate::ledger::amount::number_of;
+use crate::ledger::bounds::MAX_DEFICIT;
+use crate::ledger::bounds::Width;
+use crate::ledger::bounds::admits_total;
 use crate::ledger::event::Overrun;
 use crate::ledger::event::OverrunReason;
 use crate::ledger::event::Touched;
@@ -94,7 +97,7 @@ impl<'a> Charge<'a> {
         let (used, held) = self.counters(cx.state);
         let period = self.quota().and_then(|quota| quota.period_at(cx.now));
         let accruing = cx.state.accruing(self.scope.id, self.resource, cx.now);
-        (period.map_or(used, |period| period.used), held.clamped(held.units() + accruing))
+        (period.map_or(used, |period| period.used), cx.state.width().total(held, held.units() + accruing))
     }
 
     /// The units that it needs room for.
@@ -108,23 +111,47 @@ impl<'a> Charge<'a> {
         if self.change.accrues { self.change.growth().max(1) } else { self.change.growth() }
     }
 
-    /// So many units of what is counted here.
-    pub(super) fn amount(&self, state: &State, units: i128) -> Amount {
-        let (used, _) = self.counters(state);
-        used.of_units(units).expect("a part of what is taken can be counted")
+    /// Whether its totals stay within the share of its scope, and its token bucket can count the debt.
+    #[inline]
+    fn is_within_bounds(&self, cx: Context<'_>, admission: Admission) -> bool {
+        let growth = self.change.growth();
+        if cx.state.width() == Width::Narrow || !admission.is_checked || growth <= 0 && !self.change.accrues {
+            return true;
+        }
+        let (used, held) = self.counters(cx.state);
+        // Refunds and moves can leave a period above the lifetime total.
+        let in_period =
+            self.quota().and_then(|quota| quota.meter().period).map_or(0, |period| period.used.units());
+        let taken = used.units().max(in_period) + held.units() + growth;
+        let debtor = self
+            .quota()
+            .filter(|quota| admission.force && admission.metering.takes_tokens && quota.is_enforced());
+        admits_total(
+            &self.scope.path,
+            taken.saturating_add(cx.state.century_of_accrual(self.scope.id, self.resource)),
+        ) && debtor
+            .and_then(|quota| quota.tokens_at(cx.now))
+            .is_none_or(|tokens| tokens.deficit_after(growth) <= MAX_DEFICIT)
     }
 
     /// The account after the change; `None` when it cannot be counted exactly.
-    fn touched(&self, cx: Context<'_>, metering: Metering) -> Option<Touched> {
+    fn touched(&self, cx: Context<'_>, admission: Admission) -> Option<Touched> {
+        let (metering, width) = (admission.metering, cx.state.width());
         let (used, held) = self.counters(cx.state);
         let Change { used: more_used, held: more_held, .. } = self.change;
-        let used_after = used.of_units(used.units() + more_used)?;
-        let held_after = held.of_units(held.units() + more_held)?;
-        let taken = used_after.checked_add(held_after)?;
+        let (used_after, held_after) = (used.units() + more_used, held.units() + more_held);
+        if used_after.min(held_after) < 0
+            || used_after + held_after > width.max_total()
+            || !self.is_within_bounds(cx, admission)
+        {
+            return None;
+        }
+        let (used_after, held_after) = (used.total(used_after), held.total(held_after));
         let clocks = match self.quota() {
             Some(quota) if quota.policy.has_terms() && quota.may_run_clocks() => {
-                let in_period = quota.period_at(metering.at).map(|period| metering.used(&period, more_used));
-                quota.clocks_at(in_period.map_or(taken, |used| used.saturating_add(held_after)), metering.at)
+                let in_period =
+                    quota.period_at(metering.at).map(|period| metering.used(&period, more_used, width));
+                quota.clocks_at(width.sum(in_period.unwrap_or(used_after), held_after), metering.at)
             }
             _ => Clocks::default(),
         };
@@ -168,7 +195,7 @@ pub(super) fn touched_by_policy(
         held_change: Decimal::ZERO,
         clocks: quota.map_or_else(Clocks::default, |quota| {
             let used = quota.period_at(cx.now).map_or(account.used, |period| period.used);
-            quota.clocks_at(used.saturating_add(account.held), cx.now)
+            quota.clocks_at(cx.state.width().sum(used, account.held), cx.now)
         }),
     }
 }
@@ -230,6 +257,8 @@ pub(super) struct Admission {
     pub(super) is_drawn: bool,
     /// Whether a denial says when there will be room, which takes long.
     pub(super) explains: bool,
+    /// Whether an uncountable cost is capped instead of rejected: only for time.
+    pub(super) caps_cost: bool,
 }
 
 impl Admission {
@@ -242,6 +271,7 @@ impl Admission {
             is_checked: true,
             is_drawn: false,
             explains: true,
+            caps_cost: false,
         }
     }
 
@@ -261,7 +291,7 @@ pub(super) fn admit(
     let mut denied = Vec::new();
     let mut uncountable = Vec::new();
     for charge in charges {
-        let Some(touched) = charge.touched(cx, admission.metering) else {
+        let Some(touched) = charge.touched(cx, admission) else {
             // What is over a limit anyway is told so, as long as it can be said by how much.
             match over(cx, charge, admission) {
                 Some(Over::Denied(blocking)) => denied.push((charge, blocking)),
@@ -315,7 +345,9 @@ fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Ov
     }
     let blocking = |rule, limit| explain::blocking(cx, charge, rule, limit, admission);
 
-    if let Some(ceiling) = quota.ceiling(cx.now).filter(|ceiling| taken > ceiling.amount.units()) {
+    if let Some(ceiling) =
+        quota.ceiling_in(cx.state.width(), cx.now).filter(|ceiling| taken > ceiling.amount.units())
+    {
         let is_promised = admission.is_drawn
             && cx.state.timelines.contains_key(&(charge.scope.id, charge.resource))
             && quota.effective().is_none_or(|limit| taken <= limit.units());
@@ -324,7 +356,7 @@ fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Ov
         }
     }
     let soft = terms.soft?;
-    let soft = quota.period_at(cx.now).map_or(soft, |period| soft.saturating_add(period.rolled_over));
+    let soft = quota.period_at(cx.now).map_or(soft, |period| cx.state.width().sum(soft, period.rolled_over));
     if taken <= soft.units() || terms.enforcement == Enforcement::Shadow {
         return None;
     }
@@ -346,7 +378,7 @@ fn over_rate(cx: Context<'_>, charge: &Charge<'_>, quota: &Quota, admission: Adm
         used: tokens.burst.saturating_sub(available).number(),
         held: Decimal::ZERO,
         requested: requested.number(),
-        shortfall: tokens.missing(units).number(),
+        shortfall: tokens.missing(units, cx.state.width()).number(),
         waiting_can_help: fits_at.is_some(),
         fits_at,
     };

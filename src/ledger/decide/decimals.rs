@@ -6,10 +6,18 @@
 use super::Context;
 use super::Decided;
 use super::Decision;
+use super::overflow::Exposure;
+use super::overflow::peak_limit;
 use super::unchanged;
 use crate::ledger::amount::Amount;
+use crate::ledger::bounds::MAX_DEFICIT;
+use crate::ledger::bounds::MAX_HOURLY;
+use crate::ledger::bounds::MAX_UNITS;
+use crate::ledger::bounds::Width;
 use crate::ledger::command::UpdateResource;
 use crate::ledger::event::Body;
+use crate::ledger::hold::Hold;
+use crate::ledger::hold::HoldLine;
 use crate::ledger::name::Name;
 use crate::ledger::quota::Limit;
 use crate::ledger::quota::Planned;
@@ -72,7 +80,6 @@ impl Finer<'_> {
             Some(format!("template {} {}", template.name, self.policy_problem(template.policy(self.id)?)?))
         });
         let scopes = || state.trees().flat_map(|root| state.subtree(root.id));
-        // The lines of holds are counted in the accounts of their scopes.
         let accounts = scopes().filter_map(|scope| {
             Some(format!("{} {}", scope.path, self.account_problem(scope, scope.account(self.id)?)?))
         });
@@ -80,7 +87,62 @@ impl Finer<'_> {
         if !obstacles.is_empty() {
             return obstacles;
         }
-        scopes().filter_map(|scope| self.nesting_problem(scope)).take(MOST_NAMED).collect()
+        let obstacles: Vec<_> =
+            scopes().filter_map(|scope| self.nesting_problem(scope)).take(MOST_NAMED).collect();
+        if !obstacles.is_empty() {
+            return obstacles;
+        }
+        // Last, since the words of a rejection stay as they are within a cluster version.
+        let holds = state
+            .holds_from(0)
+            .filter_map(|hold| Some(format!("hold {} {}", hold.id, self.hold_problem(hold)?)));
+        let bookings = state.bookings_from(0).filter_map(|booking| {
+            let lines = booking.lines.iter().filter(|line| line.resource == self.id);
+            Some(format!("booking {} {}", booking.id, self.too_large(lines.map(|line| line.amount))?))
+        });
+        let quotas =
+            scopes().filter_map(|scope| Some(format!("{} {}", scope.path, self.running_problem(scope)?)));
+        match state.width() {
+            Width::Narrow => holds.take(MOST_NAMED).collect(),
+            Width::Wide => holds.chain(bookings).chain(quotas).take(MOST_NAMED).collect(),
+        }
+    }
+
+    fn factor(&self) -> i128 {
+        10i128.pow((self.decimals - self.state.resource(self.id).decimals).into())
+    }
+
+    fn overflows(&self, figure: &str) -> String {
+        format!("has {figure} that is too large for {} decimals: choose fewer", self.decimals)
+    }
+
+    /// After a refund, a line can be larger than its account.
+    fn hold_problem(&self, hold: &Hold) -> Option<String> {
+        let (state, lines) = (self.state, hold.lines.iter().filter(|line| line.resource == self.id));
+        if state.width() == Width::Narrow {
+            return self.too_large(lines.map(|line| line.used));
+        }
+        self.too_large(lines.map(HoldLine::live)).or_else(|| {
+            let factor = |resource| if resource == self.id { self.factor() } else { 0 };
+            let mut billed = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
+            let is_over = billed
+                .any(|line| line.hourly.units().saturating_mul(factor(line.key.budget)) > MAX_HOURLY)
+                || !state.prices.is_empty()
+                    && Exposure::of_hold(state.tariff(), hold, state.time()).excess_times(factor).is_some();
+            is_over.then(|| self.overflows("a cost"))
+        })
+    }
+
+    /// The figures of a quota that neither its counters nor its policy bound.
+    fn running_problem(&self, scope: &Scope) -> Option<String> {
+        let quota = scope.quota(self.id)?;
+        if peak_limit(self.state, scope, self.id, &quota.policy, self.factor()) > MAX_UNITS {
+            return Some(self.overflows("a limit × overcommit"));
+        }
+        if quota.meter().bucket.deficit.saturating_mul(self.factor()) > MAX_DEFICIT {
+            return Some(self.overflows("a debt of tokens"));
+        }
+        self.too_large(quota.period_at(self.state.time()).map(|period| period.used))
     }
 
     fn too_large(&self, amounts: impl IntoIterator<Item = Amount>) -> Option<String> {
@@ -105,7 +167,7 @@ impl Finer<'_> {
         let terms = policy.terms();
         let amounts = [policy.effective(), terms.soft, terms.burst].into_iter().flatten();
         self.too_large(amounts.chain(policy.timing().amounts())).or_else(|| {
-if !policy.timing().map(|amount| self.amount(amount)).is_countable() { return Some(format!("has a rate that is too large for {} decimals: choose fewer", self.decimals)); }
+if !policy.timing().map(|amount| self.amount(amount)).is_countable() { return Some(self.overflows("a rate")); }
             let (burst, (before, after)) = (self.amount(terms.burst?), self.effective(policy)?);
             (before <= burst && burst < after).then(|| {
                 format!("would have an effective limit of {after}, over its burst of {burst}: raise the burst first")

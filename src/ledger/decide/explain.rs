@@ -11,7 +11,7 @@ use super::quota_name;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
 use crate::ledger::amount::Amount;
-use crate::ledger::amount::number_of;
+use crate::ledger::bounds::Width;
 use crate::ledger::hold::HoldId;
 use crate::ledger::hold::HoldLine;
 use crate::ledger::meter::Metering;
@@ -35,8 +35,8 @@ const LINES: usize = 1024;
 /// How many periods ahead are looked at, for rollover to gather or overage to be paid off.
 const PERIODS: usize = 32;
 
-/// What a charge over a limit is told; `None` when its numbers have too many digits. When there will
-/// be room is said by [`with_times`].
+/// What a charge over a limit is told; `None` when narrow arithmetic cannot say by how much. When there
+/// will be room is said by [`with_times`].
 pub(super) fn blocking(
     cx: Context<'_>,
     charge: &Charge<'_>,
@@ -46,7 +46,10 @@ pub(super) fn blocking(
 ) -> Option<Blocking> {
     let (used, held) = charge.taken(cx);
     let (growth, hold) = (charge.asked(admission), admission.hold);
-    let number = |units: i128| number_of(units, limit.scale()).map(|number| number.normalize());
+    let width = cx.state.width();
+    let number = |units: i128| {
+        (width == Width::Wide || units <= width.max_total()).then(|| limit.total(units).number())
+    };
     Some(Blocking {
         quota: quota_name(cx.state, charge.scope, charge.resource),
         rule,
@@ -83,8 +86,8 @@ pub(super) fn with_times(
         let most = charge.quota().and_then(|quota| {
             // Clocks stop when so little is taken.
             let mut free = Coming::of(quota);
-            free.go_on(cx.now, 0, charge.amount(cx.state, for_good));
-            free.most(cx.now)
+            free.go_on(cx.now, 0, charge.counters(cx.state).0.total(for_good));
+            free.most(cx.now, cx.state.width())
         });
         let has_room = most.is_none_or(|most| for_good + asked <= most);
         Blocking { fits_at, waiting_can_help: has_room || fits_at.is_some(), ..blocking }
@@ -152,7 +155,7 @@ fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expirie
     if quota.period_at(cx.now).is_some() {
         // What is accruing is settled into the period that ends.
         let accruing = cx.state.accruing(charge.scope.id, charge.resource, cx.now);
-        coming.quota.count(Metering::passive(cx.now), accruing, 0);
+        coming.quota.count(Metering::passive(cx.now), accruing, 0, cx.state.width());
         held -= accruing;
     }
     let mut time = cx.now;
@@ -167,8 +170,8 @@ fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expirie
         (time, moment) = moments.pop_first()?;
         held -= moment.freed;
         let taken = |quota: &Quota| quota.period_at(time).map_or(used, |period| period.used).units() + held;
-        coming.go_on(time, moment.limit, used.clamped(taken(&coming.quota)));
-        if coming.most(time).is_none_or(|most| taken(&coming.quota) + asked <= most) {
+        coming.go_on(time, moment.limit, cx.state.width().total(used, taken(&coming.quota)));
+        if coming.most(time, cx.state.width()).is_none_or(|most| taken(&coming.quota) + asked <= most) {
             return Some(time);
         }
     }
@@ -242,8 +245,8 @@ impl<'a> Coming<'a> {
     }
 
     /// The most that may be taken at the time that it has come to; `None` when nothing limits then.
-    fn most(&self, time: LogTime) -> Option<i128> {
-        self.quota.ceiling(time).map(|ceiling| ceiling.amount.units())
+    fn most(&self, time: LogTime, width: Width) -> Option<i128> {
+        self.quota.ceiling_in(width, time).map(|ceiling| ceiling.amount.units())
     }
 }
 

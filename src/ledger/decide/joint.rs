@@ -13,6 +13,7 @@ use super::charge;
 use super::charge::Admission;
 use super::charge::Admitted;
 use super::charge::Change;
+use super::overflow;
 use crate::ledger::billing::Costing;
 use crate::ledger::booking::Booking;
 use crate::ledger::hold::Hold;
@@ -59,7 +60,8 @@ pub(super) fn admit(
 ) -> Result<(Admitted, Option<Costing>), Rejection> {
     let state = cx.state;
     if !state.has_prices_or_bookings() {
-        return Ok((charge::admit(cx, &charge::charges(state, step.changes.into_iter()), admission)?, None));
+        let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
+        return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));
     }
     if let Some(booking) = step.booking.filter(|_| admission.is_checked && !cx.force) {
         booking::check_left(cx, booking, &step)?;
@@ -73,7 +75,14 @@ pub(super) fn admit(
         step.changes.extend(bill.changes);
         cost = Some(bill.costing);
     }
-    let charges = charge::charges(state, step.changes.into_iter());
+    let charges = charge::charges(state, step.changes.iter().copied());
     let admitted = charge::admit(cx, &charges, Admission { is_drawn: step.booking.is_some(), ..admission });
-    Ok((booked::join(admitted, intrusions, admission.force)?, cost))
+    let admitted = booked::join(admitted, intrusions, admission.force)?;
+    overflow::check_step(
+        cx,
+        &step,
+        cost.as_ref().and_then(|cost| cost.billing.as_ref()),
+        admission.is_checked,
+    )?;
+    Ok((admitted, cost))
 }

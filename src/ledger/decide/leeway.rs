@@ -52,7 +52,8 @@ impl State {
         if is_cost(resource) {
             return Some(amount.number());
         }
-        let costs = self.flows(scope, resource, amount, now).into_iter().filter(|flow| is_cost(flow.budget));
+        let costs =
+            self.tariff().flows(scope, resource, amount, now).into_iter().filter(|flow| is_cost(flow.budget));
         costs
             .filter_map(|flow| number_of(flow.units, self.resource(flow.budget).decimals))
             .reduce(Decimal::saturating_add)

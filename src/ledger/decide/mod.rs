@@ -17,6 +17,7 @@
 //! | `spend` | spends, refunds, resets and counted denials |
 //! | `price`, `bill` | prices; what a change costs |
 //! | `booking`, `booked` | bookings; what they keep out |
+//! | `overflow` | commands whose later cost or limit could not be counted |
 //! | `joint` | limits, rates, cost and bookings in one step |
 //! | `reserve`, `settle` | holds, and what becomes of them |
 //!
@@ -32,6 +33,7 @@ mod explain;
 mod joint;
 mod lasting;
 mod leeway;
+mod overflow;
 mod place;
 mod policy;
 pub(super) mod price;
@@ -55,7 +57,6 @@ use super::command::Forced;
 use super::command::Keyed;
 use super::event::Body;
 use super::event::Touched;
-use super::hold::HoldId;
 use super::name::Name;
 use super::name::Path;
 use super::rejection::Malformed;
@@ -158,20 +159,15 @@ pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
     }))
 }
 
-/// What happens on a quota or a transfer, since its time has come.
-pub(super) fn due(cx: Context<'_>, due: Due) -> Decision {
+/// What happens on a quota or a transfer, since its time has come. Only an uncountable cost fails, unless forced.
+pub(super) fn due(cx: Context<'_>, due: Due) -> Decided {
     match due {
-        Due::Quota(scope, resource) => schedule::due(cx, scope, resource),
+        Due::Quota(scope, resource) => Ok(schedule::due(cx, scope, resource)),
         Due::Billing(hold) => bill::accrue(cx, hold),
-        Due::Booking(id) => booking::due(cx, id),
-        Due::Exhaustion(scope, budget) => bill::exhaust(cx, scope, budget),
-        Due::Transfer(id) => transfer::back(cx, id, None).expect("time is not refused anything"),
+        Due::Booking(id) => Ok(booking::due(cx, id)),
+        Due::Exhaustion(scope, budget) => Ok(bill::exhaust(cx, scope, budget)),
+        Due::Transfer(id) => transfer::back(cx, id, None),
     }
-}
-
-/// What happens to a hold, since its time is up.
-pub(super) fn expire(cx: Context<'_>, hold: HoldId) -> Decision {
-    settle::expire(cx, hold)
 }
 
 /// What a command that is not carried out leaves behind.

@@ -4,6 +4,7 @@ use super::Context;
 use super::Decided;
 use super::Decision;
 use super::Rejection;
+use super::overflow;
 use super::precondition_failed;
 use super::quota_name;
 use super::reserve::check_known;
@@ -15,6 +16,7 @@ use crate::ledger::price::COST;
 use crate::ledger::price::MAX_STEPS;
 use crate::ledger::price::PriceKey;
 use crate::ledger::price::PriceStep;
+use crate::ledger::price::Tariff;
 use crate::ledger::price::with_step;
 use crate::ledger::rejection::Malformed;
 use crate::ledger::resource::ResourceKind;
@@ -50,6 +52,12 @@ pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
         return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
     }
 
+    // A budget's price also bears on the capacities that accrue it.
+    let is_accrued = state.prices.keys().any(|key| key.budget == resource);
+    overflow::check_repricing(cx, Tariff { set: Some((key, &steps)), ..state.tariff() }, |line| {
+        (line.resource == resource || is_accrued)
+            && key.scope.is_none_or(|top| state.is_within(line.scope, top))
+    })?;
     let tops: Vec<&Scope> = scope.map_or_else(|| state.trees().collect(), |scope| vec![scope]);
     let above = scope.into_iter().flat_map(|scope| state.path_up(scope.id).skip(1));
     let admits_nothing = |scope: &&Scope| {

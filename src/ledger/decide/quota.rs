@@ -9,6 +9,7 @@ use super::Rejection;
 use super::State;
 use super::charge::touched_by_policy;
 use super::find;
+use super::overflow;
 use super::place::Limits;
 use super::policy;
 use super::quota_name;
@@ -150,6 +151,7 @@ pub(super) fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId
         Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check(scope)?;
     }
     let drain = reduce(cx, scope, resource, &new)?;
+    overflow::check_policy(cx.state, scope, resource, &new)?;
     Ok(policy_set(cx, scope, resource, new, drain, None))
 }
 

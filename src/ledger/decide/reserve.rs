@@ -174,7 +174,7 @@ fn hold_lines(lines: &[Found<'_>], commit: bool) -> Vec<HoldLine> {
         };
         match merged.iter_mut().find(is_same) {
             Some(line) => {
-                (line.held, line.used) = (line.held.saturating_add(held), line.used.saturating_add(used));
+                (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
             }
             None => merged.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used }),
         }
@@ -201,7 +201,9 @@ fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
             let account = scope.account(found.resource)?;
             let quota = account.quota.as_ref().filter(|quota| quota.is_enforced())?;
             let taken = cx.state.standing(scope.id, account, cx.now).taken();
-            let room = quota.ceiling(cx.now).map(|ceiling| ceiling.amount.units() - taken.units());
+            let room = quota
+                .ceiling_in(cx.state.width(), cx.now)
+                .map(|ceiling| ceiling.amount.units() - taken.units());
             let tokens = quota.tokens_at(cx.now).map(|tokens| tokens.available().units());
             let given = given.get(&(scope.id, found.resource)).copied().unwrap_or_default();
             Some(room.into_iter().chain(tokens).min()? - given)
@@ -229,9 +231,7 @@ fn event_lines(lines: Vec<Found<'_>>, commit: bool) -> Vec<EventLine> {
         let same =
             taken.iter_mut().find(|line| line.scope == found.scope.id && line.resource == found.resource);
         if let Some(line) = same {
-            let sum = |a: Amount, b: Amount| a.checked_add(b).expect("the account has counted this sum");
-            line.held = sum(line.held, held);
-            line.used = sum(line.used, used);
+            (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
             continue;
         }
         taken.push(EventLine {

@@ -9,6 +9,7 @@ use super::Rejection;
 use super::State;
 use super::charge::touched_by_policy;
 use super::find;
+use super::overflow;
 use super::place::Limits;
 use super::policy::limit_at_scale;
 use super::quota::check_combination;
@@ -52,6 +53,7 @@ pub(super) fn change(
     if !cx.places_later {
         Limits { state: cx.state, resource, replaced: &[(scope.id, Some(after))] }.check(scope)?;
     }
+    overflow::check_policy(cx.state, scope, resource, after)?;
     let inherit = Quota::new(Policy::new(Limit::Inherit, Default::default()));
     let item = Scheduled {
         id: cx.state.revision() + 1,
@@ -95,6 +97,7 @@ pub(in crate::ledger) fn replace(cx: Context<'_>, command: &OverrideQuota) -> De
     check_overlap(cx.state, scope, resource, start, command.end)?;
     let replaced = quota.policy.with_limit(limit);
     check_above(cx, scope, resource, &replaced)?;
+    overflow::check_policy(cx.state, scope, resource, &replaced)?;
     let active = start <= cx.now;
     let item = Scheduled {
         id: cx.state.revision() + 1,
@@ -202,7 +205,8 @@ fn change_due(
 ) -> Decision {
     let replaced = [(scope.id, Some(&policy))];
     let checked = check_combination(cx.state, scope, resource, &policy)
-        .and_then(|()| Limits { state: cx.state, resource, replaced: &replaced }.check(scope));
+        .and_then(|()| Limits { state: cx.state, resource, replaced: &replaced }.check(scope))
+        .and_then(|()| overflow::check_policy(cx.state, scope, resource, &policy));
     if let Err(rejection) = checked {
         let body = Body::ScheduleFailed {
             scope: scope.id,

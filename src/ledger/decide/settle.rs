@@ -15,6 +15,7 @@ use super::charge::charges;
 use super::charge::check_locks;
 use super::joint;
 use super::joint::Step;
+use super::overflow::uncountable;
 use super::quota_name;
 use super::reserve::check_governed;
 use super::reserve::check_known;
@@ -224,14 +225,13 @@ pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
 }
 
 /// What is held goes back, since its time is up.
-pub(super) fn expire(cx: Context<'_>, id: HoldId) -> Decision {
+pub(in crate::ledger) fn expire(cx: Context<'_>, id: HoldId) -> Decided {
     let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, ..Part::of(line) }).collect();
-    let (admitted, cost) =
-        check_growth(cx, hold, &parts, Spent::Expired).expect("nothing stands against giving back");
+    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Expired)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
-    Decision { body: body.with_cost(cost), touched: admitted.touched }
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
@@ -329,7 +329,7 @@ fn positions(
             _ => too_small.push(TooSmall {
                 quota: quota_name(state, named.scope, named.resource),
                 asked: named.amount.number(),
-                live: named.amount.of_units(live).expect("an account counts it").number(),
+                live: named.amount.total(live).number(),
             }),
         }
     }
@@ -377,7 +377,7 @@ fn check_growth(
     let is_countable =
         |(line, part): &(&HoldLine, &Part)| line.held.of_units(part.held + part.used).is_some();
     let lines = || hold.lines.iter().zip(parts);
-    let stays = cx.state.has_prices_or_bookings() && spent != Spent::Closed;
+    let stays = (is_checked || cx.state.has_prices_or_bookings()) && spent != Spent::Closed;
     let after: Vec<HoldLine> = lines()
         .filter(|line| stays && is_countable(line))
         .map(line_after)
@@ -397,6 +397,7 @@ fn check_growth(
         Admission {
             hold: Some(hold.id),
             is_checked,
+            caps_cost: spent == Spent::Expired && cx.force,
             metering: match spent {
                 Spent::Expired => Metering::expired(cx.now, hold),
                 _ => Metering::taking(cx.now).of_hold(hold.created_at),
@@ -406,14 +407,12 @@ fn check_growth(
     )?;
     // After refunds a line can be more than its account.
     match lines().find(|line| !is_countable(line)) {
-        Some((line, _)) => {
-            Err(Rejection::Uncountable(vec![quota_name(cx.state, cx.state.scope(line.scope), line.resource)]))
-        }
+        Some((line, _)) => Err(uncountable(cx.state, (line.scope, line.resource))),
         None => Ok(admitted),
     }
 }
 
-/// A hold with other lines. They are counted at their accounts, so that they can be counted.
+/// A hold with other lines.
 fn hold_after(state: &State, hold: &Hold, parts: &[Part]) -> HoldAfter {
     let lines: Vec<EventLine> = hold
         .lines
@@ -421,7 +420,7 @@ fn hold_after(state: &State, hold: &Hold, parts: &[Part]) -> HoldAfter {
         .zip(parts)
         .filter(|(_, part)| part.held + part.used > 0)
         .map(|(line, part)| {
-            let amount = |units| line.held.of_units(units).expect("the account counts more than this");
+            let amount = |units| line.held.total(units);
             let QuotaName { scope: path, resource: name } =
                 quota_name(state, state.scope(line.scope), line.resource);
             EventLine {

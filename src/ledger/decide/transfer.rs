@@ -6,6 +6,7 @@ use super::Decision;
 use super::Rejection;
 use super::State;
 use super::charge::touched_by_policy;
+use super::overflow;
 use super::place::Limits;
 use super::policy;
 use super::quota::below_use;
@@ -84,6 +85,7 @@ pub(in crate::ledger) fn transfer(cx: Context<'_>, command: &TransferQuota) -> D
     {
         return Err(below_use(cx, from, account, limit));
     }
+    overflow::check_policy(state, to, resource, &raised)?;
     let body = Body::QuotaTransferred {
         from: side(state, from, resource, &lowered, None),
         to: side(state, to, resource, &raised, None),

@@ -13,6 +13,7 @@ use super::charge::Change;
 use super::charge::Charge;
 use super::charge::admit;
 use super::charge::check_locks;
+use super::overflow;
 use super::place::check_below_another;
 use super::place::check_tree;
 use super::precondition_failed;
@@ -29,6 +30,7 @@ use crate::ledger::meter::Metering;
 use crate::ledger::name::MAX_DEPTH;
 use crate::ledger::name::Name;
 use crate::ledger::name::Path;
+use crate::ledger::price::Tariff;
 use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Taken;
 use crate::ledger::resource::Resource;
@@ -159,6 +161,10 @@ pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decid
         booked::intrusions(cx, arrivals.collect()),
         command.force,
     )?;
+    if scope.parent != Some(parent.id) && state.prices.keys().any(|key| key.scope.is_some()) {
+        let tariff = Tariff { moved: Some((scope.id, parent.id)), ..state.tariff() };
+        overflow::check_repricing(cx, tariff, |line| state.is_within(line.scope, scope.id))?;
+    }
     let body = Body::ScopeMoved {
         scope: scope.id,
         from: command.from.clone(),

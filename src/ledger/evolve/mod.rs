@@ -139,11 +139,12 @@ impl State {
         }
         self.changed.note(RowKey::Account(scope, resource));
         let accrued = settled.get(&(scope, resource)).copied().unwrap_or_default();
+        let width = self.width();
         let meter = |account: &mut Account| {
             let used = touched.used.units() - account.used.units();
             let growth = used + touched.held.units() - account.held.units() - accrued;
             count(account);
-            account.quota.iter_mut().for_each(|quota| quota.count(metering, used, growth));
+            account.quota.iter_mut().for_each(|quota| quota.count(metering, used, growth, width));
         };
         // Within a period, a meter moves no deadline but that of what accrues.
         if self.burns.is_empty()
@@ -280,6 +281,7 @@ impl State {
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
                 self.globals.version = *version;
+                self.watch_all_exhaustions();
             }
             Body::ClusterSettingsUpdated { settings, .. } => {
                 self.mark(RowKey::Globals);

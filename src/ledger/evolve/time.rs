@@ -94,7 +94,7 @@ impl State {
                 let steps = self.prices.entry(*key).or_default();
                 *steps = price::with_step(steps, *step);
                 self.settle_by(step.from, |state, line| {
-                    state.next_price_change(line.scope, line.resource, step.from) == Some(step.from)
+                    state.tariff().next_change(line.scope, line.resource, step.from) == Some(step.from)
                 });
             }
             Body::BookingCreated { id, lines, windows, purpose, lapse_after_ms } => {
@@ -232,7 +232,7 @@ impl State {
 
     fn is_accruing(&self, line: &HoldLine) -> bool {
         self.resource(line.resource).kind == crate::ledger::ResourceKind::Capacity
-            && !self.flows(line.scope, line.resource, line.live(), self.time).is_empty()
+            && !self.tariff().flows(line.scope, line.resource, line.live(), self.time).is_empty()
     }
 
     /// Other prices and periods may hold at a scope's new place.

@@ -180,7 +180,7 @@ fn sums<'a>(
             let (count, sum) =
                 within.entry((line.resource, scope)).or_insert((0, Amount::zero(line.held.scale())));
             *count += 1;
-            *sum = sum.saturating_add(line.live());
+            *sum = sum.plus(line.live());
         }
     }
     let mut sums = BTreeMap::new();

@@ -29,7 +29,7 @@ use super::views::Views;
 use crate::codec::Corrupt;
 use crate::codec::event::stored::Happened;
 use crate::codec::local;
-use crate::codec::number;
+use crate::codec::sum::Sum;
 use crate::ledger::HoldId;
 use crate::ledger::LogTime;
 use crate::ledger::Revision;
@@ -97,7 +97,7 @@ pub struct Costs {
     /// By the number of a resource, whether it is `cost_usd`, once an event has told. Numbers are never reused.
     is_cost: Vec<Option<bool>>,
     /// By minute and stretch.
-    sums: BTreeMap<(u64, Revision), BTreeMap<Item, Decimal>>,
+    sums: BTreeMap<(u64, Revision), BTreeMap<Item, Sum>>,
     items: usize,
     stretch: Option<Revision>,
     /// Before the first sum, moves have nothing to take along.
@@ -159,9 +159,9 @@ impl Costs {
             let stretch = *self.stretch.get_or_insert(event.revision);
             let sum = self.sums.entry((minute, stretch)).or_default().entry(item).or_insert_with(|| {
                 self.items += 1;
-                Decimal::ZERO
+                Sum::default()
             });
-            *sum = sum.saturating_add(cost);
+            *sum += cost;
             self.has_sums = true;
         }
         Ok(())
@@ -178,16 +178,13 @@ fn spent_at(event: &v1::Event) -> LogTime {
 }
 
 /// By scope and priced resource.
-type OwnCosts<'a> = BTreeMap<(&'a str, Option<u32>), Decimal>;
+type OwnCosts<'a> = BTreeMap<(&'a str, Option<u32>), Sum>;
 
 /// What an event spent at each scope itself: its change, less that of its children. What no charge explains was spent
 /// directly.
 fn own_costs(event: &v1::Event) -> Result<OwnCosts<'_>, Corrupt> {
     let mut own = OwnCosts::new();
-    let mut add = |key, cost: Decimal| {
-        let sum: &mut Decimal = own.entry(key).or_default();
-        *sum = sum.saturating_add(cost);
-    };
+    let mut add = |key, cost: Decimal| *own.entry(key).or_default() += cost;
     for touched in event.touched.iter().filter(|touched| touched.resource == COST) {
         let scope = touched.scope.as_str();
         if !touched.used_change.is_empty() {
@@ -253,7 +250,7 @@ impl Projection for Costs {
                 priced_id: priced,
                 consumer,
                 labels,
-                cost: number::write(cost),
+                cost: Sum::to_string(&cost),
             };
             let mut sums = sums.into_iter().map(encode).peekable();
             let mut page = 0;

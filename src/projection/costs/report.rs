@@ -9,11 +9,12 @@ use super::MINUTE;
 use super::MOVES;
 use super::SUMS;
 use super::WHAT;
-use super::amount;
 use super::key;
 use super::number_in;
 use super::parent;
+use crate::codec::Corrupt;
 use crate::codec::local;
+use crate::codec::sum::Sum;
 use crate::ledger::LogTime;
 use crate::ledger::Path;
 use crate::ledger::ResourceId;
@@ -94,13 +95,21 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// The groups that cost something in a span, whose times are rounded down to the minute.
+    /// The groups that cost something in a span, whose times are rounded down to the minute; to 28 digits.
     pub fn sums(
         &self,
         by: &Grouping,
-        (from, to): (LogTime, LogTime),
+        span: (LogTime, LogTime),
     ) -> Result<BTreeMap<Group, Decimal>, ProjectionError> {
-        let mut sums: BTreeMap<Group, Decimal> = BTreeMap::new();
+        Ok(self.exact_sums(by, span)?.into_iter().map(|(group, sum)| (group, sum.approximate())).collect())
+    }
+
+    pub(crate) fn exact_sums(
+        &self,
+        by: &Grouping,
+        (from, to): (LogTime, LogTime),
+    ) -> Result<BTreeMap<Group, Sum>, ProjectionError> {
+        let mut sums: BTreeMap<Group, Sum> = BTreeMap::new();
         if from / MINUTE >= to / MINUTE {
             return Ok(sums);
         }
@@ -115,8 +124,8 @@ impl<'a> Report<'a> {
                     Grouping::Consumer => Group::Named(sum.consumer),
                     Grouping::Label(label) => Group::Named(sum.labels.remove(label).unwrap_or_default()),
                 };
-                let total = sums.entry(group).or_default();
-                *total = total.saturating_add(amount(&sum.cost)?);
+                *sums.entry(group).or_default() +=
+                    Sum::parse(&sum.cost).ok_or_else(|| Corrupt::new(WHAT, "a cost is no number"))?;
             }
             Ok(true)
         })?;

@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use rust_decimal::Decimal;
-
 use super::MOST_FINDINGS;
 use super::bounded;
 use super::float;
@@ -20,6 +18,7 @@ use super::survey::Survey;
 use super::survey::period_ms;
 use crate::codec::command;
 use crate::codec::number;
+use crate::codec::sum::Sum;
 use crate::insight::anomalies::MEMORY_MS;
 use crate::insight::series::HOUR_MS;
 use crate::insight::statistics::mean;
@@ -76,13 +75,14 @@ impl Service {
         survey: &Survey,
         path: &Path,
         span: Range<LogTime>,
-    ) -> Result<Option<Vec<(String, Decimal)>>, Failure> {
+    ) -> Result<Option<Vec<(String, Sum)>>, Failure> {
         let is_counted = page::resource(&self.node.state(), COST).is_ok();
         if !is_counted {
             return Ok(None);
         }
-        let read =
-            |store: &_| costs::Report::open(store, path)?.sums(&Grouping::Resource, (span.start, span.end));
+        let read = |store: &_| {
+            costs::Report::open(store, path)?.exact_sums(&Grouping::Resource, (span.start, span.end))
+        };
         let (sums, _) = self.read_views(costs::ABOUT, survey.wanted, read).await?;
         Ok(Some(cost::ranked(&self.node.state(), sums)))
     }
@@ -122,7 +122,7 @@ impl Service {
         let costs = self.cost_by_resource(&survey, &path, span).await?;
         let cost = costs.as_deref().map(cost::sum);
         let rows =
-            costs.into_iter().flatten().map(|(group, cost)| v1::CostRow { group, cost: number::write(cost) });
+            costs.into_iter().flatten().map(|(group, cost)| v1::CostRow { group, cost: cost.to_string() });
         let efficiencies: Vec<f64> = quotas.iter().filter_map(|quota| quota.efficiency).collect();
         let mut warnings = survey.warnings;
         Ok(v1::GetAnalyticsResponse {
@@ -131,10 +131,10 @@ impl Service {
             end_ms: end,
             usage: bounded(quotas, MOST_QUOTAS, "quotas", &mut warnings),
             efficiency: (!efficiencies.is_empty()).then(|| rounded(mean(&efficiencies))),
-            cost: cost.map(number::write),
+            cost: cost.map(|cost| cost.to_string()),
             cost_by_resource: bounded(rows.collect(), MOST_FINDINGS, "costs", &mut warnings),
             projected_monthly_cost: cost
-                .map(|cost| number::write(per_month(cost, (end - first_spend).max(HOUR_MS)))),
+                .map(|cost| number::write(per_month(cost.approximate(), (end - first_spend).max(HOUR_MS)))),
             trends: trends.finish(&mut warnings),
             anomalies: anomalies.finish(&mut warnings),
             recommendations,

@@ -1,0 +1,110 @@
+//! Exact sums of any amounts, for counters and reports that outgrow the 28 digits of a `Decimal`.
+
+use std::fmt;
+use std::ops::AddAssign;
+
+use ethnum::I256;
+use rust_decimal::Decimal;
+
+use crate::ledger::Amount;
+
+const SCALE: u32 = Decimal::MAX_SCALE;
+/// Leaves 256 bits room to add a billion of the largest.
+const MAX_WHOLE_DIGITS: usize = 39;
+
+/// A signed fixed-point number.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Sum(I256);
+
+impl Sum {
+    fn of(digits: i128, scale: u32) -> Self {
+        Self(I256::new(digits) * 10i128.pow(SCALE - scale))
+    }
+
+    /// Reads digits with an optional sign and point.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
+        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
+        let scale = u32::try_from(fraction.len()).ok().filter(|scale| *scale <= SCALE)?;
+        if whole.len() > MAX_WHOLE_DIGITS
+            || !whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit())
+        {
+            return None;
+        }
+        let whole = whole.parse::<I256>().ok()? * 10i128.pow(SCALE);
+        Some(Self((whole + Self::of(fraction.parse().ok()?, scale).0) * sign))
+    }
+
+    pub(crate) fn is_zero(self) -> bool {
+        self.0 == 0
+    }
+
+    /// As a counter of a resource with so many decimals, if it is one.
+    pub(super) fn total(self, decimals: u8) -> Option<Amount> {
+        let units = self.0 / 10i128.pow(SCALE.checked_sub(decimals.into())?);
+        Some(Amount::zero(decimals).total(units.try_into().ok()?)).filter(|total| Self::from(*total) == self)
+    }
+
+    /// Its leading 28 digits, for estimates and charts.
+    pub(crate) fn approximate(self) -> Decimal {
+        self.to_string().parse().unwrap_or(if self.0 < 0 { Decimal::MIN } else { Decimal::MAX })
+    }
+}
+
+impl From<Decimal> for Sum {
+    fn from(number: Decimal) -> Self {
+        Self::of(number.mantissa(), number.scale())
+    }
+}
+
+impl From<Amount> for Sum {
+    fn from(amount: Amount) -> Self {
+        Self::of(amount.units(), amount.scale().into())
+    }
+}
+
+impl<T: Into<Self>> AddAssign<T> for Sum {
+    fn add_assign(&mut self, other: T) {
+        self.0 += other.into().0;
+    }
+}
+
+impl<T: Into<Self>> std::iter::Sum<T> for Sum {
+    fn sum<I: Iterator<Item = T>>(terms: I) -> Self {
+        Self(terms.map(|term| term.into().0).sum())
+    }
+}
+
+impl fmt::Display for Sum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (sign, digits, one) = (if self.0 < 0 { "-" } else { "" }, self.0.abs(), 10i128.pow(SCALE));
+        let text = format!("{sign}{}.{:02$}", digits / one, (digits % one).as_i128(), SCALE as usize);
+        f.write_str(text.trim_end_matches('0').trim_end_matches('.'))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sum_keeps_the_digits_that_a_decimal_would_round() {
+        let sum: Sum =
+            ["80000000000000000000", "0.000000002", "-0.000000001"].into_iter().flat_map(Sum::parse).sum();
+        let exact = "80000000000000000000.000000001";
+        assert_eq!(sum.to_string(), exact);
+        assert_eq!(sum.total(9).map(|total| total.to_string()).as_deref(), Some(exact));
+        assert_eq!((sum.total(8), sum.total(18)), (None, None));
+        assert_eq!(sum.approximate().normalize().to_string(), "80000000000000000000");
+    }
+
+    #[test]
+    fn only_plain_numbers_are_read() {
+        for text in ["0", "100", "-0.5"] {
+            assert_eq!(Sum::parse(text).map(|sum| sum.to_string()).as_deref(), Some(text));
+        }
+        for text in ["", "-", ".5", "5.", "+1", "--1", "1.-1", "1e3", &"9".repeat(40)] {
+            assert_eq!(Sum::parse(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The bounds of the ledger's arithmetic. A command that would pass one is rejected before any change.
+//!
+//! Figures are integers in *units*, the last decimal of their resource, and are computed in 128 bits. An *amount* (a
+//! line, a limit, the change of a counter by one event) has 96 bits, so that it is a `Decimal`. A *total* (a counter)
+//! has 116, which leaves room to add a few and to multiply by 1,000 for a percentage. Products with a price or with an
+//! absolute time are computed in 256 bits.
+
+use ethnum::I256;
+use rust_decimal::Decimal;
+
+use super::LogTime;
+use super::amount::Amount;
+use super::calendar::DAY_MS;
+use super::calendar::HOUR_MS;
+use super::name::MAX_DEPTH;
+use super::name::Path;
+use super::state::State;
+use super::version::Version;
+
+/// The largest amount, limit or price a command may name: 10^18.
+pub const MAX_AMOUNT: Decimal = Decimal::from_parts(0xA764_0000, 0x0DE0_B6B3, 0, false, 0);
+
+/// The most decimals a resource may have.
+pub const MAX_DECIMALS: u8 = 18;
+
+/// The greatest overcommit ratio.
+pub const MAX_OVERCOMMIT: Decimal = Decimal::from_parts(1000, 0, 0, false, 0);
+
+/// Most decimals of an overcommit ratio.
+pub const OVERCOMMIT_DECIMALS: u32 = 4;
+
+/// The longest duration a policy or a hold may name: 100 years, in milliseconds.
+pub const MAX_DURATION_MS: u64 = 100 * 366 * DAY_MS;
+
+/// How long a hold without a time to live is assumed to accrue.
+pub(super) const CENTURY_HOURS: i128 = (MAX_DURATION_MS / HOUR_MS) as i128;
+
+/// The year 9000. The period that has begun by then never ends: calendars stop soon after.
+pub(super) const END_OF_TIME: LogTime = 221_845_392_000_000;
+
+/// The most units of an amount.
+pub(super) const MAX_UNITS: i128 = (1 << 96) - 1;
+
+/// The most units of a total.
+pub(super) const MAX_TOTAL: i128 = (1 << 116) - 1;
+
+/// The most units that a line accrues in an hour.
+pub(crate) const MAX_HOURLY: i128 = 1 << 72;
+
+/// The size of a token bucket, in units × the milliseconds of its rate.
+pub(super) const MAX_BUCKET: i128 = 1 << 120;
+
+/// The deficit of a token bucket with its debt, in the same measure.
+pub(crate) const MAX_DEFICIT: i128 = 1 << 124;
+
+const _: () = {
+    assert!(MAX_TOTAL.checked_mul(1000).is_some(), "a total can be a percentage");
+    assert!(MAX_TOTAL >> MAX_DEPTH > MAX_UNITS, "the deepest scope can count any amount");
+    assert!(MAX_HOURLY * CENTURY_HOURS < MAX_UNITS, "a century of a line is an amount");
+    assert!(MAX_HOURLY.checked_mul(END_OF_TIME as i128).is_some(), "a line accrues exactly");
+};
+
+const WIDE_SINCE: Version = 14;
+
+/// The arithmetic of a cluster version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Width {
+    /// Versions 12 and 13: totals are no wider than amounts, and some figures are capped to fit.
+    Narrow,
+    Wide,
+}
+
+impl Width {
+    #[inline]
+    pub(super) fn max_total(self) -> i128 {
+        match self {
+            Self::Narrow => MAX_UNITS,
+            Self::Wide => MAX_TOTAL,
+        }
+    }
+
+    /// So many units as a total at the scale of `like`, and 0 for fewer. Admission keeps wide totals under the cap.
+    #[inline]
+    pub(super) fn total(self, like: Amount, units: i128) -> Amount {
+        like.total(units.min(self.max_total()))
+    }
+
+    #[inline]
+    pub(super) fn sum(self, one: Amount, other: Amount) -> Amount {
+        self.total(one, one.units() + other.units())
+    }
+
+    /// A sum of products with times, which narrow arithmetic wraps at 128 bits.
+    #[inline]
+    pub(super) fn wrap(self, sum: I256) -> I256 {
+        match self {
+            Self::Narrow => sum.as_i128().into(),
+            Self::Wide => sum,
+        }
+    }
+}
+
+/// Whether a command may raise a total of a scope to so many units. Each level gets half the range of the one above:
+/// no tenant can fill its parent's counter, and a root keeps room for costs that time adds.
+#[inline]
+pub(super) fn admits_total(scope: &Path, units: i128) -> bool {
+    units <= MAX_UNITS || units <= MAX_TOTAL >> scope.segments().count()
+}
+
+impl State {
+    #[inline]
+    pub(super) fn width(&self) -> Width {
+        if self.version() < WIDE_SINCE { Width::Narrow } else { Width::Wide }
+    }
+}

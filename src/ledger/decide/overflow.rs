@@ -1,0 +1,187 @@
+//! Rejects a command whose consequences would overflow later, when time acts and cannot be refused.
+//!
+//! The *exposure* of a hold is the most that one event can change a counter for it: its lines, and their cost at the
+//! highest scheduled price for a century. It stays an amount, so every accrual, expiry and release can be recorded.
+//! Narrow cluster versions check none of this, so a hold or a limit from them may already be over its bound.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
+
+use super::Context;
+use super::joint::Step;
+use super::precondition_failed;
+use super::quota_name;
+use crate::ledger::LogTime;
+use crate::ledger::amount::Amount;
+use crate::ledger::billing::Billing;
+use crate::ledger::billing::CostKey;
+use crate::ledger::booking::timeline::Place;
+use crate::ledger::bounds::CENTURY_HOURS;
+use crate::ledger::bounds::MAX_HOURLY;
+use crate::ledger::bounds::MAX_UNITS;
+use crate::ledger::bounds::Width;
+use crate::ledger::calendar::HOUR_MS;
+use crate::ledger::hold::Hold;
+use crate::ledger::hold::HoldLine;
+use crate::ledger::price::Tariff;
+use crate::ledger::quota::Limit;
+use crate::ledger::quota::Planned;
+use crate::ledger::quota::Policy;
+use crate::ledger::rejection::Rejection;
+use crate::ledger::resource::ResourceId;
+use crate::ledger::resource::ResourceKind;
+use crate::ledger::scope::Scope;
+use crate::ledger::state::State;
+
+/// Most holds that a rejection names.
+const MOST_NAMED: usize = 16;
+
+pub(super) fn uncountable(state: &State, (scope, resource): Place) -> Rejection {
+    Rejection::Uncountable(vec![quota_name(state, state.scope(scope), resource)])
+}
+
+/// The units and the hourly units of a hold, by line and by cost.
+pub(super) struct Exposure(BTreeMap<CostKey, (i128, i128)>);
+
+impl Exposure {
+    pub(super) fn of_hold(tariff: Tariff<'_>, hold: &Hold, now: LogTime) -> Self {
+        Self::of(tariff, &hold.lines, hold.expires_at, now)
+    }
+
+    fn of(tariff: Tariff<'_>, lines: &[HoldLine], expires_at: Option<NonZeroU64>, now: LogTime) -> Self {
+        let mut exposure = BTreeMap::new();
+        for line @ &HoldLine { scope, resource, .. } in lines {
+            let accrues = tariff.state.resource(resource).kind == ResourceKind::Capacity;
+            let amount = if accrues { line.live() } else { line.held };
+            // Committed capacity outlives the time to live.
+            let end = expires_at.map(NonZeroU64::get).filter(|_| amount == line.held);
+            let hours = end.map_or(CENTURY_HOURS, |end| (end.saturating_sub(now) / HOUR_MS).into()) + 2;
+            let next_change = |time: &LogTime| {
+                let next = tariff.next_change(scope, resource, time.checked_add(1)?);
+                next.filter(|next| end.is_none_or(|end| *next <= end))
+            };
+            let mut peaks = BTreeMap::new();
+            for time in std::iter::successors(Some(now), next_change) {
+                for flow in tariff.flows(scope, resource, amount, time) {
+                    let peak = peaks.entry((flow.priced, flow.budget)).or_default();
+                    *peak = flow.units.max(*peak);
+                }
+            }
+            let costs = peaks.into_iter().map(|(key, peak)| match accrues {
+                true => (key, peak.saturating_mul(hours), peak),
+                false => (key, peak, 0),
+            });
+            for ((priced, budget), units, hourly) in costs.chain([((resource, resource), amount.units(), 0)])
+            {
+                let sums = exposure.entry(CostKey { scope, priced, budget }).or_default();
+                let (all_units, all_hourly) = *sums;
+                *sums = (units.saturating_add(all_units), hourly + all_hourly);
+            }
+        }
+        Self(exposure)
+    }
+
+    /// Where it passes a bound, if the units of each resource were multiplied by its `factor`.
+    pub(super) fn excess_times(&self, factor: impl Fn(ResourceId) -> i128) -> Option<Place> {
+        let mut sums: BTreeMap<ResourceId, i128> = BTreeMap::new();
+        self.0.iter().find_map(|(key, (units, hourly))| {
+            let (sum, factor) = (sums.entry(key.budget).or_default(), factor(key.budget));
+            *sum = sum.saturating_add(units.saturating_mul(factor));
+            (*sum > MAX_UNITS || hourly.saturating_mul(factor) > MAX_HOURLY)
+                .then_some((key.scope, key.budget))
+        })
+    }
+
+    fn excess(&self) -> Option<Place> {
+        self.excess_times(|_| 1)
+    }
+}
+
+/// Checks the hold that a step leaves, with its billing. One that is over its bound already may still shrink.
+#[inline]
+pub(super) fn check_step(
+    cx: Context<'_>,
+    step: &Step<'_>,
+    billing: Option<&Billing>,
+    grows: bool,
+) -> Result<(), Rejection> {
+    let tariff = cx.state.tariff();
+    // Fast path: figures of 64 bits are far from the bound, unless a price is scheduled.
+    let is_small = |amount: Amount| u64::try_from(amount.units()).is_ok();
+    let is_steady =
+        |line: &HoldLine| tariff.next_change(line.scope, line.resource, cx.now.saturating_add(1)).is_none();
+    let is_cheap =
+        |billing: &Billing| billing.lines.iter().all(|line| is_small(line.held) && is_small(line.hourly));
+    if cx.state.width() == Width::Narrow
+        || billing.is_none_or(is_cheap)
+            && step.after.iter().all(|line| is_small(line.live()) && is_steady(line))
+    {
+        return Ok(());
+    }
+    let was_over =
+        || step.before.is_some_and(|hold| Exposure::of_hold(tariff, hold, cx.now).excess().is_some());
+    match Exposure::of(tariff, step.after, step.expires_at, cx.now).excess() {
+        Some(place) if grows || !was_over() => Err(uncountable(cx.state, place)),
+        _ => Ok(()),
+    }
+}
+
+/// Checks the live holds with an affected line under the prices that a command would give them.
+pub(super) fn check_repricing(
+    cx: Context<'_>,
+    tariff: Tariff<'_>,
+    is_affected: impl Fn(&HoldLine) -> bool,
+) -> Result<(), Rejection> {
+    let state = cx.state;
+    if state.width() == Width::Narrow {
+        return Ok(());
+    }
+    let violation = |hold: &Hold| {
+        let (_, budget) = Exposure::of_hold(tariff, hold, cx.now).excess()?;
+        Exposure::of_hold(state.tariff(), hold, cx.now).excess().is_none().then(|| {
+            let (id, budget) = (hold.id, &state.resource(budget).name);
+            format!("hold {id} would cost more {budget} than can be counted exactly: release it, or lower the price")
+        })
+    };
+    let affected = state.holds_from(0).filter(|hold| hold.lines.iter().any(&is_affected));
+    let violations: Vec<_> = affected.filter_map(violation).take(MOST_NAMED).collect();
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("COST_OVERFLOW", violations)) }
+}
+
+/// The greatest limit × overcommit that a quota can reach under a policy, by overrides, returning loans and
+/// autoscaling, if its units were multiplied by `factor`; 0 without overcommit.
+pub(super) fn peak_limit(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    policy: &Policy,
+    factor: i128,
+) -> i128 {
+    let Some(ratio) = policy.terms().overcommit else { return 0 };
+    let units = |limit| if let Limit::Amount(amount) = limit { amount.units() } else { 0 };
+    let lent = state.loans(scope.id, resource).filter(|loan| loan.from == scope.id);
+    let lasting = units(policy.limit) + lent.map(|loan| loan.amount.units()).sum::<i128>();
+    let overrides =
+        scope.quota(resource).into_iter().flat_map(|quota| quota.schedule()).map(|item| match item.plan {
+            Planned::Override { limit, .. } => units(limit),
+            Planned::Change { .. } => 0,
+        });
+    let peak =
+        overrides.chain(policy.autoscale().map(|autoscale| autoscale.max.units())).fold(lasting, i128::max);
+    peak.saturating_mul(factor).saturating_mul(ratio.mantissa()) / 10i128.pow(ratio.scale())
+}
+
+/// An effective limit must be an amount. One that is over that bound already may stay or fall.
+pub(super) fn check_policy(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    new: &Policy,
+) -> Result<(), Rejection> {
+    let peak = |policy| peak_limit(state, scope, resource, policy, 1);
+    let bound = scope.quota(resource).map_or(0, |quota| peak(&quota.policy)).max(MAX_UNITS);
+    if state.width() == Width::Wide && peak(new) > bound {
+        return Err(uncountable(state, (scope.id, resource)));
+    }
+    Ok(())
+}
