@@ -166,6 +166,8 @@ else
     step "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
     # With those of the suites: 200 seeds, 20 of them twice.
     step "simulation: 192 more seeds" scripts/sim.sh --first 8 --seeds 192 --twice 18
+    step "extreme values: ten million commands" \
+        env QUORATE_EXTREME_COMMANDS=10000000 cargo test --locked --workspace --test ledger_model -- extremes::
     step "planted bugs" scripts/planted.sh --quick
     # Only that they work: speed is measured by scripts/bench.sh.
     step "benches" cargo test --workspace --bench ledger --bench events --bench steps

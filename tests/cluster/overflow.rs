@@ -44,14 +44,18 @@ async fn reserve_after_a_huge_charge(shell: &Shell, version: Version) {
         "price set vcpus 1 --per hour",
         "reserve t:vcpus=1 --commit",
         "reserve t:api_calls=100 --key h",
-        "price set api_calls 1e18",
-        "commit --hold-key h",
     ];
     accept(shell, &commands).await;
-    for (code, error) in refusals(shell, "reserve t:vcpus=1").await {
-        // An unknown outcome exits with 1 too.
-        let is_uncountable = code == Some(1) && error["code"] == "OUT_OF_RANGE";
-        assert!(code == Some(3) || (version == 13 && is_uncountable), "{code:?}: {error}");
+    let [price, commit, reserve] = ["price set api_calls 1e18", "commit --hold-key h", "reserve t:vcpus=1"];
+    if version == 13 {
+        accept(shell, &[price, commit]).await;
+        for (code, error) in refusals(shell, reserve).await {
+            assert_eq!(code, Some(3), "{error}");
+        }
+    } else {
+        let refused = shell.run(price).await;
+        assert!(refused.code == Some(4) && refused.stderr.contains("lower the price"), "{refused:?}");
+        accept(shell, &[commit, reserve]).await;
     }
 }
 

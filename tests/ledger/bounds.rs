@@ -142,3 +142,71 @@ fn after_an_outage_only_the_last_32_periods_are_settled_and_run_dry() {
     assert!(ledger.ask("consume acme@cost_usd=1.000000001").verdict.is_err());
     ledger.grant("consume acme@cost_usd=1");
 }
+
+fn used(ledger: &Ledger, path: &str, resource: &str) -> String {
+    let scope = ledger.state.scope_at(&Path::parse(path).expect("a path")).expect("a scope");
+    let resource = ledger.state.resource_id(&Name::parse(resource).expect("a name")).expect("a resource");
+    scope.account(resource).expect("an account").used.to_string()
+}
+
+#[test]
+fn a_tenant_that_fills_its_counter_leaves_its_neighbour_room() {
+    let mut ledger = Ledger::new();
+    ledger.grant("upgrade 14");
+    ledger.grant("quota acme cost_usd unlimited");
+    // Deep, since a counter near the root takes too many spends to fill.
+    let mut parent = "acme".to_owned();
+    for _ in 0..14 {
+        parent.push_str("/x");
+        ledger.grant(&format!("scope {parent}"));
+    }
+    ledger.grant(&format!("scope {parent}/a"));
+    ledger.grant(&format!("scope {parent}/b"));
+    let huge = |tenant| format!("consume {parent}/{tenant}@cost_usd=1000000000000000000");
+    // 2^100 units at 9 decimals.
+    for _ in 0..1267 {
+        ledger.grant(&huge("a"));
+    }
+    assert!(matches!(*ledger.ask(&huge("a")).verdict.expect_err("it is full"), Rejection::Uncountable(_)));
+    ledger.grant(&huge("b"));
+    ledger.grant(&format!("consume {parent}/b@cost_usd=0.000000001"));
+    assert_eq!(used(&ledger, "acme", "cost_usd"), "1268000000000000000000.000000001");
+}
+
+#[test]
+fn a_product_of_many_decimals_is_exact_from_version_14() {
+    let mut ledger = Ledger::new();
+    for line in [
+        "update_resource api_calls 18",
+        "update_resource cost_usd 18",
+        "quota acme api_calls 1",
+        "price api_calls 1000",
+    ] {
+        ledger.grant(line);
+    }
+    let spend = "consume acme@api_calls=0.999999999999999999";
+    assert!(ledger.ask(spend).verdict.is_err());
+    ledger.grant("upgrade 14");
+    ledger.grant(spend);
+    assert_eq!(used(&ledger, "acme", "cost_usd"), "999.999999999999999");
+}
+
+#[test]
+fn a_template_recalls_a_chain_of_loans_that_is_longer_than_the_stack_is_deep() {
+    let mut ledger = Ledger::new();
+    for line in [
+        "quota acme vcpus 1 allow_transfer=true",
+        "scope acme/s0",
+        "quota acme/s0 vcpus 1",
+        "template none vcpus=0",
+    ] {
+        ledger.grant(line);
+    }
+    for next in 1..=8000 {
+        ledger.grant(&format!("scope acme/s{next}"));
+        ledger.grant(&format!("quota acme/s{next} vcpus 0"));
+        ledger.grant(&format!("transfer vcpus acme/s{} acme/s{next} 1 until_in=1h", next - 1));
+    }
+    ledger.grant("apply_template acme/s0 none");
+    assert_eq!(ledger.state.next_deadline(), None);
+}

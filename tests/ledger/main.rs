@@ -199,6 +199,7 @@ scripts! {
     a_reservation_has_up_to_64_lines: "many_lines",
     a_tree_has_up_to_16_levels: "deep_tree",
     no_digit_of_an_amount_is_lost: "digits",
+    a_command_that_would_overflow_is_rejected: "overflow",
     a_quota_is_deleted_and_its_counters_go_on: "delete_quota",
     a_scope_drifts_from_its_template: "drift",
     the_largest_holders_are_known: "holders",

@@ -27,6 +27,7 @@ mod access;
 mod automation;
 mod command;
 mod encoding;
+mod extremes;
 mod find;
 #[path = "../model/mod.rs"]
 mod model;

@@ -67,6 +67,7 @@ impl Ids {
         match command.unused() {
             Some(unused) if unused.to_ms == self.above_floor() => self.closed_before = unused.from_ms,
             _ if world.version >= command.version() => return false,
+            _ if world.version >= 13 => {}
             _ => self.closed_before = self.closed_before.max(world.now.saturating_sub(YEAR_MS)),
         }
         self.decided.values_mut().for_each(|decided| decided.at = world.now);

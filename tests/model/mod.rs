@@ -94,7 +94,8 @@ impl Model {
             self.ids.upgrade(UpgradeCluster::to(13).expect("a version"), world);
         }
         let mirrored = (2 * world.epoch_id).saturating_sub(time_ms);
-        (world.epoch_id, world.version) = (time_ms.max(mirrored).max(world.epoch_id + 1), 13);
+        (world.epoch_id, world.version) =
+            (time_ms.max(mirrored).max(world.epoch_id + 1), world.version.max(13));
         let before = world.counters();
         world.happen(Happened::new("EpochStarted"), &[], &before);
         world.skip(world.epoch_id * 1_000 + world.revision);
@@ -170,7 +171,7 @@ impl Model {
                 }
             }
         }
-        world.version = command.version();
+        world.version = command.version().max(world.version);
         let before = world.counters();
         world.happen(Happened::new("ClusterUpgraded"), &[], &before);
         Grant::plain(Granted::Done)

@@ -29,7 +29,6 @@ use quorate::ledger::apply::RefusedClock;
 use quorate::ledger::apply::Stamp;
 use quorate::ledger::preview;
 use quorate::ledger::rows::Row;
-use quorate::ledger::version::NEWEST;
 
 use self::check::Follower;
 use self::source::Source;
@@ -83,9 +82,7 @@ impl Sequence {
         let furniture = steps::furniture(&mut source);
         sequence.ask(furniture);
         if bytes.first().is_some_and(|first| TIMED.contains(first)) {
-            // Chosen by the length, so that every byte of the corpus keeps its meaning.
-            let version = if bytes.len().is_multiple_of(2) { NEWEST } else { over_time::SINCE };
-            sequence.ask(over_time::furniture(&mut source, version, BEGIN_MS));
+            sequence.ask(over_time::furniture(&mut source, BEGIN_MS));
         }
         if bytes.first().is_some_and(|first| SIGNED.contains(first)) {
             sequence.ask(access::furniture());

@@ -82,10 +82,10 @@ enum Kind {
 }
 
 /// Raises the cluster version, and adds to the tree some of: periods, a rate, prices and a booking.
-pub fn furniture(source: &mut Source<'_>, version: Version, now: u64) -> Vec<Command> {
+pub fn furniture(source: &mut Source<'_>, now: u64) -> Vec<Command> {
     let choice = source.byte();
     let has = |bit: u8| choice & 1 << bit != 0;
-    let upgrade = UpgradeCluster::to(version).expect("a version");
+    let upgrade = UpgradeCluster::to(SINCE).expect("a version");
     let upgrade = if has(0) { upgrade.of_new_ledger() } else { upgrade };
     let quota = |scope, resource, limit: u8, timing| {
         let policy = NewPolicy { limit: NewLimit::Amount(limit.into()), timing, ..NewPolicy::default() };

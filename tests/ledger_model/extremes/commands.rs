@@ -1,0 +1,383 @@
+//! A generator for every kind of command. A draw is `None` when a constructor refuses it, as a node would.
+
+use quorate::codec::idempotency;
+use quorate::ledger::Command;
+use quorate::ledger::HoldId;
+use quorate::ledger::Name;
+use quorate::ledger::Resource;
+use quorate::ledger::ResourceKind;
+use quorate::ledger::access::AccessChange;
+use quorate::ledger::access::Assignment;
+use quorate::ledger::access::NewKey;
+use quorate::ledger::access::Permissions;
+use quorate::ledger::access::PlanWithGrants;
+use quorate::ledger::access::PrincipalName;
+use quorate::ledger::automation::Alert;
+use quorate::ledger::automation::AlertKind;
+use quorate::ledger::automation::AssignmentRule;
+use quorate::ledger::automation::AutomationChange;
+use quorate::ledger::automation::Named;
+use quorate::ledger::automation::Pattern;
+use quorate::ledger::automation::Selector;
+use quorate::ledger::command;
+use quorate::ledger::command::HoldAmount;
+use quorate::ledger::command::Mode;
+use quorate::ledger::hold::Tags;
+use quorate::ledger::quota::PolicyField;
+use quorate::ledger::rejection::QuotaName;
+use quorate::ledger::settings::Setting;
+use quorate::ledger::settings::Settings;
+use quorate::ledger::tree::ChildPolicy;
+use quorate::ledger::tree::Schema;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::UpgradeCluster;
+use rand::RngExt;
+
+use super::values::Draw;
+
+type Generator = fn(&mut Draw<'_>) -> Option<Command>;
+
+macro_rules! kinds {
+    ($d:ident; $($kind:ident, $weight:literal => $payload:expr;)*) => {
+        /// Name, usual weight and generator.
+        pub const KINDS: &[(&str, u32, Generator)] =
+            &[$((stringify!($kind), $weight, |$d| Some(Command::$kind($payload)))),*];
+
+        /// Exhaustive, so that a new kind of command does not compile without a generator.
+        pub fn kind_of(command: &Command) -> &'static str {
+            match command {
+                $(Command::$kind(_) => stringify!($kind),)*
+            }
+        }
+    };
+}
+
+/// The payload of a command that only a wrapping function can make.
+macro_rules! payload {
+    ($kind:ident, $made:expr) => {
+        if let Ok(Command::$kind(payload)) = $made { payload } else { return None }
+    };
+}
+
+kinds! { d;
+    CreateScope, 4 => command::CreateScope::new(d.path(), None, d.labels(), None, d.child_policy()).ok()?;
+    UpdateScope, 2 => command::UpdateScope::new(d.path(), Some(d.labels()), d.schema(), d.child_policy()).ok()?;
+    MoveScope, 8 => command::MoveScope::new(d.path(), d.path(), d.chance(50)).ok()?;
+    DeleteScope, 1 => command::DeleteScope { path: d.path(), recursive: d.chance(10) };
+    RegisterResource, 1 => d.definition()?;
+    UpdateResource, 2 => command::UpdateResource::new(d.resource(), d.decimals()).ok()?;
+    DeleteResource, 1 => d.resource();
+    SetQuota, 16 => d.set_quota()?.into();
+    AdjustQuota, 2 => {
+        let HoldAmount { scope, resource, amount } = d.line();
+        command::AdjustQuota::new(scope, resource, d.pick(&[amount, -amount]), d.version()).ok()?
+    };
+    DeleteQuota, 2 => command::DeleteQuota { scope: d.path(), resource: d.resource(), if_version: d.version() };
+    LockQuota, 1 => command::LockQuota::new(d.path(), d.resource(), "why", d.version()).ok().filter(|_| d.chance(30))?;
+    UnlockQuota, 3 => command::UnlockQuota { scope: d.path(), resource: d.resource(), if_version: d.version() };
+    OverrideQuota, 3 => {
+        let resource = d.resource();
+        let (limit, start) = (d.limit(&resource), d.maybe(50, Draw::time));
+        command::OverrideQuota::new(d.path(), resource, limit, start, d.time(), "", d.version()).ok()?.into()
+    };
+    CancelSchedule, 4 => d.cancel_schedule()?;
+    TransferQuota, 30 => {
+        let (HoldAmount { scope, resource, amount }, until) = (d.line(), d.maybe(70, Draw::time));
+        command::TransferQuota::new(resource, scope, d.path(), amount, until, d.version(), None).ok()?.into()
+    };
+    PutTemplate, 2 => d.put_template()?;
+    ApplyTemplate, 1 => {
+        command::ApplyTemplate { scope: d.path(), template: d.template(), if_template_version: d.version() }
+    };
+    ApplyPlan, 3 => d.plan()?;
+    ApplyAndPrune, 1 => command::ApplyAndPrune { plan: d.plan()?, keep_unnamed: Default::default() }.into();
+    Reserve, 24 => d.reserve()?;
+    Commit, 6 => d.commit()?;
+    Release, 4 => {
+        let (hold, lines) = d.hold();
+        command::Release::new(hold, lines).ok()?
+    };
+    Renew, 3 => command::Renew::new(d.hold().0, d.duration()).ok()?;
+    Resize, 10 => {
+        let (hold, lines) = d.hold();
+        command::Resize::new(hold, lines).ok()?
+    };
+    Consume, 10 => command::Consume::new(d.lines(ResourceKind::Budget), d.tags(), d.chance(40)).ok()?;
+    Refund, 8 => command::Refund::new(d.lines(ResourceKind::Budget), d.tags(), d.maybe(50, Draw::time)).ok()?;
+    CommitAndClose, 3 => d.commit()?;
+    ResetQuota, 2 => command::ResetQuota { scope: d.path(), resource: d.resource(), if_version: d.version() };
+    CountDenials, 1 => command::CountDenials::new(vec![(d.quota(), d.pick(&[1, u64::MAX]))]).ok()?;
+    SetPrice, 10 => d.set_price()?.into();
+    CreateBooking, 6 => d.create_booking()?.into();
+    CancelBooking, 1 => d.booking();
+    ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
+    Forced, 16 => command::Forced::new(d.command()?).ok()?.into();
+    CompactEvents, 1 => d.pick(&[1, d.state.revision().max(1), u64::MAX]);
+    UpgradeCluster, 1 => UpgradeCluster::to(d.rng.random_range(13..=NEWEST)).ok().filter(|_| d.chance(30))?;
+    UpdateClusterSettings, 1 => {
+        let setting = d.pick(Setting::ALL);
+        Settings::new([(setting, d.pick(&[*setting.range().start(), *setting.range().end()]))]).ok()?
+    };
+    ClaimKey, 1 => d.pick(&["one", "two"]).into();
+    Access, 2 => d.access()?.into();
+    Automation, 8 => d.automation()?.into();
+    ApplyWithGrants, 1 => {
+        let (grants, rules) = (d.maybe(30, Draw::grant).into_iter().collect(), vec![(d.named(), d.rule()?)]);
+        payload!(ApplyWithGrants, PlanWithGrants::with_rules(Command::ApplyPlan(d.plan()?), grants, rules))
+    };
+    ByHoldKey, 2 => {
+        let inner = [Command::Commit(command::Commit::all(0)), Command::Release(command::Release::all(0))];
+        command::ByHoldKey::new(idempotency::key("key", &d.key()).ok()?, d.pick(&inner)).ok()?.into()
+    };
+    Keyed, 6 => {
+        let inner = if d.chance(50) { Command::Reserve(d.reserve()?) } else { d.command()? };
+        // Only the leader sends these, and never under a key.
+        let is_the_leaders = matches!(inner, Command::CountDenials(_) | Command::Automation(_));
+        payload!(Keyed, idempotency::keyed(&d.key(), Some(inner).filter(|_| !is_the_leaders)?))
+    };
+    Batch, 5 => command::Batch::new(d.some(Draw::command)).ok()?;
+}
+
+impl Draw<'_> {
+    pub fn command(&mut self) -> Option<Command> {
+        let (ticket, mut sum) = (self.rng.random_range(0..self.profile.weights.iter().sum::<u32>()), 0);
+        let kind = self.profile.weights.iter().position(|weight| {
+            sum += weight;
+            ticket < sum
+        })?;
+        KINDS[kind].2(self)
+    }
+
+    fn key(&mut self) -> String {
+        self.rng.random_range(0..8).to_string()
+    }
+
+    fn child_policy(&mut self) -> Option<ChildPolicy> {
+        let all = [ChildPolicy::EachWithinParent, ChildPolicy::SumWithinParent, ChildPolicy::Unchecked];
+        self.maybe(20, |draw| draw.pick(&all))
+    }
+
+    fn schema(&mut self) -> Option<Schema> {
+        self.maybe(10, |draw| Schema::parse(draw.pick(&["free", "scope/team"])).expect("a schema"))
+    }
+
+    fn definition(&mut self) -> Option<Resource> {
+        let kind = self.pick(&[ResourceKind::Budget, ResourceKind::Capacity]);
+        Resource::new(self.resource(), "call", self.decimals(), kind).ok()
+    }
+
+    fn quota(&mut self) -> QuotaName {
+        QuotaName { scope: self.path(), resource: self.resource() }
+    }
+
+    fn tags(&mut self) -> Tags {
+        Tags::new(self.pick(&["", "job"]), self.pick(&["", "consumer"]), self.labels()).expect("tags")
+    }
+
+    fn line(&mut self) -> HoldAmount {
+        let resource = self.resource();
+        HoldAmount { scope: self.path(), amount: self.amount(&resource), resource }
+    }
+
+    /// Mostly of one kind of resource.
+    fn lines(&mut self, kind: ResourceKind) -> Vec<HoldAmount> {
+        let state = self.state;
+        let is_of_kind = |line: &HoldAmount| {
+            state.resource_id(&line.resource).is_some_and(|id| state.resource(id).kind == kind)
+        };
+        self.some(|draw| Some(draw.line()).filter(|line| is_of_kind(line) || draw.chance(3)))
+    }
+
+    fn set_quota(&mut self) -> Option<command::SetQuota> {
+        let resource = self.resource();
+        let fields = self.maybe(25, |draw| {
+            let mut fields = draw.some(|draw| Some(draw.pick(&PolicyField::WITH_TIMING).0));
+            fields.sort();
+            fields.dedup();
+            fields
+        });
+        Some(command::SetQuota {
+            scope: self.path(),
+            policy: self.policy(&resource)?,
+            resource,
+            fields,
+            effective_at: self.maybe(20, Self::time),
+            if_version: self.version(),
+        })
+    }
+
+    fn cancel_schedule(&mut self) -> Option<command::CancelSchedule> {
+        let QuotaName { scope, resource } = self.quota();
+        let (at, of) = self.state.scope_at(&scope).zip(self.state.resource_id(&resource))?;
+        let scheduled = at.quota(of)?.schedule().iter().map(|item| item.id);
+        let id =
+            self.any(scheduled.chain(self.state.loans(at.id, of).map(|loan| loan.id))).unwrap_or(u64::MAX);
+        Some(command::CancelSchedule { scope, resource, id, if_version: self.version() })
+    }
+
+    fn put_template(&mut self) -> Option<command::PutTemplate> {
+        let quotas = self.some(|draw| {
+            let resource = draw.resource();
+            Some(command::TemplateQuota { policy: draw.policy(&resource)?, resource })
+        });
+        command::PutTemplate::new(self.template(), String::new(), quotas, None).ok()
+    }
+
+    fn plan(&mut self) -> Option<command::Plan> {
+        let scopes = self.some(|draw| {
+            let resource = draw.resource();
+            Some(command::PlannedScope {
+                path: draw.path(),
+                kind: None,
+                labels: draw.maybe(20, Self::labels),
+                schema: None,
+                child_policy: draw.child_policy(),
+                template: draw.maybe(15, Self::template),
+                quotas: vec![command::PlannedQuota { policy: draw.policy(&resource)?, resource }],
+            })
+        });
+        let resources = self.maybe(15, Self::definition).flatten().into_iter().collect();
+        let templates = self.maybe(15, Self::put_template).flatten().into_iter().collect();
+        command::Plan { resources, templates, scopes }.checked().ok()
+    }
+
+    fn reserve(&mut self) -> Option<command::Reserve> {
+        let mode = self.pick(&[Mode::Strict, Mode::Strict, Mode::Partial, Mode::Force, Mode::Force]);
+        let mut lines = self.some(|draw| {
+            let HoldAmount { scope, resource, amount } = draw.line();
+            let minimum = (mode == Mode::Partial).then(|| draw.amount(&resource).min(amount));
+            Some(command::Line { scope, resource, amount, minimum, if_sequence: draw.version() })
+        });
+        if mode != Mode::Partial && self.chance(3) {
+            lines.resize(command::MAX_LINES, lines[0].clone());
+        }
+        let commit = self.chance(35);
+        let ttl_ms = self.maybe(if commit { 0 } else { 50 }, Self::duration);
+        command::Reserve::with(lines, mode, commit, ttl_ms, Some(self.tags().into())).ok()
+    }
+
+    /// Mostly a live hold, and amounts for some of its lines.
+    fn hold(&mut self) -> (HoldId, Vec<HoldAmount>) {
+        let state = self.state;
+        let Some(hold) = self.any(state.holds_from(0)).filter(|_| self.chance(97)) else {
+            return (self.pick(&[1, u64::MAX]), self.lines(ResourceKind::Capacity));
+        };
+        let lines = hold.lines.iter().filter_map(|line| {
+            let (scope, resource) =
+                (state.scope(line.scope).path.clone(), state.resource(line.resource).name.clone());
+            self.maybe(60, |draw| HoldAmount { scope, amount: draw.amount(&resource), resource })
+        });
+        (hold.id, lines.collect())
+    }
+
+    fn commit(&mut self) -> Option<command::Commit> {
+        let (hold, lines) = self.hold();
+        command::Commit::new(hold, lines, self.chance(60)).ok()
+    }
+
+    fn set_price(&mut self) -> Option<command::SetPrice> {
+        let resource = self.resource();
+        let per_hour = self.state.resource(self.state.resource_id(&resource)?).kind == ResourceKind::Capacity;
+        let into = if per_hour && self.chance(50) { self.resource() } else { self.name(&["cost_usd"]) };
+        let (amount, at) = (self.maybe(90, |draw| draw.amount(&into)), self.maybe(30, Self::time));
+        command::SetPrice::new(resource, self.maybe(50, Self::path), Some(into), amount, per_hour, at).ok()
+    }
+
+    fn create_booking(&mut self) -> Option<command::CreateBooking> {
+        let start = self.maybe(50, Self::time);
+        let end = if self.chance(20) {
+            self.time()
+        } else {
+            start.unwrap_or(self.now).checked_add(self.duration())?
+        };
+        let repeat = self.maybe(25, |draw| command::Repeat {
+            weekly: draw.chance(50),
+            count: if draw.chance(3) { 366 } else { 3 },
+            zone: draw.maybe(50, Self::zone),
+        });
+        command::CreateBooking::new(
+            self.lines(ResourceKind::Capacity),
+            start,
+            end,
+            "",
+            self.maybe(30, Self::duration),
+            repeat,
+        )
+        .ok()
+    }
+
+    fn booking(&mut self) -> u64 {
+        self.any(self.state.bookings_from(0).map(|booking| booking.id)).unwrap_or(u64::MAX)
+    }
+
+    fn role(&mut self) -> Name {
+        self.name(&["admin", "manager", "custom"])
+    }
+
+    fn grant(&mut self) -> Assignment {
+        let principal = PrincipalName::parse("", self.pick(&["key@t", "oidc:tenant"])).expect("a principal");
+        Assignment { principal, role: self.role(), scope: self.maybe(80, Self::path) }
+    }
+
+    fn access(&mut self) -> Option<AccessChange> {
+        let name = PrincipalName::of_key("", self.pick(&["root", "key@t"])).ok()?;
+        let key =
+            NewKey { name, hash: [self.pick(&[1, 2, 3, 4]); 32], expires_at: self.maybe(30, Self::time) };
+        Some(match self.rng.random_range(0..10) {
+            0 | 1 => AccessChange::Init { key, keep_open: self.chance(50) },
+            2 => AccessChange::CreateKey(key, self.role(), self.maybe(80, Self::path)),
+            3 => AccessChange::RotateKey(key),
+            4 => AccessChange::RevokeKey(key.name),
+            5 | 6 => AccessChange::Grant(self.grant()),
+            7 => AccessChange::Revoke(self.grant()),
+            8 => AccessChange::PutRole(self.role(), Permissions::from_bits(self.rng.random_range(1..1024))?),
+            _ => AccessChange::DeleteRole(self.role()),
+        })
+    }
+
+    fn named(&mut self) -> Named {
+        Named { scope: self.path(), name: self.name(&["default", "other"]) }
+    }
+
+    fn rule(&mut self) -> Option<AssignmentRule> {
+        Some(AssignmentRule {
+            template: self.template(),
+            kind: None,
+            pattern: Pattern::parse(self.pick(&["", "*", "*/x"])).ok()?,
+            selector: Selector::parse(self.pick(&["", "tier=gold"])).ok()?,
+            priority: self.pick(&[0, u32::MAX]),
+            auto_create: self.pick(&[0, 2, u32::MAX]),
+        })
+    }
+
+    fn alert(&mut self) -> Option<Alert> {
+        let mut alert = Alert { channels: vec![self.name(&["pager"])], ..Alert::default() };
+        alert.resource = self.maybe(30, Self::resource);
+        if self.chance(60) {
+            alert.kind = self.pick(&[AlertKind::Utilization, AlertKind::Budget]);
+            (alert.warning_percent, alert.critical_percent) = self.pick(&[(1, 2), (80, 100), (999, 1000)]);
+        } else {
+            alert.kind =
+                self.pick(&[AlertKind::Grace, AlertKind::Denials, AlertKind::Forecast, AlertKind::Anomaly]);
+            alert.within_ms = self.duration();
+        }
+        alert.checked().ok()
+    }
+
+    fn automation(&mut self) -> Option<AutomationChange> {
+        let named = self.named();
+        Some(match self.rng.random_range(0..11) {
+            0 | 1 => AutomationChange::PutRule(named, self.rule()?),
+            2 => AutomationChange::DeleteRule(named),
+            3..=5 => AutomationChange::PutAlert(named, self.alert()?),
+            6 => AutomationChange::DeleteAlert(named),
+            7 => AutomationChange::SilenceAlert { alert: named, for_ms: self.duration() - 1 },
+            8 => AutomationChange::TestAlert(named),
+            9 => AutomationChange::AdvanceChannel { channel: self.name(&["pager"]), through: u64::MAX },
+            _ => {
+                let detail = self.pick(&["", "found"]).into();
+                AutomationChange::ReportFinding { alert: named, quota: self.quota(), detail }
+            }
+        })
+    }
+}

@@ -1,0 +1,93 @@
+//! `apply` is total: no command panics at any cluster version, whatever its values and the time. There is no model
+//! here, so values need not be tame.
+//!
+//! `QUORATE_EXTREME_COMMANDS` sets how many commands are tried, and `QUORATE_EXTREME_SEED` the first seed.
+
+mod commands;
+mod run;
+mod values;
+
+use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
+use std::panic::catch_unwind;
+
+use quorate::ledger;
+use quorate::ledger::Body;
+use quorate::ledger::Cause;
+use quorate::ledger::Event;
+use quorate::ledger::State;
+use quorate::ledger::epoch::EpochCause;
+
+use self::commands::KINDS;
+use self::commands::kind_of;
+use self::run::Run;
+use crate::encoding;
+
+const GATE_COMMANDS: u64 = 150_000;
+const ENTRIES_PER_RUN: u64 = 200;
+
+#[derive(Default)]
+struct Coverage {
+    commands: u64,
+    granted: BTreeSet<&'static str>,
+    has_wide_total: bool,
+}
+
+#[test]
+fn no_command_makes_apply_panic() {
+    let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
+    let commands = setting("QUORATE_EXTREME_COMMANDS").unwrap_or(GATE_COMMANDS);
+    let (mut seed, mut coverage) = (setting("QUORATE_EXTREME_SEED").unwrap_or(0), Coverage::default());
+    while coverage.commands < commands {
+        let passed = catch_unwind(AssertUnwindSafe(|| run(seed, &mut coverage))).is_ok();
+        assert!(passed, "repeat it with QUORATE_EXTREME_SEED={seed} QUORATE_EXTREME_COMMANDS=1");
+        seed += 1;
+    }
+    if commands >= GATE_COMMANDS {
+        assert_eq!(coverage.granted, KINDS.iter().map(|(kind, ..)| *kind).collect());
+        assert!(coverage.has_wide_total);
+    }
+}
+
+fn run(seed: u64, coverage: &mut Coverage) {
+    let (mut run, mut state) = (Run::new(seed), State::default());
+    // Some runs also keep a state that is folded from the stored events, as after a restart.
+    let mut restarted = seed.is_multiple_of(4).then(State::default);
+    let mut was_capping = false;
+    for entry in 0..ENTRIES_PER_RUN {
+        state.index_holds(1);
+        let requests = run.next_entry(&state);
+        if let Some(request) = requests.first().filter(|_| entry % 8 == 7) {
+            ledger::preview(&mut state, run.now, request);
+        }
+        let ledger::Applied { outcomes, mut events } = ledger::apply(&mut state, run.now, &requests);
+        assert_eq!(outcomes.len(), requests.len());
+        was_capping |= state.version() == 13;
+        assert!(was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");
+        if entry == ENTRIES_PER_RUN / 2 && seed.is_multiple_of(7) {
+            events.push(state.start_epoch(run.now, run.now, EpochCause::Restore));
+        }
+        if let Some(restarted) = &mut restarted {
+            for event in &events {
+                encoding::check_event(restarted, event).expect("an event reads back");
+                restarted.evolve(event);
+            }
+        }
+
+        coverage.commands += requests.len() as u64;
+        let granted = requests.iter().zip(&outcomes).filter(|(_, outcome)| outcome.verdict.is_ok());
+        coverage.granted.extend(granted.map(|(request, _)| kind_of(&request.command)));
+        let mut touched = events.iter().flat_map(|event| &event.touched);
+        coverage.has_wide_total |= touched.any(|touched| touched.used.units() >= 1 << 96);
+    }
+    let loaded = State::from_rows(state.rows()).expect("its rows load");
+    assert_eq!(loaded.next_deadline(), state.next_deadline());
+    if let Some(restarted) = restarted {
+        assert_eq!(restarted.rows().zip(state.rows()).find(|(folded, live)| folded != live), None);
+        state.rows().for_each(|row| encoding::check_row(&state, &row).expect("a row reads back"));
+    }
+}
+
+fn reports_a_cap(event: &Event) -> bool {
+    event.cause == Cause::Time && matches!(event.body, Body::Rejected { .. })
+}

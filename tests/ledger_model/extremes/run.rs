@@ -1,0 +1,105 @@
+//! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
+
+use quorate::ledger::Command;
+use quorate::ledger::LogTime;
+use quorate::ledger::Name;
+use quorate::ledger::Path;
+use quorate::ledger::Request;
+use quorate::ledger::RequestId;
+use quorate::ledger::State;
+use quorate::ledger::access::Identity;
+use quorate::ledger::access::SYSTEM;
+use quorate::ledger::command;
+use quorate::ledger::tree::ChildPolicy;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::OLDEST;
+use quorate::ledger::version::UpgradeCluster;
+use rand::RngExt;
+use rand::SeedableRng;
+use rand::rngs::SmallRng;
+
+use super::commands::KINDS;
+use super::values::DAY;
+use super::values::Draw;
+use super::values::HOUR;
+use super::values::PATHS;
+use super::values::Profile;
+use super::values::RESOURCES;
+use super::values::YEAR;
+
+const JUMPS: [u64; 10] = [1, 1, 999, 60_000, HOUR, HOUR + 1, DAY, 31 * DAY, YEAR, 40 * YEAR];
+
+pub struct Run {
+    rng: SmallRng,
+    profile: Profile,
+    jumps: &'static [u64],
+    pub now: LogTime,
+}
+
+impl Run {
+    pub fn new(seed: u64) -> Self {
+        let mut rng = SmallRng::seed_from_u64(seed);
+        let paths = PATHS[..rng.random_range(1..=PATHS.len())].to_vec();
+        let mut resources = RESOURCES[..[1, 2, 3, 3, 3, 4, 4, 5, 6][rng.random_range(..9usize)]].to_vec();
+        if resources.len() > 1 && rng.random_ratio(1, 3) {
+            resources.remove(rng.random_range(..resources.len()));
+        }
+        let weight = |&(kind, weight, _): &(&str, u32, _)| match kind {
+            // Fixed, so that nested commands always end.
+            "Reserve" | "SetQuota" | "Batch" | "Forced" | "Keyed" => weight,
+            _ => weight * [0, 1, 1, 4][rng.random_range(..4usize)],
+        };
+        let weights = KINDS.iter().map(weight).collect();
+        let (extreme_percent, term_percent) = (rng.random_range(0..=100), rng.random_range(0..=40));
+        let profile = Profile { paths, resources, weights, extreme_percent, term_percent };
+        Self { jumps: &JUMPS[..rng.random_range(3..=JUMPS.len())], rng, profile, now: 1_800_000_000_000 }
+    }
+
+    /// The requests of the next entry, which is at `now`; none for a tick.
+    pub fn next_entry(&mut self, state: &State) -> Vec<Request> {
+        let mut draw = Draw { rng: &mut self.rng, profile: &self.profile, state, now: self.now };
+        let deadline = state.next_deadline().filter(|time| *time < self.now + 40 * YEAR);
+        draw.now = match deadline {
+            Some(time) if draw.chance(10) => (time + draw.pick(&[0, 1, 2])).saturating_sub(1).max(self.now),
+            _ => self.now + draw.maybe(40, |draw| draw.pick(self.jumps)).unwrap_or(0),
+        };
+        self.now = draw.now;
+        let commands =
+            if state.revision() == 0 { first_commands(&mut draw) } else { draw.some(Draw::command) };
+        let request = |command| {
+            let principal = if draw.chance(15) { "oidc:tenant" } else { SYSTEM };
+            let actor = Identity::named(if state.has_auth() { principal } else { "" }).sign("");
+            let id = RequestId::made_at(draw.now, draw.rng.random());
+            Request { id, fingerprint: draw.rng.random(), actor, reason: "".into(), command }
+        };
+        commands.into_iter().map(request).collect()
+    }
+}
+
+/// Any cluster version, a few scopes, and a root that admits everything.
+fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
+    let version = draw.rng.random_range(OLDEST..=NEWEST).max(draw.rng.random_range(OLDEST..=NEWEST));
+    let upgrade = UpgradeCluster::to(version).map(|to| if draw.chance(70) { to.of_new_ledger() } else { to });
+    let mut commands: Vec<_> = upgrade.into_iter().map(Command::UpgradeCluster).collect();
+    let path = |text| Path::parse(text).expect("a path");
+    for scope in draw.profile.paths.iter().take(4) {
+        let nesting = (*scope == "t" && draw.chance(50)).then_some(ChildPolicy::Unchecked);
+        let create = command::CreateScope::new(path(scope), None, draw.labels(), None, nesting);
+        commands.push(Command::CreateScope(create.expect("a scope")));
+    }
+    for resource in &draw.profile.resources {
+        commands.push(Command::SetQuota(Box::new(command::SetQuota {
+            scope: path("t"),
+            resource: Name::parse(resource).expect("a name"),
+            policy: command::NewPolicy {
+                limit: command::NewLimit::Unlimited,
+                allow_transfer: true,
+                ..Default::default()
+            },
+            fields: None,
+            effective_at: None,
+            if_version: None,
+        })));
+    }
+    commands
+}
