@@ -154,7 +154,7 @@ mod tests {
     fn a_projection_keeps_the_pace_to_the_end_of_the_period() {
         let period =
             Period { window: Window { start: 1_000, end: 4_000 }, limit: None, spent: None, decimals: 2 };
-        let projected = |now| period.projection(Decimal::TEN, now).projected;
+        let projected = |now| period.projection(Decimal::TEN.into(), now).projected;
         assert_eq!([1_000, 1_900, 2_000].map(projected), ["30000", "33.33", "30"]);
     }
 }

@@ -27,6 +27,7 @@ use crate::ledger::price::Tariff;
 use crate::ledger::quota::Limit;
 use crate::ledger::quota::Planned;
 use crate::ledger::quota::Policy;
+use crate::ledger::quota::Quota;
 use crate::ledger::rejection::Rejection;
 use crate::ledger::resource::ResourceId;
 use crate::ledger::resource::ResourceKind;
@@ -161,11 +162,10 @@ pub(super) fn peak_limit(
     let units = |limit| if let Limit::Amount(amount) = limit { amount.units() } else { 0 };
     let lent = state.loans(scope.id, resource).filter(|loan| loan.from == scope.id);
     let lasting = units(policy.limit) + lent.map(|loan| loan.amount.units()).sum::<i128>();
-    let overrides =
-        scope.quota(resource).into_iter().flat_map(|quota| quota.schedule()).map(|item| match item.plan {
-            Planned::Override { limit, .. } => units(limit),
-            Planned::Change { .. } => 0,
-        });
+    let overrides = scope.quota(resource).into_iter().flat_map(Quota::schedule).map(|item| match item.plan {
+        Planned::Override { limit, .. } => units(limit),
+        Planned::Change { .. } => 0,
+    });
     let peak =
         overrides.chain(policy.autoscale().map(|autoscale| autoscale.max.units())).fold(lasting, i128::max);
     peak.saturating_mul(factor).saturating_mul(ratio.mantissa()) / 10i128.pow(ratio.scale())

@@ -18,6 +18,7 @@ use quorate::ledger::command::NewPolicy;
 use quorate::ledger::quota::Enforcement;
 use quorate::ledger::quota::MAX_DURATION_MS;
 use quorate::ledger::quota::OnReduce;
+use quorate::ledger::scope::Account;
 use quorate::ledger::timing::Rate;
 use quorate::ledger::timing::Timing;
 use rand::RngExt;
@@ -121,7 +122,7 @@ impl Draw<'_> {
         let most = MOST_UNITS.min(10i128.pow(18 + decimals));
         let account = self.state.scope_at(&self.path()).zip(id).and_then(|(scope, id)| scope.account(id));
         let (used, held) = account.map_or((0, 0), |account| (account.used.units(), account.held.units()));
-        let limit = account.and_then(|account| account.limit()).map_or(0, Amount::units);
+        let limit = account.and_then(Account::limit).map_or(0, Amount::units);
         let units = match self.rng.random_range(0..7) {
             0 | 1 => most / self.pick(&[1, 1, 2, 3, 1000]),
             2 => 1 << self.pick(&[0, 32, 63, 64, 71, 72, 95]),
