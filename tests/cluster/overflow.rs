@@ -16,9 +16,9 @@ async fn accept(shell: &Shell, commands: &[&str]) {
 }
 
 /// Previews a command and then sends it. Returns the exit code and the error of each.
-async fn refusals(shell: &Shell, words: &str) -> Vec<(Option<i32>, Value)> {
+async fn refusals(shell: &Shell, words: &str, dry_run: &str) -> Vec<(Option<i32>, Value)> {
     let mut errors = Vec::new();
-    for flag in [" --preview", ""] {
+    for flag in [dry_run, ""] {
         let finished = shell.run(&format!("{words}{flag} --output json")).await;
         let mut printed: Value = serde_json::from_str(&finished.stdout).expect("JSON");
         errors.push((finished.code, printed["error"].take()));
@@ -29,7 +29,7 @@ async fn refusals(shell: &Shell, words: &str) -> Vec<(Option<i32>, Value)> {
 async fn rescale_a_refunded_spend(shell: &Shell) {
     accept(shell, &["scope create r", "quota set r api_calls unlimited"]).await;
     accept(shell, &["reserve r:api_calls=1e11 --commit", "refund r:api_calls=1e11"]).await;
-    for (code, error) in refusals(shell, "resource update api_calls --decimals 18").await {
+    for (code, error) in refusals(shell, "resource update api_calls --decimals 18", " --preview").await {
         let reason = error["rejection"]["precondition_failed"]["reason"].as_str();
         assert_eq!((code, reason), (Some(4), Some("DECIMALS_CONFLICT")), "{error}");
     }
@@ -49,7 +49,7 @@ async fn reserve_after_a_huge_charge(shell: &Shell, version: Version) {
     let [price, commit, reserve] = ["price set api_calls 1e18", "commit --hold-key h", "reserve t:vcpus=1"];
     if version == 13 {
         accept(shell, &[price, commit]).await;
-        for (code, error) in refusals(shell, reserve).await {
+        for (code, error) in refusals(shell, reserve, " --check").await {
             assert_eq!(code, Some(3), "{error}");
         }
     } else {

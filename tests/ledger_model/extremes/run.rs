@@ -1,5 +1,6 @@
 //! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
 
+use quorate::codec::batch;
 use quorate::ledger::Command;
 use quorate::ledger::LogTime;
 use quorate::ledger::Name;
@@ -72,7 +73,10 @@ impl Run {
             let id = RequestId::made_at(draw.now, draw.rng.random());
             Request { id, fingerprint: draw.rng.random(), actor, reason: "".into(), command }
         };
-        commands.into_iter().map(request).collect()
+        // Through the codec, which refuses some more, as on the way into the log.
+        let logged =
+            |request| batch::decode(&batch::encode(&self.now.into(), &[request])).ok()?.requests.pop();
+        commands.into_iter().map(request).filter_map(logged).collect()
     }
 }
 
