@@ -13,7 +13,8 @@ use super::amount::Amount;
 use super::calendar::DAY_MS;
 use super::calendar::HOUR_MS;
 use super::name::MAX_DEPTH;
-use super::name::Path;
+use super::resource::ResourceId;
+use super::scope::Scope;
 use super::state::State;
 use super::version::Version;
 
@@ -43,6 +44,9 @@ pub(super) const MAX_UNITS: i128 = (1 << 96) - 1;
 
 /// The most units of a total.
 pub(super) const MAX_TOTAL: i128 = (1 << 116) - 1;
+
+/// Growth that needs no share of a total: it would take 2^51 commands to add up to a root's.
+const SMALL_GROWTH: i128 = 1 << 64;
 
 /// The most units that a line accrues in an hour.
 pub(crate) const MAX_HOURLY: i128 = 1 << 72;
@@ -100,16 +104,25 @@ impl Width {
     }
 }
 
-/// Whether a command may raise a total of a scope to so many units. Each level gets half the range of the one above:
-/// no tenant can fill its parent's counter, and a root keeps room for costs that time adds.
-#[inline]
-pub(super) fn admits_total(scope: &Path, units: i128) -> bool {
-    units <= MAX_UNITS || units <= MAX_TOTAL >> scope.segments().count()
-}
-
 impl State {
     #[inline]
     pub(super) fn width(&self) -> Width {
         if self.version() < WIDE_SINCE { Width::Narrow } else { Width::Wide }
+    }
+
+    /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no
+    /// tenant can fill its parent's counter, and a root keeps room for small growth and for costs that time adds.
+    #[inline]
+    pub(super) fn admits_growth(&self, scope: &Scope, resource: ResourceId, units: i128) -> bool {
+        if units <= SMALL_GROWTH {
+            return true;
+        }
+        let taken = scope.account(resource).map_or(0, |account| {
+            // Refunds and moves can leave a period above the lifetime total.
+            let period = account.quota.as_ref().and_then(|quota| quota.meter().period);
+            period.map_or(account.used, |period| period.used.max(account.used)).units() + account.held.units()
+        });
+        let total = taken.saturating_add(self.century_of_accrual(scope.id, resource)).saturating_add(units);
+        total <= MAX_TOTAL >> scope.path.segments().count()
     }
 }

@@ -96,18 +96,21 @@ pub(super) struct Tariff<'a> {
 }
 
 impl Tariff<'_> {
+    /// A scope and its ancestors.
+    pub(super) fn path_up(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
+        std::iter::successors(Some(scope), |scope| match self.moved {
+            Some((moved, parent)) if moved == *scope => Some(parent),
+            _ => self.state.scope(*scope).parent,
+        })
+    }
+
     /// The prices of a resource that bear on a scope, the nearest first.
     fn prices_on(
         &self,
         scope: ScopeId,
         resource: ResourceId,
     ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
-        let parent = |scope: &ScopeId| match self.moved {
-            Some((moved, parent)) if moved == *scope => Some(parent),
-            _ => self.state.scope(*scope).parent,
-        };
-        let scopes = std::iter::successors(Some(scope), parent).map(Some).chain([None]);
-        scopes.flat_map(move |scope| {
+        self.path_up(scope).map(Some).chain([None]).flat_map(move |scope| {
             let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
             let set = self.set.filter(|(set, _)| *set == key(set.budget.0));
             let stored =

@@ -86,3 +86,27 @@ async fn three_nodes_refuse_commands_that_overflow_and_then_run_the_first_exampl
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_capped_cost_and_a_counter_of_over_28_digits_reach_the_reports_and_the_auditor() {
+    let mut cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(13).await;
+    let shell = Shell::new(&cluster);
+    accept(&shell, &["scope create t", "quota set t api_calls unlimited", "reserve t:api_calls=100 --key h"])
+        .await;
+    accept(&shell, &["price set api_calls 1e18", "cluster upgrade", "price set api_calls 9e17"]).await;
+    accept(&shell, &["release --hold-key h", "consume t:api_calls=80", "consume t:api_calls=80"]).await;
+    accept(&shell, &["price set api_calls 0.000000001", "consume t:api_calls=1"]).await;
+    assert!(shell.answer("events list --kind rejected").await.contains("Accrue"));
+
+    cluster.nodes[0].kill();
+    cluster.start_node(0);
+    let spent = "144000000000000000000.000000001";
+    assert_eq!(shell.json("quota get t cost_usd").await["quota"]["counters"]["used"], spent);
+    assert_eq!(shell.json("cost report t").await["total"], spent);
+    assert!(shell.answer("usage series t cost_usd --output json").await.contains("144000000000000000000"));
+    let export = shell.directory.path().join("events.jsonl");
+    let export = export.display();
+    accept(&shell, &["usage denials", &format!("events export -o {export}"), &format!("verify {export}")])
+        .await;
+    assert!(!cluster.nodes[0].log().contains("panicked"));
+}

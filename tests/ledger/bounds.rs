@@ -1,4 +1,4 @@
-//! The bounds on prices, on the draws of a booking and on what an outage leads to: too much for a script.
+//! The bounds on counters, on prices, on the draws of a booking and on what an outage leads to: too much for a script.
 
 use quorate::ledger::*;
 use rust_decimal::Decimal;
@@ -30,13 +30,25 @@ impl Ledger {
         ledger
     }
 
-    /// Decides a line of a script.
+    /// Decides lines of a script in one entry.
+    fn ask_together(&mut self, lines: &[&str]) -> Vec<Outcome> {
+        let request = |(line, position): (&&str, u64)| {
+            let (name, rest) = line.split_once(' ').expect("a command with arguments");
+            let command = parse::command(name, &Arguments::of_text(rest), self.now).expect("a command");
+            let id = request_id(self.now, self.state.revision() + position);
+            request(id, "", command.expect("it is well-formed"))
+        };
+        let requests: Vec<_> = lines.iter().zip(0..).map(request).collect();
+        apply(&mut self.state, self.now, &requests).outcomes
+    }
+
     fn ask(&mut self, line: &str) -> Outcome {
-        let (name, rest) = line.split_once(' ').expect("a command with arguments");
-        let command = parse::command(name, &Arguments::of_text(rest), self.now).expect("a command");
-        let id = request_id(self.now, self.state.revision());
-        let request = request(id, "", command.expect("it is well-formed"));
-        apply(&mut self.state, self.now, &[request]).outcomes.remove(0)
+        self.ask_together(&[line]).remove(0)
+    }
+
+    fn overflow(&mut self, line: &str) {
+        let rejection = *self.ask(line).verdict.expect_err(line);
+        assert!(matches!(rejection, Rejection::Uncountable(_)), "{line}: {rejection:?}");
     }
 
     fn grant(&mut self, line: &str) -> Revision {
@@ -149,28 +161,99 @@ fn used(ledger: &Ledger, path: &str, resource: &str) -> String {
     scope.account(resource).expect("an account").used.to_string()
 }
 
-#[test]
-fn a_tenant_that_fills_its_counter_leaves_its_neighbour_room() {
+/// Two tenants under one parent. They lie deep, since a counter near the root takes too many spends to fill.
+fn neighbours() -> (Ledger, String, String) {
     let mut ledger = Ledger::new();
-    ledger.grant("upgrade 14");
-    ledger.grant("quota acme cost_usd unlimited");
-    // Deep, since a counter near the root takes too many spends to fill.
+    for line in ["upgrade 14", "quota acme cost_usd unlimited", "quota acme api_calls unlimited"] {
+        ledger.grant(line);
+    }
     let mut parent = "acme".to_owned();
     for _ in 0..14 {
         parent.push_str("/x");
         ledger.grant(&format!("scope {parent}"));
     }
-    ledger.grant(&format!("scope {parent}/a"));
-    ledger.grant(&format!("scope {parent}/b"));
-    let huge = |tenant| format!("consume {parent}/{tenant}@cost_usd=1000000000000000000");
-    // 2^100 units at 9 decimals.
-    for _ in 0..1267 {
-        ledger.grant(&huge("a"));
+    let [a, b] = ["a", "b"].map(|tenant| format!("{parent}/{tenant}"));
+    ledger.grant(&format!("scope {a}"));
+    ledger.grant(&format!("scope {b}"));
+    (ledger, a, b)
+}
+
+const HUGE: u64 = 1_000_000_000_000_000_000;
+
+/// Huge spends in the share of a tenant: 2^100 units at 9 decimals.
+const SHARE: usize = 1267;
+
+#[test]
+fn a_tenant_that_fills_its_counter_leaves_its_neighbour_room() {
+    let (mut ledger, a, b) = neighbours();
+    for _ in 0..SHARE {
+        ledger.grant(&format!("consume {a}@cost_usd={HUGE}"));
     }
-    assert!(matches!(*ledger.ask(&huge("a")).verdict.expect_err("it is full"), Rejection::Uncountable(_)));
-    ledger.grant(&huge("b"));
-    ledger.grant(&format!("consume {parent}/b@cost_usd=0.000000001"));
+    ledger.overflow(&format!("consume {a}@cost_usd={HUGE}"));
+    ledger.grant(&format!("consume {b}@cost_usd={HUGE}"));
+    ledger.grant(&format!("consume {b}@cost_usd=0.000000001"));
     assert_eq!(used(&ledger, "acme", "cost_usd"), "1268000000000000000000.000000001");
+}
+
+#[test]
+fn a_price_cannot_take_a_tenant_past_its_share() {
+    let (mut ledger, a, _) = neighbours();
+    let holds: Vec<_> = (0..20).map(|_| ledger.grant(&format!("reserve {a}@api_calls=70"))).collect();
+    let price = format!("price api_calls {HUGE} scope={a}");
+    assert!(ledger.refuse(&price).starts_with(&format!("COST_OVERFLOW: all that is held at {a} would cost")));
+    for hold in &holds[..2] {
+        ledger.grant(&format!("release {hold}"));
+    }
+    ledger.grant(&price);
+
+    // A scheduled price counts, though nothing is charged for it yet.
+    for hold in &holds[2..] {
+        ledger.grant(&format!("commit {hold}"));
+    }
+    ledger.grant(&format!("price api_calls 0 scope={a}"));
+    ledger.grant(&format!("{price} at=1h_ahead"));
+    ledger.overflow(&format!("reserve {a}@api_calls=70"));
+    ledger.grant(&format!("reserve {a}@api_calls=7"));
+}
+
+#[test]
+fn a_parent_that_time_took_past_its_share_still_admits_ordinary_requests() {
+    let (mut ledger, a, b) = neighbours();
+    ledger.grant(&format!("price api_calls {HUGE} scope={a} at=1h_ahead"));
+    for _ in 0..40 {
+        ledger.grant(&format!("reserve {a}@api_calls=70"));
+    }
+    ledger.now += 61 * MINUTE_MS;
+    ledger.overflow(&format!("consume {b}@cost_usd={HUGE}"));
+    for line in ["quota acme vcpus 8", "price vcpus 1000 per_hour"] {
+        ledger.grant(line);
+    }
+    ledger.grant(&format!("consume {b}@cost_usd=1000000000"));
+    ledger.grant(&format!("reserve {b}@vcpus=8"));
+}
+
+#[test]
+fn a_commit_whose_cost_rose_cannot_run_up_a_debt_of_tokens_that_is_uncountable() {
+    let mut ledger = Ledger::new();
+    for line in ["upgrade 14", "quota acme api_calls 100", "quota acme cost_usd unlimited rate=1/3650d"] {
+        ledger.grant(line);
+    }
+    let hold = ledger.grant("reserve acme@api_calls=10");
+    // In one entry, so that time does not settle the hold at its new price first.
+    let outcomes = ledger.ask_together(&[&format!("price api_calls {HUGE}"), &format!("commit {hold}")]);
+    assert!(outcomes[0].verdict.is_ok());
+    assert!(matches!(outcomes[1].verdict.as_ref().map_err(AsRef::as_ref), Err(Rejection::Uncountable(_))));
+    ledger.grant(&format!("release {hold}"));
+}
+
+#[test]
+fn a_limit_that_version_13_capped_may_stay_or_be_lowered_to_fit() {
+    let mut ledger = Ledger::new();
+    ledger.grant(&format!("quota acme memory_gb {HUGE} overcommit=1000"));
+    ledger.grant("upgrade 14");
+    ledger.grant("patch acme memory_gb allow_transfer=true");
+    ledger.overflow(&format!("patch acme memory_gb limit={}", HUGE / 10));
+    ledger.grant(&format!("patch acme memory_gb limit={}", HUGE / 100));
 }
 
 #[test]

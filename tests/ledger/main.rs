@@ -267,6 +267,22 @@ scripts! {
     rules_autoscaling_and_alerts_need_version_13: "automation_needs_13",
 }
 
+/// Cluster version 13 is released, so its decisions stay as they are.
+#[test]
+fn the_scripts_of_a_new_ledger_have_the_same_outcomes_at_version_13() -> std::io::Result<()> {
+    let mut ran = 0;
+    for name in SCRIPTS {
+        let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
+        let at_13 = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
+        if at_13 != script {
+            assert_eq!(goldenscript::generate(&mut Script::default(), &at_13)?, at_13, "{name}");
+            ran += 1;
+        }
+    }
+    assert!(ran > 0);
+    Ok(())
+}
+
 #[test]
 fn every_script_has_a_test() {
     let files = std::fs::read_dir("tests/ledger").expect("the scripts are there");

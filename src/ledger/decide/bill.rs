@@ -119,11 +119,11 @@ fn through(
             return Err(uncountable(state, (key.scope, key.budget)));
         }
         let settled = if was_accruing { item.accrued.min(used.max(0)) } else { 0 };
-        let accrues = !prepaid && item.hourly > item.hourly_before;
+        let hourly = if prepaid { 0 } else { (item.hourly - item.hourly_before).clamp(0, MAX_HOURLY) };
         changes.push((
             key.scope,
             key.budget,
-            Change { used, held: held - item.held_before, settled, accrues },
+            Change { used, held: held - item.held_before, settled, hourly },
         ));
         if used != 0 {
             let amount = zero.clamped(used.abs()).number();

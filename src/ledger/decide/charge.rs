@@ -9,9 +9,9 @@ use super::quota_name;
 use crate::ledger::LogTime;
 use crate::ledger::amount::Amount;
 use crate::ledger::amount::number_of;
+use crate::ledger::bounds::CENTURY_HOURS;
 use crate::ledger::bounds::MAX_DEFICIT;
 use crate::ledger::bounds::Width;
-use crate::ledger::bounds::admits_total;
 use crate::ledger::event::Overrun;
 use crate::ledger::event::OverrunReason;
 use crate::ledger::event::Touched;
@@ -37,8 +37,8 @@ pub(super) struct Change {
     pub(super) held: i128,
     /// The part of `used` that was counted as accruing already.
     pub(super) settled: i128,
-    /// Whether more begins to accrue without an end, which needs a budget that is not dry.
-    pub(super) accrues: bool,
+    /// The units per hour that begin to accrue without an end.
+    pub(super) hourly: i128,
 }
 
 impl Change {
@@ -48,12 +48,17 @@ impl Change {
 
     #[inline]
     pub(super) fn of(used: i128, held: i128) -> Self {
-        Self { used, held, settled: 0, accrues: false }
+        Self { used, held, settled: 0, hourly: 0 }
     }
 
     /// By how much more is taken.
     pub(super) fn growth(self) -> i128 {
         self.used + self.held - self.settled
+    }
+
+    /// Whether it needs a budget that is not dry.
+    pub(super) fn accrues(self) -> bool {
+        self.hourly > 0
     }
 
     fn is_zero(self) -> bool {
@@ -108,30 +113,25 @@ impl<'a> Charge<'a> {
         {
             return self.change.held;
         }
-        if self.change.accrues { self.change.growth().max(1) } else { self.change.growth() }
+        if self.change.accrues() { self.change.growth().max(1) } else { self.change.growth() }
     }
 
-    /// Whether its totals stay within the share of its scope, and its token bucket can count the debt.
+    /// Whether its total stays within the share of its scope, and its token bucket can count the debt.
     #[inline]
     fn is_within_bounds(&self, cx: Context<'_>, admission: Admission) -> bool {
-        let growth = self.change.growth();
-        if cx.state.width() == Width::Narrow || !admission.is_checked || growth <= 0 && !self.change.accrues {
+        if cx.state.width() == Width::Narrow {
             return true;
         }
-        let (used, held) = self.counters(cx.state);
-        // Refunds and moves can leave a period above the lifetime total.
-        let in_period =
-            self.quota().and_then(|quota| quota.meter().period).map_or(0, |period| period.used.units());
-        let taken = used.units().max(in_period) + held.units() + growth;
-        let debtor = self
-            .quota()
-            .filter(|quota| admission.force && admission.metering.takes_tokens && quota.is_enforced());
-        admits_total(
-            &self.scope.path,
-            taken.saturating_add(cx.state.century_of_accrual(self.scope.id, self.resource)),
-        ) && debtor
-            .and_then(|quota| quota.tokens_at(cx.now))
-            .is_none_or(|tokens| tokens.deficit_after(growth) <= MAX_DEFICIT)
+        let growth = self.change.growth();
+        let ahead = growth + self.change.hourly * CENTURY_HOURS;
+        // A cost that rises in an unchecked step takes tokens too.
+        let may_owe =
+            admission.metering.takes_tokens && growth > 0 && (admission.force || !admission.is_checked);
+        let debtor = self.quota().filter(|quota| may_owe && quota.is_enforced());
+        (!admission.is_checked || cx.state.admits_growth(self.scope, self.resource, ahead))
+            && debtor
+                .and_then(|quota| quota.tokens_at(cx.now))
+                .is_none_or(|tokens| tokens.deficit_after(growth) <= MAX_DEFICIT)
     }
 
     /// The account after the change; `None` when it cannot be counted exactly.
@@ -231,7 +231,7 @@ fn merge(charges: &mut Vec<Charge<'_>>) {
             kept.change.used += next.change.used;
             kept.change.held += next.change.held;
             kept.change.settled += next.change.settled;
-            kept.change.accrues |= next.change.accrues;
+            kept.change.hourly += next.change.hourly;
         }
         same
     });
@@ -293,7 +293,8 @@ pub(super) fn admit(
     for charge in charges {
         let Some(touched) = charge.touched(cx, admission) else {
             // What is over a limit anyway is told so, as long as it can be said by how much.
-            match over(cx, charge, admission) {
+            let asks = admission.is_checked && charge.asked(admission) > 0;
+            match over(cx, charge, admission).filter(|_| asks || cx.state.width() == Width::Narrow) {
                 Some(Over::Denied(blocking)) => denied.push((charge, blocking)),
                 _ => uncountable.push(quota_name(cx.state, charge.scope, charge.resource)),
             }
@@ -403,7 +404,7 @@ pub(super) fn check_locks(state: &State, charges: &[Charge<'_>]) -> Result<(), R
     let mut locks = Vec::new();
     for charge in charges {
         if let Some(lock) = charge.quota().and_then(|quota| quota.lock.as_deref())
-            && (charge.change.growth() > 0 || charge.change.accrues)
+            && (charge.change.growth() > 0 || charge.change.accrues())
         {
             locks.push((quota_name(state, charge.scope, charge.resource), lock.clone()));
         }

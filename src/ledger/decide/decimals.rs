@@ -95,10 +95,11 @@ impl Finer<'_> {
         // Last, since the words of a rejection stay as they are within a cluster version.
         let holds = state
             .holds_from(0)
-            .filter_map(|hold| Some(format!("hold {} {}", hold.id, self.hold_problem(hold)?)));
+            .filter_map(|hold| Some(format!("hold {} {}, or release it", hold.id, self.hold_problem(hold)?)));
         let bookings = state.bookings_from(0).filter_map(|booking| {
             let lines = booking.lines.iter().filter(|line| line.resource == self.id);
-            Some(format!("booking {} {}", booking.id, self.too_large(lines.map(|line| line.amount))?))
+            let problem = self.too_large(lines.map(|line| line.amount))?;
+            Some(format!("booking {} {problem}, or cancel it", booking.id))
         });
         let quotas =
             scopes().filter_map(|scope| Some(format!("{} {}", scope.path, self.running_problem(scope)?)));
@@ -167,7 +168,9 @@ impl Finer<'_> {
         let terms = policy.terms();
         let amounts = [policy.effective(), terms.soft, terms.burst].into_iter().flatten();
         self.too_large(amounts.chain(policy.timing().amounts())).or_else(|| {
-if !policy.timing().map(|amount| self.amount(amount)).is_countable() { return Some(self.overflows("a rate")); }
+            if !policy.timing().map(|amount| self.amount(amount)).is_countable() {
+                return Some(self.overflows("a rate"));
+            }
             let (burst, (before, after)) = (self.amount(terms.burst?), self.effective(policy)?);
             (before <= burst && burst < after).then(|| {
                 format!("would have an effective limit of {after}, over its burst of {burst}: raise the burst first")

@@ -57,7 +57,7 @@ pub(super) fn blocking(
         used: used.number(),
         held: held.number(),
         // What only begins to accrue needs the least unit, and asks for none.
-        requested: number(if charge.change.accrues { charge.change.growth().max(0) } else { growth })?,
+        requested: number(if charge.change.accrues() { charge.change.growth().max(0) } else { growth })?,
         shortfall: number(used.units() + held.units() + growth - limit.units())?,
         waiting_can_help: for_good(cx, charge, hold) + growth <= limit.units(),
         fits_at: None,

@@ -98,6 +98,31 @@ impl Exposure {
     }
 }
 
+/// The units by which a command raises the exposure at and below each account.
+#[derive(Default)]
+struct Growth(BTreeMap<Place, i128>);
+
+impl Growth {
+    fn add(&mut self, tariff: Tariff<'_>, before: Option<&Exposure>, after: &Exposure) {
+        // The lines themselves are charged at once, and checked there.
+        for (key, (units, _)) in after.0.iter().filter(|(key, _)| key.priced != key.budget) {
+            let more = units - before.and_then(|before| before.0.get(key)).map_or(0, |(units, _)| *units);
+            for scope in tariff.path_up(key.scope) {
+                let sum = self.0.entry((scope, key.budget)).or_default();
+                *sum = sum.saturating_add(more);
+            }
+        }
+    }
+
+    /// An account whose total would pass the share of its scope.
+    fn excess(&self, state: &State) -> Option<Place> {
+        let is_over = |&(&(scope, budget), &units): &(&Place, &i128)| {
+            !state.admits_growth(state.scope(scope), budget, units)
+        };
+        self.0.iter().rfind(is_over).map(|(place, _)| *place)
+    }
+}
+
 /// Checks the hold that a step leaves, with its billing. One that is over its bound already may still shrink.
 #[inline]
 pub(super) fn check_step(
@@ -119,12 +144,15 @@ pub(super) fn check_step(
     {
         return Ok(());
     }
-    let was_over =
-        || step.before.is_some_and(|hold| Exposure::of_hold(tariff, hold, cx.now).excess().is_some());
-    match Exposure::of(tariff, step.after, step.expires_at, cx.now).excess() {
-        Some(place) if grows || !was_over() => Err(uncountable(cx.state, place)),
-        _ => Ok(()),
+    let before = step.before.map(|hold| Exposure::of_hold(tariff, hold, cx.now));
+    let after = Exposure::of(tariff, step.after, step.expires_at, cx.now);
+    let mut growth = Growth::default();
+    if grows {
+        growth.add(tariff, before.as_ref(), &after);
     }
+    let may_stay_over = || !grows && before.is_some_and(|before| before.excess().is_some());
+    let excess = after.excess().filter(|_| !may_stay_over()).or_else(|| growth.excess(cx.state));
+    excess.map_or(Ok(()), |place| Err(uncountable(cx.state, place)))
 }
 
 /// Checks the live holds with an affected line under the prices that a command would give them.
@@ -137,15 +165,26 @@ pub(super) fn check_repricing(
     if state.width() == Width::Narrow {
         return Ok(());
     }
-    let violation = |hold: &Hold| {
-        let (_, budget) = Exposure::of_hold(tariff, hold, cx.now).excess()?;
-        Exposure::of_hold(state.tariff(), hold, cx.now).excess().is_none().then(|| {
-            let (id, budget) = (hold.id, &state.resource(budget).name);
-            format!("hold {id} would cost more {budget} than can be counted exactly: release it, or lower the price")
-        })
+    let violation = |subject: String, budget| {
+        let budget = &state.resource(budget).name;
+        format!(
+            "{subject} would cost more {budget} than can be counted exactly: release it, or lower the price"
+        )
     };
-    let affected = state.holds_from(0).filter(|hold| hold.lines.iter().any(&is_affected));
-    let violations: Vec<_> = affected.filter_map(violation).take(MOST_NAMED).collect();
+    let (mut violations, mut growth) = (Vec::new(), Growth::default());
+    for hold in state.holds_from(0).filter(|hold| hold.lines.iter().any(&is_affected)) {
+        let [before, after] = [state.tariff(), tariff].map(|tariff| Exposure::of_hold(tariff, hold, cx.now));
+        match after.excess() {
+            None => growth.add(tariff, Some(&before), &after),
+            Some((_, budget)) if before.excess().is_none() && violations.len() < MOST_NAMED => {
+                violations.push(violation(format!("hold {}", hold.id), budget));
+            }
+            Some(_) => {}
+        }
+    }
+    if let Some((scope, budget)) = growth.excess(state) {
+        violations.push(violation(format!("all that is held at {}", state.scope(scope).path), budget));
+    }
     if violations.is_empty() { Ok(()) } else { Err(precondition_failed("COST_OVERFLOW", violations)) }
 }
 
@@ -171,7 +210,7 @@ pub(super) fn peak_limit(
     peak.saturating_mul(factor).saturating_mul(ratio.mantissa()) / 10i128.pow(ratio.scale())
 }
 
-/// An effective limit must be an amount. One that is over that bound already may stay or fall.
+/// An effective limit must be an amount. One that is over that bound already may stay as it is.
 pub(super) fn check_policy(
     state: &State,
     scope: &Scope,
@@ -179,8 +218,8 @@ pub(super) fn check_policy(
     new: &Policy,
 ) -> Result<(), Rejection> {
     let peak = |policy| peak_limit(state, scope, resource, policy, 1);
-    let bound = scope.quota(resource).map_or(0, |quota| peak(&quota.policy)).max(MAX_UNITS);
-    if state.width() == Width::Wide && peak(new) > bound {
+    let stays = || scope.quota(resource).is_some_and(|quota| peak(&quota.policy) == peak(new));
+    if state.width() == Width::Wide && peak(new) > MAX_UNITS && !stays() {
         return Err(uncountable(state, (scope.id, resource)));
     }
     Ok(())

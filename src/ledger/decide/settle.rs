@@ -58,6 +58,8 @@ const CORRECTIONS_SINCE: Version = 13;
 enum Spent {
     /// It was consumed, and stays used.
     Stays,
+    /// It stays used, and the step takes no tokens.
+    Released,
     /// It was never consumed.
     Corrected,
     /// It stays used, and the hold ends.
@@ -158,7 +160,7 @@ pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided 
             parts[position] = parts[position].less(named.amount.units());
         }
     }
-    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Stays)?;
+    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Released)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Released { hold: hold.id, origin: hold.origin(), after };
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
@@ -400,6 +402,7 @@ fn check_growth(
             caps_cost: spent == Spent::Expired && cx.force,
             metering: match spent {
                 Spent::Expired => Metering::expired(cx.now, hold),
+                Spent::Released => Metering::passive(cx.now).of_hold(hold.created_at),
                 _ => Metering::taking(cx.now).of_hold(hold.created_at),
             },
             ..Admission::new(cx.now, cx.force)
