@@ -201,7 +201,7 @@ impl World {
             Wish::KeyWindow(ms) => {
                 Command::UpdateClusterSettings(Settings::new([(Setting::KeyWindow, *ms)]).ok()?)
             }
-            Wish::Upgrade => Command::UpgradeCluster(UpgradeCluster::to(13).ok()?),
+            Wish::Upgrade(version) => Command::UpgradeCluster(UpgradeCluster::to(*version).ok()?),
             Wish::Register(text, other) => Command::RegisterResource(resource(text, *other)?),
             Wish::PutTemplate { name: text, long, quotas, guess } => {
                 let description = if *long { "for many" } else { "" };

@@ -49,6 +49,8 @@ use proptest::test_runner::Config;
 use proptest::test_runner::RngSeed;
 use proptest::test_runner::TestRunner;
 use quorate::ledger::tree::ChildPolicy;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::OLDEST;
 
 const CASES: u32 = 420;
 /// From one on, so that a failure shrinks to the few entries that it needs.
@@ -171,6 +173,11 @@ const KINDS: &[&str] = &[
     "transferred for good",
 ];
 
+/// The cluster version of a seeded run: mostly the newest.
+fn version_of(seed: u64) -> u32 {
+    if seed % 4 == 3 { 13 } else { NEWEST }
+}
+
 #[test]
 fn the_ledger_does_what_a_naive_ledger_does() {
     // A seed of its own for every run, told when it fails: nothing is kept in files.
@@ -192,9 +199,10 @@ fn the_ledger_does_what_a_naive_ledger_does() {
         5 => Just(Some(ChildPolicy::EachWithinParent)),
         4 => Just(Some(ChildPolicy::SumWithinParent)),
     ];
-    let entries = (begin_ms, furnished, prop::collection::vec(pair::entry(), ENTRIES));
-    let result = TestRunner::new(config).run(&entries, |(begin_ms, furnished, entries)| {
-        let mut pair = Pair::new(begin_ms, furnished);
+    let version = prop_oneof![2 => Just(OLDEST), 1 => OLDEST + 1..NEWEST, 2 => Just(NEWEST)];
+    let entries = (begin_ms, furnished, version, prop::collection::vec(pair::entry(), ENTRIES));
+    let result = TestRunner::new(config).run(&entries, |(begin_ms, furnished, version, entries)| {
+        let mut pair = Pair::new(begin_ms, furnished, version);
         for entry in &entries {
             pair.run(entry)?;
         }

@@ -24,6 +24,7 @@ use quorate::ledger::rows::Count;
 use quorate::ledger::rows::Row;
 use quorate::ledger::rows::RowKey;
 use quorate::ledger::tree::ChildPolicy;
+use quorate::ledger::version::OLDEST;
 
 use crate::encoding;
 use crate::model::Happened;
@@ -150,7 +151,7 @@ pub struct Pair {
 impl Pair {
     /// Scopes are there from the beginning; `furnished`, everything that may be registered and some
     /// quotas, too.
-    pub fn new(begin_ms: u64, furnished: Option<ChildPolicy>) -> Self {
+    pub fn new(begin_ms: u64, furnished: Option<ChildPolicy>, version: u32) -> Self {
         let ledger = State::default();
         let mut model = Model::default();
         model.world.furnish(&ledger);
@@ -177,9 +178,7 @@ impl Pair {
         };
         let mut wishes: Vec<Wish> =
             PATHS[..PATHS_AT_FIRST].iter().map(|path| Wish::Create(scope(path))).collect();
-        if furnished != Some(ChildPolicy::SumWithinParent) {
-            wishes.push(Wish::Upgrade);
-        }
+        wishes.extend((version > OLDEST).then_some(Wish::Upgrade(version)));
         if furnished.is_some() {
             wishes.extend([Wish::Register("tokens", false), Wish::Register("dust", false)]);
             let set = |path, resource, limit| {

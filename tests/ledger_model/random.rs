@@ -6,6 +6,8 @@ use quorate::ledger::command::Mode;
 use quorate::ledger::quota::Enforcement;
 use quorate::ledger::quota::OnReduce;
 use quorate::ledger::tree::ChildPolicy;
+use quorate::ledger::version::NEWEST;
+use quorate::ledger::version::OLDEST;
 
 use crate::wish::At;
 use crate::wish::Guess;
@@ -244,7 +246,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         2 => (at(), any::<bool>()).prop_map(|(at, recursive)| Wish::Delete { at, recursive }),
         1 => (select(&RESOURCES[..5]), any::<bool>()).prop_map(|(name, other)| Wish::Register(name, other)),
         1 => (-2..30i64).prop_map(Wish::Compact),
-        1 => Just(Wish::Upgrade),
+        1 => (OLDEST + 1..=NEWEST).prop_map(Wish::Upgrade),
         2 => (select(&RESOURCES[..4]), select(&[-1, 0, 1, 1, 1, 2, 9][..])).prop_map(|(name, more)| Wish::UpdateResource(name, more)),
         1 => select(&[1_000, 2_500, 3_600_000][..]).prop_map(Wish::KeyWindow),
         1 => any::<bool>().prop_map(Wish::ClaimKey),

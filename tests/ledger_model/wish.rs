@@ -137,7 +137,7 @@ pub enum Wish {
     Register(&'static str, bool),
     /// Counted from the newest event; below 0 is beyond it.
     Compact(i64),
-    Upgrade,
+    Upgrade(u32),
     KeyWindow(u64),
     ClaimKey(bool),
     DeleteResource(&'static str),

@@ -67,6 +67,13 @@ impl World {
         let parts =
             next.holds.values_mut().flat_map(|hold| &mut hold.parts).filter(|part| part.place.1 == name);
         parts.flat_map(|part| [&mut part.held, &mut part.used]).try_for_each(scale)?;
+        let mut quotas = next.quotas.iter().filter(|(place, _)| place.1 == name);
+        if self.is_wide()
+            && (quotas.any(|(place, quota)| next.peak_limit(place, &quota.policy) >= UNCOUNTABLE)
+                || next.holds.values().any(|hold| next.check_hold_bounds(&hold.parts).is_err()))
+        {
+            return None;
+        }
         self.scopes
             .keys()
             .all(|path| next.holds_limits_below(path, name) || !self.holds_limits_below(path, name))

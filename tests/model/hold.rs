@@ -1,6 +1,5 @@
 //! Reservations, and what becomes of them.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use quorate::ledger::Grant;
@@ -19,6 +18,7 @@ use quorate::ledger::quota::Enforcement;
 use quorate::ledger::rejection::Mismatch;
 use quorate::ledger::rejection::TooSmall;
 
+use super::bounds::Changes;
 use super::policy::place_of;
 use super::room::Overruns;
 use super::room::warnings;
@@ -113,7 +113,7 @@ impl World {
                 let (limit, _) =
                     self.ceiling(place).filter(|_| self.enforcement(place) == Enforcement::Enforce)?;
                 let (used, held) = self.taken(place);
-                Some((limit - used - held - so_far.get(place).copied().unwrap_or(0)).max(0))
+                Some((limit - used - held - so_far.get(place).map_or(0, |more| more.0)).max(0))
             };
             let fits = places_up(line).iter().filter_map(room).fold(*amount, i128::min);
             granted.push(fits.max(*minimum));
@@ -297,17 +297,18 @@ impl World {
         grown.sort_unstable();
         let grown: Vec<Place> = grown.iter().map(|position| after[*position].place.clone()).collect();
         self.check_limited(&grown)?;
-        let mut growth: BTreeMap<Place, i128> = BTreeMap::new();
+        let mut changes = Changes::new();
         for (before, after) in self.holds[&id].parts.iter().zip(after) {
             let less = before.used - after.used;
             let consumed = if self.is_budget(&after.place.1) && !corrects { less.max(0) } else { 0 };
             for place in places_up(&after.place) {
-                *growth.entry(place).or_default() += after.live() - before.live() + consumed;
+                let (used, held) = changes.entry(place).or_default();
+                (*used, *held) = (*used - less + consumed, *held + after.held - before.held);
             }
         }
-        growth.retain(|_, growth| *growth > 0);
         self.check_locks(grown.iter().flat_map(places_up))?;
-        self.judge(&growth, false, Some(id))
+        let overruns = self.judge(&changes, false, Some(id))?;
+        self.check_hold_bounds(after).map(|()| overruns)
     }
 
     /// A hold has other parts now. What is no longer used of a budget has been consumed, unless this `corrects` it.
@@ -353,11 +354,11 @@ fn shrink(part: &mut Part, amount: i128) {
 }
 
 /// What lines together ask for at every place.
-pub fn growth_of(lines: &[Place], amounts: &[i128]) -> BTreeMap<Place, i128> {
-    let mut growth = BTreeMap::new();
+pub fn growth_of(lines: &[Place], amounts: &[i128]) -> Changes {
+    let mut growth = Changes::new();
     for (line, amount) in lines.iter().zip(amounts) {
         for place in places_up(line) {
-            *growth.entry(place).or_default() += amount;
+            growth.entry(place).or_default().0 += amount;
         }
     }
     growth

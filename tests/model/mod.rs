@@ -11,6 +11,7 @@
 //! | `world` | what is kept, and how something happens |
 //! | `ids` | which request ids are remembered, and which refused |
 //! | `number` | numbers of clients and numbers of the model |
+//! | `bounds` | what cannot be counted |
 //! | `tree` | scopes |
 //! | `policy` | quotas |
 //! | `schedule` | overrides, changes to come, transfers |
@@ -24,6 +25,7 @@
 //! | `seen` | the other ledger in the terms of the model |
 //! | `time` | what happens by itself |
 
+mod bounds;
 mod bulk;
 mod decimals;
 mod hold;

@@ -27,9 +27,12 @@ pub fn ratio(number: Decimal) -> i128 {
 }
 
 impl World {
-    /// What clients are told.
-    pub fn number(&self, digits: i128, resource: &str) -> Decimal {
-        let decimals = self.kind(resource).expect("a resource").decimals;
+    /// What clients are told: the leading digits.
+    pub fn number(&self, mut digits: i128, resource: &str) -> Decimal {
+        let mut decimals = self.kind(resource).expect("a resource").decimals;
+        while digits >= UNCOUNTABLE {
+            (digits, decimals) = (digits / 10, decimals - 1);
+        }
         Decimal::from_i128_with_scale(digits, decimals).normalize()
     }
 

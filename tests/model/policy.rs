@@ -153,6 +153,7 @@ impl World {
                 let mut changed = self.clone();
                 changed.quotas.entry(place.clone()).or_default().policy = policy.clone();
                 changed.check_place(&place, false)?;
+                self.check_policy_bounds(&place, &policy)?;
                 let before = self.counters();
                 let (id, actor) = (self.revision + 1, actor.to_string());
                 let part = Policy::default().changed(&said, command.fields.as_deref());
@@ -175,10 +176,12 @@ impl World {
     ) -> Result<Grant, Rejection> {
         let before = self.counters();
         let was = self.effective(place);
+        let within_bounds = self.check_policy_bounds(place, &policy);
         let old = std::mem::replace(&mut self.quotas.entry(place.clone()).or_default().policy, policy);
         self.check_place(place, false)?;
         self.check_keeps(place, &old)?;
         let drains = self.reduce(place, was, false)?;
+        within_bounds?;
         let version = self.raise(place);
         self.happen(Happened { drains, ..Happened::new(kind) }, std::slice::from_ref(place), &before);
         Ok(Grant::plain(Granted::Version(version)))

@@ -1,7 +1,5 @@
 //! Whether something fits, and why not.
 
-use std::collections::BTreeMap;
-
 use quorate::ledger::Lock;
 use quorate::ledger::Rejection;
 use quorate::ledger::event::OverrunReason;
@@ -9,6 +7,7 @@ use quorate::ledger::quota::Enforcement;
 use quorate::ledger::rejection::Blocking;
 use quorate::ledger::rejection::Rule;
 
+use super::bounds::Changes;
 use super::number::UNCOUNTABLE;
 use super::schedule::Due;
 use super::world::Clock;
@@ -89,19 +88,16 @@ impl World {
         if locked.is_empty() { Ok(()) } else { Err(Rejection::Locked(locked)) }
     }
 
-    /// Whether there is room for this growth of use, of the hold `own` if it is there already.
-    pub fn judge(
-        &self,
-        growth: &BTreeMap<Place, i128>,
-        force: bool,
-        own: Option<u64>,
-    ) -> Result<Overruns, Rejection> {
+    /// Whether there is room for these changes of use, of the hold `own` if it is there already.
+    pub fn judge(&self, changes: &Changes, force: bool, own: Option<u64>) -> Result<Overruns, Rejection> {
         let mut denied = Vec::new();
         let mut uncountable = Vec::new();
         let mut overruns = Vec::new();
-        for place in self.in_order(growth.keys().cloned()) {
-            let requested = growth[&place];
+        for place in self.in_order(changes.keys().cloned()) {
+            let requested = changes[&place].0 + changes[&place].1;
+            let can_count = self.can_count(&place, changes[&place]);
             if requested <= 0 {
+                uncountable.extend((!can_count).then(|| quota_name(&place)));
                 continue;
             }
             let (used, held) = self.taken(&place);
@@ -115,7 +111,8 @@ impl World {
             };
             let is_denied = blocked.is_some() && enforcement == Enforcement::Enforce && !force;
             let most = blocked.filter(|_| is_denied).map_or(0, |(limit, _)| limit);
-            if requested >= UNCOUNTABLE || after - most >= UNCOUNTABLE {
+            let can_explain = self.is_wide() || requested.max(after - most) < UNCOUNTABLE;
+            if !(can_count || is_denied && can_explain) {
                 uncountable.push(quota_name(&place));
                 continue;
             }

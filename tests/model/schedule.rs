@@ -83,6 +83,7 @@ impl World {
         let mut overridden = self.clone();
         overridden.quotas.get_mut(&place).expect("known").policy.cap = cap;
         overridden.check_place(&place, true)?;
+        self.check_policy_bounds(&place, &overridden.quotas[&place].policy)?;
         let before = self.counters();
         let was = self.effective(&place);
         let active = start <= self.now;
@@ -163,6 +164,8 @@ impl World {
             return Err(limit_conflict(&to, &to));
         }
         let before = self.counters();
+        let raised = Policy { cap: Cap::Amount(more), ..self.quotas[&to].policy.clone() };
+        let within_bounds = self.check_policy_bounds(&to, &raised);
         self.quotas.get_mut(&from).expect("known").policy.cap = Cap::Amount(less);
         self.quotas.get_mut(&to).expect("known").policy.cap = Cap::Amount(more);
         for place in [&from, &to] {
@@ -174,6 +177,7 @@ impl World {
         if let Some(limit) = self.quotas[&from].policy.effective().filter(|limit| used + held > *limit) {
             return Err(self.below_use(&from, limit));
         }
+        within_bounds?;
         if let Some(until) = command.until {
             let (from, to) = (from.0.clone(), to.0.clone());
             self.transfers.insert(self.revision + 1, Transfer { from, to, resource, amount, until });

@@ -40,6 +40,7 @@ impl World {
         if places.iter().zip(&amounts).any(|(place, amount)| *amount > self.own_spend(place)) {
             return Err(precondition("REFUND_TOO_LARGE"));
         }
+        self.judge(&growth_of(&places, &Vec::from_iter(amounts.iter().map(|amount| -amount))), false, None)?;
         let before = self.counters();
         for (place, amount) in places.into_iter().zip(amounts) {
             *self.consumed.entry(place).or_default() -= amount;

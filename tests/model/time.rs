@@ -101,7 +101,8 @@ impl World {
         quota.carry_out(id);
         let mut happened = Happened::new(if is_change { "QuotaSet" } else { "OverrideSwitched" });
         let is_sound = next.quotas[place].policy.check("").map_err(|_| limit_conflict(place, place));
-        match is_sound.and_then(|()| next.check_place(place, false)) {
+        let within_bounds = self.check_policy_bounds(place, &next.quotas[place].policy);
+        match is_sound.and_then(|()| next.check_place(place, false)).and(within_bounds) {
             Err(rejection) if is_change => {
                 happened = Happened { refused: Some(rejection), ..Happened::new("ScheduleFailed") };
                 self.quotas.get_mut(place).expect("known").schedule.retain(|item| item.id != id);

@@ -177,7 +177,7 @@ impl World {
             let (used, held) = self.taken(&(from.into(), kind.name.clone()));
             for above in lineage(to) {
                 if above != to && !is_within(from, &above) && used + held > 0 {
-                    growth.insert((above, kind.name.clone()), used + held);
+                    growth.insert((above, kind.name.clone()), (used, held));
                 }
             }
         }
@@ -197,6 +197,12 @@ impl World {
             }
             other => other,
         })?;
+        for above in lineage(from).into_iter().filter(|above| above != from && !is_within(to, above)) {
+            for kind in &self.kinds {
+                let (used, held) = self.taken(&(from.into(), kind.name.clone()));
+                growth.insert((above.clone(), kind.name.clone()), (-used, -held));
+            }
+        }
         let overruns = self.judge(&growth, command.force, None)?;
         let before = self.counters();
         self.rename(from, to);

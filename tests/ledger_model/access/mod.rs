@@ -77,7 +77,7 @@ impl<'a> Run<'a> {
             replay: Replay::default(),
             tally,
         };
-        let mut commands = vec![Command::UpgradeCluster(UpgradeCluster::to(13).unwrap())];
+        let mut commands = vec![Command::UpgradeCluster(UpgradeCluster::to(crate::NEWEST).unwrap())];
         for text in &PATHS[..PATHS.len() - 1] {
             let policy = (!text.contains('/')).then_some(ChildPolicy::Unchecked);
             let create =

@@ -49,7 +49,7 @@ impl Run {
             seed,
             rng: StdRng::seed_from_u64(seed),
         };
-        run.must(message!(UpgradeCluster UpgradeClusterRequest { version: 13, new_ledger: true }));
+        run.must(message!(UpgradeCluster UpgradeClusterRequest { version: crate::version_of(seed), new_ledger: true }));
         run.must(message!(CreateScope CreateScopeRequest { path: "a".into(), child_policy: nesting.into() }));
         run
     }

@@ -1,5 +1,5 @@
-//! `apply` is total: no command panics at any cluster version, whatever its values and the time. There is no model
-//! here, so values need not be tame.
+//! `apply` is total: no command panics at any cluster version, whatever its values and the time. From version 14
+//! on nothing is capped either. There is no model here, so values need not be tame.
 //!
 //! `QUORATE_EXTREME_COMMANDS` sets how many commands are tried, and `QUORATE_EXTREME_SEED` the first seed.
 
@@ -7,14 +7,17 @@ mod commands;
 mod run;
 mod values;
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::panic::catch_unwind;
 
 use quorate::ledger;
+use quorate::ledger::Amount;
 use quorate::ledger::Body;
 use quorate::ledger::Cause;
 use quorate::ledger::Event;
+use quorate::ledger::Limit;
 use quorate::ledger::State;
 use quorate::ledger::epoch::EpochCause;
 
@@ -64,6 +67,9 @@ fn run(seed: u64, coverage: &mut Coverage) {
         assert_eq!(outcomes.len(), requests.len());
         was_capping |= state.version() == 13;
         assert!(was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");
+        if state.version() >= 14 && !was_capping {
+            check_nothing_is_capped(&state);
+        }
         if entry == ENTRIES_PER_RUN / 2 && seed.is_multiple_of(7) {
             events.push(state.start_epoch(run.now, run.now, EpochCause::Restore));
         }
@@ -85,6 +91,34 @@ fn run(seed: u64, coverage: &mut Coverage) {
     if let Some(restarted) = restarted {
         assert_eq!(restarted.rows().zip(state.rows()).find(|(folded, live)| folded != live), None);
         state.rows().for_each(|row| encoding::check_row(&state, &row).expect("a row reads back"));
+    }
+}
+
+/// Sums and products that the state keeps are exact, and no token bucket stands at its bound.
+fn check_nothing_is_capped(state: &State) {
+    let mut held: BTreeMap<_, i128> = BTreeMap::new();
+    for hold in state.holds_from(0) {
+        let costs = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
+        let costs = costs.map(|line| (line.key.scope, line.key.budget, line.held));
+        for (scope, resource, amount) in
+            costs.chain(hold.lines.iter().map(|line| (line.scope, line.resource, line.held)))
+        {
+            state
+                .path_up(scope)
+                .for_each(|above| *held.entry((above.id, resource)).or_default() += amount.units());
+        }
+    }
+    for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
+        for account in scope.accounts() {
+            let place = (scope.id, account.resource);
+            assert_eq!(account.held.units(), held.get(&place).copied().unwrap_or(0), "held at {place:?}");
+            let Some(quota) = &account.quota else { continue };
+            assert!(quota.meter().bucket.deficit < 1 << 124, "the debt at {place:?} is capped");
+            if let (Limit::Amount(hard), Some(ratio)) = (quota.hard(), quota.policy.terms().overcommit) {
+                let exact = hard.units() * ratio.mantissa() / 10i128.pow(ratio.scale());
+                assert_eq!(quota.effective().map(Amount::units), Some(exact), "the limit at {place:?}");
+            }
+        }
     }
 }
 

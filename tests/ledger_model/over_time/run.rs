@@ -49,7 +49,7 @@ impl Run {
             rng: StdRng::seed_from_u64(seed),
         };
         run.must(Message::UpgradeCluster(v1::UpgradeClusterRequest {
-            version: 13,
+            version: crate::version_of(seed),
             new_ledger: true,
             ..Default::default()
         }));

@@ -1,5 +1,6 @@
 //! Whether what is admitted leaves the room of bookings, by adding up all bookings and holds.
 
+use ethnum::I256;
 use quorate::ledger::Body;
 use quorate::ledger::Event;
 use quorate::ledger::LogTime;
@@ -7,7 +8,8 @@ use quorate::ledger::ResourceId;
 use quorate::ledger::ScopeId;
 use quorate::ledger::State;
 use quorate::ledger::calendar::Window;
-use rust_decimal::Decimal;
+
+use super::exact::Exact;
 
 /// A new booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
 pub fn check(state: &State, event: &Event) {
@@ -57,14 +59,14 @@ fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime
     let open =
         state.bookings_from(0).filter(|booking| booking.windows.iter().any(|window| is_open(window, time)));
     let lines = open.flat_map(|booking| &booking.lines).filter(|line| is_here(line.scope, line.resource));
-    let booked: Decimal = lines.map(|line| line.amount.number()).sum();
-    let mut taken = Decimal::ZERO;
+    let booked: I256 = lines.map(|line| line.amount.exact()).sum();
+    let mut taken = I256::ZERO;
     for hold in state.holds_from(0).filter(|hold| state.booking_of(hold.id).is_none()) {
         for line in hold.lines.iter().filter(|line| is_here(line.scope, line.resource)) {
-            taken += if hold.is_expired(time) { line.used } else { line.live() }.number();
+            taken += if hold.is_expired(time) { line.used } else { line.live() }.exact();
         }
     }
     let path = &state.scope(scope).path;
-    let fits = booked.is_zero() || booked + taken <= limit.number();
+    let fits = booked == 0 || booked + taken <= limit.exact();
     assert!(fits, "{booked} booked and {taken} taken of {limit} at {path} at {time}: {event:?}");
 }

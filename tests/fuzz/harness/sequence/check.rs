@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+use ethnum::I256;
 use quorate::codec::batch;
 use quorate::codec::block::in_full;
 use quorate::codec::event;
@@ -52,9 +53,9 @@ use quorate::ledger::rows::RowKey;
 use quorate::ledger::scope::Account;
 use quorate::ledger::tree::ChildPolicy;
 use quorate::proto::storage::v1 as storage;
-use rust_decimal::Decimal;
 
 use super::booked;
+use super::exact::Exact;
 use super::spent::Spent;
 use super::spent::charges;
 use crate::harness::event_block;
@@ -189,8 +190,8 @@ impl Follower {
     }
 
     fn check_counters(&self, state: &State) {
-        let mut taken: BTreeMap<(ScopeId, ResourceId), (Decimal, Decimal)> = BTreeMap::new();
-        let mut count = |scope: ScopeId, resource: ResourceId, held: Decimal, used: Decimal| {
+        let mut taken: BTreeMap<(ScopeId, ResourceId), (I256, I256)> = BTreeMap::new();
+        let mut count = |scope: ScopeId, resource: ResourceId, held: I256, used: I256| {
             for scope in state.path_up(scope) {
                 let sum = taken.entry((scope.id, resource)).or_default();
                 *sum = (sum.0 + held, sum.1 + used);
@@ -199,23 +200,23 @@ impl Follower {
         for hold in state.holds_from(0) {
             for line in &hold.lines {
                 let is_budget = state.resource(line.resource).kind == ResourceKind::Budget;
-                let used = if is_budget { Decimal::ZERO } else { line.used.number() };
-                count(line.scope, line.resource, line.held.number(), used);
+                let used = if is_budget { I256::ZERO } else { line.used.exact() };
+                count(line.scope, line.resource, line.held.exact(), used);
             }
             let costs = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
             for line in costs.filter(|line| !line.held.is_zero()) {
-                count(line.key.scope, line.key.budget, line.held.number(), Decimal::ZERO);
+                count(line.key.scope, line.key.budget, line.held.exact(), I256::ZERO);
             }
         }
         for ((scope, resource), spent) in &self.spent.0 {
-            if !spent.is_zero() {
-                count(*scope, *resource, Decimal::ZERO, *spent);
+            if *spent != 0 {
+                count(*scope, *resource, I256::ZERO, *spent);
             }
         }
         for (scope, account) in accounts(state) {
             let (held, used) = taken.remove(&(scope.id, account.resource)).unwrap_or_default();
-            assert_eq!(account.held.number(), held, "held at {}", scope.path);
-            assert_eq!(account.used.number(), used, "used at {}", scope.path);
+            assert_eq!(account.held.exact(), held, "held at {}", scope.path);
+            assert_eq!(account.used.exact(), used, "used at {}", scope.path);
         }
         assert!(taken.is_empty(), "a hold takes what no scope has counted: {taken:?}");
     }
@@ -331,11 +332,11 @@ fn asks_for_force(command: &Command) -> bool {
 
 /// What an event says of an account follows from the account before it.
 fn check_touched(event: &Event, touched: &Touched, before: Option<&Account>) {
-    let number = |before: Option<Decimal>| before.unwrap_or_default();
-    let used = number(before.map(|account| account.used.number()));
-    let held = number(before.map(|account| account.held.number()));
-    assert_eq!(touched.used.number() - used, touched.used_change, "used at {}", touched.path);
-    assert_eq!(touched.held.number() - held, touched.held_change, "held at {}", touched.path);
+    let number = |before: Option<I256>| before.unwrap_or_default();
+    let used = number(before.map(|account| account.used.exact()));
+    let held = number(before.map(|account| account.held.exact()));
+    assert_eq!(touched.used.exact() - used, touched.used_change.exact(), "used at {}", touched.path);
+    assert_eq!(touched.held.exact() - held, touched.held_change.exact(), "held at {}", touched.path);
     let quota = before.and_then(|account| account.quota.as_ref());
     let clocks = quota.map(|quota| quota.clocks_now(event.time)).unwrap_or_default();
     for (before, after) in [(clocks.grace, touched.clocks.grace), (clocks.burst, touched.clocks.burst)] {
@@ -355,7 +356,7 @@ fn takes_more(before: &State, event: &Event, touched: &Touched) -> bool {
         let mut keys = billed.map(|line| line.key).chain(charges(event).iter().map(|charge| charge.key));
         keys.any(|key| key.budget == touched.resource && before.is_within(key.scope, touched.scope))
     });
-    touched.used_change + touched.held_change > Decimal::ZERO && !is_cost
+    touched.used_change.exact() + touched.held_change.exact() > I256::ZERO && !is_cost
 }
 
 /// An account that grows has room, before the event is folded.
@@ -366,14 +367,15 @@ fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account
     assert!(quota.lock.is_none(), "something grows under a lock: {event:?}");
     let standing = state.standing(touched.scope, before, event.time);
     let moves_no_use = is_move(event) && standing.period.is_some();
-    let growth = touched.held_change + if moves_no_use { Decimal::ZERO } else { touched.used_change };
-    let taken = standing.taken().number() + growth;
-    let over = quota.ceiling(event.time).is_some_and(|ceiling| taken > ceiling.amount.number());
+    let growth =
+        touched.held_change.exact() + if moves_no_use { I256::ZERO } else { touched.used_change.exact() };
+    let taken = standing.taken().exact() + growth;
+    let over = quota.ceiling(event.time).is_some_and(|ceiling| taken > ceiling.amount.exact());
     // An ended grace does not take away what is booked.
     let draws = matches!(&event.body, Body::Annotated(annotated) if annotated.booking.is_some())
         || hold_of(event).is_some_and(|hold| state.booking_of(hold).is_some());
-    let is_promised = draws && quota.effective().is_none_or(|limit| taken <= limit.number());
-    if over && growth > Decimal::ZERO && quota.is_enforced() && !is_promised {
+    let is_promised = draws && quota.effective().is_none_or(|limit| taken <= limit.exact());
+    if over && growth > I256::ZERO && quota.is_enforced() && !is_promised {
         let mut rules = forced_over(event, touched);
         assert!(rules.any(|rule| !matches!(rule, Rule::Rate | Rule::Booked)), "over a limit: {event:?}");
     }
@@ -385,23 +387,23 @@ fn check_meter(state: &State, event: &Event, touched: &Touched, before: &Account
     else {
         return;
     };
-    let counted = |change: Decimal| if is_move(event) { Decimal::ZERO } else { change };
-    if touched.used_change >= Decimal::ZERO {
-        let used = |quota: &Quota| quota.period_at(event.time).map(|period| period.used.number());
-        let expected = used(before).map(|used| used + counted(touched.used_change));
+    let counted = |change: I256| if is_move(event) { I256::ZERO } else { change };
+    if touched.used_change.exact() >= I256::ZERO {
+        let used = |quota: &Quota| quota.period_at(event.time).map(|period| period.used.exact());
+        let expected = used(before).map(|used| used + counted(touched.used_change.exact()));
         assert_eq!(used(after), expected, "used in the period at {}: {event:?}", touched.path);
     }
-    let tokens = |quota: &Quota| quota.tokens_at(event.time).map(|tokens| tokens.available().number());
+    let tokens = |quota: &Quota| quota.tokens_at(event.time).map(|tokens| tokens.available().exact());
     let Some(had) = tokens(before) else {
         return;
     };
-    let growth = counted(touched.used_change + touched.held_change);
+    let growth = counted(touched.used_change.exact() + touched.held_change.exact());
     let left = match (growth <= had, before.is_enforced()) {
         (true, _) => had - growth,
         (false, false) => had,
         (false, true) => {
             assert!(forced_over(event, touched).any(|rule| rule == Rule::Rate), "over a rate: {event:?}");
-            Decimal::ZERO
+            I256::ZERO
         }
     };
     assert_eq!(tokens(after), Some(left), "tokens at {}: {event:?}", touched.path);
@@ -440,8 +442,8 @@ fn check_clocks(state: &State) -> Option<LogTime> {
             assert_eq!(quota.clocks_now(state.time()), Clocks::default(), "clocks at {}", scope.path);
             continue;
         }
-        let taken = period.map_or(account.taken().number(), |period| {
-            (period.used.number() + account.held.number() - period.rolled_over.number()).max(Decimal::ZERO)
+        let taken = period.map_or(account.taken().exact(), |period| {
+            (period.used.exact() + account.held.exact() - period.rolled_over.exact()).max(I256::ZERO)
         });
         let (terms, clocks) = (quota.policy.terms(), quota.clocks());
         let runs = quota.active_override().is_none();
@@ -450,7 +452,7 @@ fn check_clocks(state: &State) -> Option<LogTime> {
             quota.effective().filter(|_| runs && terms.burst.is_some() && terms.max_burst_ms.is_some());
         let both = [(grace, clocks.grace, ClockKind::Grace), (burst, clocks.burst, ClockKind::Burst)];
         for (line, clock, kind) in both {
-            let over = line.is_some_and(|line| taken > line.number());
+            let over = line.is_some_and(|line| taken > line.exact());
             assert_eq!(clock.is_some(), over, "{kind:?} at {}", scope.path);
             if let (Some(clock), Some(end)) = (clock, quota.ends(kind)) {
                 let is_over = state.time() >= end;
@@ -471,7 +473,7 @@ fn check_places(state: &State) {
         if policy == ChildPolicy::Unchecked {
             continue;
         }
-        let mut promised: BTreeMap<(ScopeId, ResourceId), Decimal> = BTreeMap::new();
+        let mut promised: BTreeMap<(ScopeId, ResourceId), I256> = BTreeMap::new();
         for scope in state.subtree(root.id) {
             for account in scope.accounts() {
                 let Some(quota) = account.quota.as_ref() else {
@@ -489,8 +491,8 @@ fn check_places(state: &State) {
                 if let Some(limit) = quota.policy.effective() {
                     assert!(limit <= most, "{limit} of {most} at {place}");
                     let sum = promised.entry((above.id, account.resource)).or_default();
-                    *sum += limit.number();
-                    let fits = policy != ChildPolicy::SumWithinParent || *sum <= most.number();
+                    *sum += limit.exact();
+                    let fits = policy != ChildPolicy::SumWithinParent || *sum <= most.exact();
                     assert!(fits, "{sum} of {most} are promised by {}", above.path);
                 }
             }

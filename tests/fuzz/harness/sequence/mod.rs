@@ -9,6 +9,7 @@ mod access;
 mod automation;
 mod booked;
 mod check;
+mod exact;
 mod over_time;
 mod source;
 mod spent;

@@ -21,6 +21,7 @@ use quorate::ledger::command::SetPrice;
 use quorate::ledger::hold::Tags;
 use quorate::ledger::timing::Rate;
 use quorate::ledger::timing::Timing;
+use quorate::ledger::version::NEWEST;
 use quorate::ledger::version::UpgradeCluster;
 use quorate::ledger::version::Version;
 use rust_decimal::Decimal;
@@ -85,7 +86,8 @@ enum Kind {
 pub fn furniture(source: &mut Source<'_>, now: u64) -> Vec<Command> {
     let choice = source.byte();
     let has = |bit: u8| choice & 1 << bit != 0;
-    let upgrade = UpgradeCluster::to(SINCE).expect("a version");
+    let upgrade =
+        UpgradeCluster::to(if choice.is_multiple_of(3) { SINCE } else { NEWEST }).expect("a version");
     let upgrade = if has(0) { upgrade.of_new_ledger() } else { upgrade };
     let quota = |scope, resource, limit: u8, timing| {
         let policy = NewPolicy { limit: NewLimit::Amount(limit.into()), timing, ..NewPolicy::default() };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ethnum::I256;
 use quorate::ledger::Body;
 use quorate::ledger::Event;
 use quorate::ledger::ResourceId;
@@ -10,13 +11,13 @@ use quorate::ledger::ScopeId;
 use quorate::ledger::State;
 use quorate::ledger::billing::Charged;
 use quorate::ledger::hold::HoldLine;
-use rust_decimal::Decimal;
 
+use super::exact::Exact;
 use super::over_time::SINCE;
 
 /// By scope and budget, with what live holds have committed.
 #[derive(Default)]
-pub struct Spent(pub BTreeMap<(ScopeId, ResourceId), Decimal>);
+pub struct Spent(pub BTreeMap<(ScopeId, ResourceId), I256>);
 
 impl Spent {
     /// What a deleted scope has spent becomes its parent's. To be called before the event is folded.
@@ -39,26 +40,28 @@ impl Spent {
             let place = (line.scope, line.resource);
             let used = |lines: &[HoldLine]| {
                 let same = lines.iter().find(|other| (other.scope, other.resource) == place);
-                same.map_or(Decimal::ZERO, |line| line.used.number())
+                same.map_or(I256::ZERO, |line| line.used.exact())
             };
             // What is given back stays spent, and a correction takes back no more than refunds have left.
             let most = self.0.get(&place).copied().filter(|_| corrects).unwrap_or_default();
             self.add(line.scope, line.resource, (used(after) - used(before)).max(-most));
         }
         let (lines, sign) = match event.body.plain() {
-            Body::Consumed(spend) => (&spend.lines[..], Decimal::ONE),
-            Body::Refunded { spend, .. } => (&spend.lines[..], Decimal::NEGATIVE_ONE),
-            _ => (&[][..], Decimal::ZERO),
+            Body::Consumed(spend) => (&spend.lines[..], I256::ONE),
+            Body::Refunded { spend, .. } => (&spend.lines[..], I256::MINUS_ONE),
+            _ => (&[][..], I256::ZERO),
         };
-        lines.iter().for_each(|line| self.add(line.scope, line.resource, sign * line.used.number()));
-        charges(event).iter().for_each(|charge| self.add(charge.key.scope, charge.key.budget, charge.amount));
+        lines.iter().for_each(|line| self.add(line.scope, line.resource, sign * line.used.exact()));
+        charges(event)
+            .iter()
+            .for_each(|charge| self.add(charge.key.scope, charge.key.budget, charge.amount.exact()));
         assert!(
-            self.0.values().all(|spent| *spent >= Decimal::ZERO),
+            self.0.values().all(|spent| *spent >= I256::ZERO),
             "more is taken back than was spent: {event:?}"
         );
     }
 
-    fn add(&mut self, scope: ScopeId, budget: ResourceId, amount: Decimal) {
+    fn add(&mut self, scope: ScopeId, budget: ResourceId, amount: I256) {
         *self.0.entry((scope, budget)).or_default() += amount;
     }
 }
@@ -82,8 +85,8 @@ fn corrects(state: &State, event: &Event, before: &[HoldLine]) -> bool {
             charge.key.budget == line.resource && state.is_within(charge.key.scope, line.scope)
         });
         state.resource(line.resource).kind == ResourceKind::Budget
-            && touched.map(|touched| touched.used_change).sum::<Decimal>()
-                < charged.map(|charge| charge.amount).sum()
+            && touched.map(|touched| touched.used_change.exact()).sum::<I256>()
+                < charged.map(|charge| charge.amount.exact()).sum::<I256>()
     };
     match event.body.plain() {
         Body::Resized { .. } => state.version() >= SINCE,
