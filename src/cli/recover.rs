@@ -26,6 +26,7 @@ use crate::config;
 use crate::config::Config;
 use crate::config::StartArgs;
 use crate::proto::storage::v1::request::Command as Logged;
+use crate::store::rocks::folder::replace_file;
 use tonic::Code;
 
 /// How long another member may take to show that it lives.
@@ -49,6 +50,9 @@ pub struct RecoverArgs {
     /// Leave out the log entry with this index and all later ones; the epoch's first event records them
     #[arg(long, value_name = "INDEX")]
     before_entry: Option<u64>,
+    /// Also leave out entries that this release can apply
+    #[arg(long, requires = "before_entry")]
+    force: bool,
     #[command(flatten)]
     node: StartArgs,
 }
@@ -63,10 +67,18 @@ impl RecoverArgs {
         let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         let survivor = Survivor::open(&config).await?;
         let warning = warning(&config, (credentials, use_tls), &survivor).await?;
-        let plan = survivor.plan(self.before_entry, super::now_ms()).await?;
+        let plan = survivor.plan(self.before_entry, self.force, super::now_ms()).await?;
         write!(io::stderr(), "{}{warning}", plan_text(&config, &survivor, &plan))?;
         if !self.yes {
             confirm()?;
+        }
+        let left_out = Value::from(left_out_json(&plan));
+        let copy =
+            config.data_dir.join(format!("left-out-{}-{}.json", survivor.standing().epoch, plan.kept.end));
+        // Before the log is cut, so that no command is lost with the terminal.
+        if !plan.left_out.is_empty() {
+            replace_file("save the commands that are left out", &copy, format!("{left_out}\n"))
+                .map_err(BackupError::from)?;
         }
         let end = survivor.recover(&plan).await?;
         let (id, revision, epoch) = (config.node_id, end.revision, end.epoch + 1);
@@ -76,7 +88,7 @@ impl RecoverArgs {
                 "revision": revision,
                 "log_time_ms": end.time,
                 "epoch": epoch,
-                "left_out": left_out_json(&plan),
+                "left_out": left_out,
             });
             return Ok(output.line(&shown.to_string())?);
         }
@@ -84,7 +96,11 @@ impl RecoverArgs {
             format!("next: start it, which begins epoch {epoch}")
         } else {
             let (left_out, event) = (left_out_text(&plan), revision + 1);
-            format!("{left_out}recorded in event {event}, which begins epoch {epoch}\nnext: start the node")
+            format!(
+                "{left_out}recorded in event {event}, which begins epoch {epoch}, and saved in full in {}\n\
+                 next: start the node",
+                copy.display()
+            )
         };
         Ok(output.line(&format!(
             "recovered: node {id} is a cluster of its own at revision {revision} ({})\n\

@@ -37,8 +37,17 @@ impl Trial {
             let stamp = Stamp { time: current.time, ..reader.part().stamp };
             epoch::start_pending(current, &payload, &mut discarded)?;
             decide(&mut current.state, stamp, reader, Position::default())?;
-            let changed = current.state.take_changed();
-            records::write(&current.state, &changed, &mut discarded);
+            Ok(())
+        })?;
+        self.write_rows()
+    }
+
+    /// Encodes the rows that have changed, as a checkpoint does.
+    pub(crate) fn write_rows(&mut self) -> Result<(), String> {
+        let state = &mut self.0.state;
+        attempt(|| {
+            let changed = state.take_changed();
+            records::write(state, &changed, &mut Batch::default());
             Ok(())
         })
     }

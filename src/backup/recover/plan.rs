@@ -39,8 +39,14 @@ struct EntryFailure {
 }
 
 impl Survivor {
-    /// Plans to keep the whole log, or the entries before the index `before`. Writes nothing.
-    pub(crate) async fn plan(&self, before: Option<u64>, clock_ms: u64) -> Result<Plan, BackupError> {
+    /// Plans to keep the whole log, or the entries before the index `before`. Leaving out more than necessary takes
+    /// `force`. Writes nothing.
+    pub(crate) async fn plan(
+        &self,
+        before: Option<u64>,
+        force: bool,
+        clock_ms: u64,
+    ) -> Result<Plan, BackupError> {
         let log = self.node.unapplied();
         let end = before.map_or(Ok(log.end), |index| check_index(index, &log))?;
         let (mut trial, failure) = self.try_entries(log.clone()).await?;
@@ -60,8 +66,7 @@ impl Survivor {
                 utc(epoch_started.time)
             ))
         })?;
-        let mut warnings = Vec::new();
-        match failure {
+        let needless_loss = match failure {
             Some(EntryFailure { entry, cause }) if reached < end => {
                 return Err(BackupError::Refused(format!(
                     "not recovered: cannot apply log {entry}\n\
@@ -70,15 +75,18 @@ impl Survivor {
                      with --before-entry {reached}"
                 )));
             }
-            Some(EntryFailure { entry, .. }) if end < entry.id.index => {
-                warnings.push(format!("the first entry that fails is {}, not {end}", entry.id.index));
-            }
-            None if before.is_some() => {
-                warnings
-                    .push("this release can apply the whole log, so nothing needs to be left out".to_owned());
-            }
-            _ => {}
+            Some(EntryFailure { entry, .. }) => (end < entry.id.index)
+                .then(|| format!("the first entry that fails is {}, not {end}", entry.id.index)),
+            None => before
+                .map(|_| "this release can apply the whole log, so nothing needs to be left out".to_owned()),
+        };
+        if let Some(reason) = needless_loss.as_ref().filter(|_| !force) {
+            return Err(BackupError::Refused(format!(
+                "not recovered: {reason}\n\
+                 entry {end} and later ones may hold acknowledged commands; to give them up all the same, add --force"
+            )));
         }
+        let mut warnings = Vec::from_iter(needless_loss);
         // Log time was ahead of this clock, so there is time to remove the cause.
         if self.time > epoch_started.time
             && let Err(cause) = trial.tick(self.time)
@@ -97,6 +105,12 @@ impl Survivor {
     /// Applies entries in memory, up to the first that fails.
     async fn try_entries(&self, indexes: Range<u64>) -> Result<(Trial, Option<EntryFailure>), BackupError> {
         let mut trial = Trial::open(&self.node.replica).map_err(BackupError::failed)?;
+        trial.write_rows().map_err(|cause| {
+            BackupError::Refused(format!(
+                "not recovered: the state of the entries that are already applied cannot be stored: {cause}\n\
+                 install a release with the fix, which loses nothing; or restore a backup"
+            ))
+        })?;
         let mut failure: Option<EntryFailure> = None;
         self.node
             .visit_batches(indexes, |id, batch| {

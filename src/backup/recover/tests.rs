@@ -114,12 +114,12 @@ impl Directory {
     }
 
     async fn refusal(&self, before: Option<u64>) -> String {
-        self.survivor().await.plan(before, NOW).await.expect_err("refused").to_string()
+        self.survivor().await.plan(before, false, NOW).await.expect_err("refused").to_string()
     }
 
     async fn recover(&self, before: Option<u64>) -> Plan {
         let survivor = self.survivor().await;
-        let plan = survivor.plan(before, NOW).await.expect("a plan");
+        let plan = survivor.plan(before, false, NOW).await.expect("a plan");
         survivor.recover(&plan).await.expect("recovered");
         plan
     }
@@ -196,8 +196,10 @@ async fn a_recovery_that_would_panic_names_the_flag_and_changes_nothing() {
 #[tokio::test]
 async fn a_recovery_keeps_all_before_the_entry_and_its_event_records_the_rest() {
     let directory = Directory::new().await;
+    assert_says(&directory.refusal(Some(2)).await, &["nothing needs to be left out", "--force"]);
     plant_in_entry_2();
-    let too_early = directory.survivor().await.plan(Some(1), NOW).await.expect("a plan");
+    assert_says(&directory.refusal(Some(1)).await, &["the first entry that fails is 2", "--force"]);
+    let too_early = directory.survivor().await.plan(Some(1), true, NOW).await.expect("a plan");
     assert_eq!(too_early.warnings, ["the first entry that fails is 2, not 1"]);
     let plan = directory.recover(Some(2)).await;
     assert_eq!((plan.left_out.len(), plan.warnings.len()), (2, 0));
@@ -210,6 +212,7 @@ async fn a_recovery_keeps_all_before_the_entry_and_its_event_records_the_rest() 
 #[tokio::test]
 async fn a_crash_before_the_log_is_cleared_brings_no_entry_back() {
     let directory = Directory::new().await;
+    plant_in_entry_2();
     directory.recover(Some(2)).await;
     directory.write_log().await;
     bootstrap::begin(&directory.stores(), VERB).await.expect("marked");
@@ -250,6 +253,6 @@ async fn a_panic_that_time_brings_back_is_refused_or_announced() {
         assert_says(&said, &["a timed action", "a planted panic", "would stop the recovered node"]);
         assert!(!said.contains("--before-entry"), "{said}");
     }
-    let not_yet_due = directory.survivor().await.plan(Some(2), START).await.expect("a plan");
+    let not_yet_due = directory.survivor().await.plan(Some(2), false, START).await.expect("a plan");
     assert_says(&not_yet_due.warnings.concat(), &["will stop the node again by 2026-01-01T00:00:00.003Z"]);
 }

@@ -82,7 +82,7 @@ pub(super) fn sync_folder(action: &'static str, path: &Path) -> Result<(), Store
 }
 
 /// Replaces the file at `path`: after a crash it has its old content or the new one, never a mix.
-pub(super) fn replace_file(
+pub(crate) fn replace_file(
     action: &'static str,
     path: &Path,
     content: impl AsRef<[u8]>,

@@ -19,7 +19,7 @@
 mod background;
 mod engine;
 mod explain;
-mod folder;
+pub(crate) mod folder;
 mod fullfsync;
 mod generation;
 mod high_water;

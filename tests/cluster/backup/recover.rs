@@ -59,16 +59,20 @@ async fn entries_that_are_left_out_are_shown_and_recorded_for_the_auditor() {
     let recover = format!("recover --config {} --before-entry", text(&cluster.nodes[0].config));
     shell.failure(&format!("{recover} 1 --yes"), 1, &["already applied"]).await;
     shell.failure(&format!("{recover} 99999 --yes"), 1, &["beyond the end"]).await;
+    shell.failure(&format!("{recover} {index} --yes"), 1, &["nothing needs to be left out", "--force"]).await;
     let asked = ["left out: entry", "Reserve by \"alice\"", "nothing needs to be left out", "--yes"];
-    shell.failure(&format!("{recover} {index}"), 2, &asked).await;
+    shell.failure(&format!("{recover} {index} --force"), 2, &asked).await;
 
-    let recovered = shell.run(&format!("{recover} {index} --yes --output json")).await;
+    let recovered = shell.run(&format!("{recover} {index} --force --yes --output json")).await;
     assert_eq!(recovered.code, Some(0), "{recovered:?}");
     let shown: serde_json::Value = serde_json::from_str(&recovered.stdout).expect("JSON");
     let entries = shown["left_out"].as_array().expect("entries");
     assert_eq!(entries[0]["index"], index);
     let command = entries.iter().find_map(|entry| entry["commands"].get(0)).expect("a command");
     assert_eq!(command["command"]["reserve"]["lines"][0]["amount"], "2", "{shown}");
+    let saved =
+        std::fs::read(cluster.nodes[0].data_dir.join(format!("left-out-0-{index}.json"))).expect("a copy");
+    assert_eq!(serde_json::from_slice::<serde_json::Value>(&saved).expect("JSON"), shown["left_out"]);
 
     cluster.start_node(0);
     settled(&cluster).await;

@@ -123,7 +123,8 @@ async fn every_command_of_the_runbook_does_what_it_says() {
     reserve(&shell, 4).await;
     shell.failure(&format!("release {lost}"), 1, &["no hold"]).await;
 
-    let index = stop_with_an_unapplied_reservation(&mut cluster, 8).await.to_string();
+    // Forced, since this entry does not fail.
+    let index = format!("{} --force", stop_with_an_unapplied_reservation(&mut cluster, 8).await);
     let variables = [("CONFIG", text(&cluster.nodes[0].config)), ("INDEX", index.as_str())];
     let symptom = "A log entry stops the nodes";
     assert!(book.run(symptom, &cluster, &variables).await.contains("recorded in event"));
