@@ -155,6 +155,10 @@ pub(crate) mod tests {
         PLANTED.set(Some(activity));
     }
 
+    pub(crate) fn is_planted() -> bool {
+        PLANTED.get().is_some()
+    }
+
     pub(super) fn with_planted_panic<T>(
         activity: &impl Display,
         work: impl FnOnce() -> T,

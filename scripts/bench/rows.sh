@@ -1,6 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # scripts/bench.sh sets the options.
-# Sourced by scripts/bench.sh: the rows of its table. Targets of speed are ratios of two figures of one run;
-# docs/bench.md says where the targets come from.
+# Sourced by scripts/bench.sh: the rows of its table. Targets of speed are ratios of two figures of one run.
 
 readonly HEADLINE=(batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream)
 readonly OTHERS=(memory scopes overload failover restart sustained)

@@ -18,6 +18,8 @@ use crate::ledger::Command;
 use crate::ledger::Revision;
 use crate::ledger::automation::AutomationChange;
 use crate::node::Node;
+use crate::panics::Isolated;
+use crate::panics::isolate;
 
 /// Polling, because a wake-up for every log entry would cost the write path.
 const POLL: Duration = Duration::from_millis(100);
@@ -67,11 +69,18 @@ impl Delivery<'_> {
         self.node.state().undelivered(&self.channel.name).next().map(|oldest| oldest.revision)
     }
 
-    fn backlog(&self, most: usize) -> Vec<Item> {
-        let waiting: Vec<_> =
-            self.node.state().undelivered(&self.channel.name).take(most).map(encode_notification).collect();
-        let epoch_at = |revision| self.node.epochs().get().id_at(revision);
-        waiting.into_iter().map(|one| Item::new(self.node.cluster(), one, epoch_at)).collect()
+    fn backlog(&self, most: usize) -> Result<Vec<Item>, SendError> {
+        Ok(isolate("the backlog of a channel", || {
+            let waiting: Vec<_> = self
+                .node
+                .state()
+                .undelivered(&self.channel.name)
+                .take(most)
+                .map(encode_notification)
+                .collect();
+            let epoch_at = |revision| self.node.epochs().get().id_at(revision);
+            waiting.into_iter().map(|one| Item::new(self.node.cluster(), one, epoch_at)).collect()
+        })?)
     }
 
     fn covers(&self, item: &Item) -> bool {
@@ -96,7 +105,7 @@ impl Delivery<'_> {
     }
 
     async fn deliver_oldest(&mut self) -> Result<(), SendError> {
-        let items = self.backlog(self.channel.transport.max_group(self.channel.settings.group));
+        let items = self.backlog(self.channel.transport.max_group(self.channel.settings.group))?;
         let Some(first) = items.first().map(|item| item.revision) else { return Ok(()) };
         let covered = items.iter().take_while(|item| self.covers(item)).count();
         if covered == 0 {
@@ -129,7 +138,7 @@ impl Delivery<'_> {
     /// A wrong routing key is refused just like a bad message. So refused notifications are discarded only once the
     /// receiver has taken a later one.
     async fn skip_poison(&self, poison: Revision, mut error: SendError) -> Result<(), SendError> {
-        let items = self.backlog(LOOKAHEAD);
+        let items = self.backlog(LOOKAHEAD)?;
         for (at, item) in items.iter().enumerate().skip(1) {
             if !self.covers(item) {
                 continue;
@@ -177,8 +186,8 @@ impl Delivery<'_> {
     async fn send(&self, items: &[Item]) -> Result<(), SendError> {
         self.channel.health().note_attempt();
         let limit = Duration::from_millis(self.channel.settings.timeout_ms);
-        let sent =
-            timeout(limit, Box::pin(self.channel.transport.send(Message(items), self.node.clock_ms()))).await;
+        let sending = Box::pin(self.channel.transport.send(Message(items), self.node.clock_ms()));
+        let sent = timeout(limit, async { Isolated::new("a notification", sending).await? }).await;
         let sent = sent.unwrap_or_else(|_| Err(SendError::new(format!("no answer within {limit:?}"))));
         let mut health = self.channel.health();
         if sent.is_ok() {

@@ -8,6 +8,7 @@ use super::message::Message;
 use super::smtp::Mailer;
 use crate::config::channels::ChannelKind;
 use crate::config::channels::ChannelSettings;
+use crate::panics::Panicked;
 
 const PAGERDUTY_URL: &str = "https://events.pagerduty.com/v2/enqueue";
 
@@ -25,6 +26,13 @@ pub(super) struct SendError {
 impl SendError {
     pub(super) fn new(problem: impl Into<String>) -> Self {
         Self { problem: problem.into(), ..Self::default() }
+    }
+}
+
+/// A refusal, so that a notification that cannot be rendered does not block those behind it.
+impl From<Panicked> for SendError {
+    fn from(_: Panicked) -> Self {
+        Self { is_refusal: true, ..Self::new("a bug made it panic; see the node's log") }
     }
 }
 

@@ -23,10 +23,12 @@ use crate::clock::SystemClock;
 use crate::config::DevArgs;
 use crate::config::HttpSettings;
 use crate::config::Settings;
+use crate::config::channels::ChannelSettings;
 use crate::net::Connection;
 use crate::net::Listener;
 use crate::net::Net;
 use crate::net::TcpNet;
+use crate::panics::tests::is_planted;
 use crate::panics::tests::plant;
 use crate::proto::v1;
 use crate::rng::SystemRng;
@@ -53,7 +55,7 @@ impl Net for PreboundNet {
 }
 
 /// Runs a test with a client and the HTTP address of a node, which must not stop before it.
-async fn with_node(test: impl AsyncFnOnce(Client, SocketAddr)) {
+async fn with_node(channels: Vec<ChannelSettings>, test: impl AsyncFnOnce(Client, SocketAddr)) {
     let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [address, web] = listeners.each_ref().map(|listener| listener.local_addr().unwrap());
     let directory = tempfile::tempdir().unwrap();
@@ -66,6 +68,7 @@ async fn with_node(test: impl AsyncFnOnce(Client, SocketAddr)) {
     };
     let mut settings = Settings::from(arguments.config(address).unwrap());
     settings.http = Some(HttpSettings::new(web.to_string()));
+    settings.channels = channels;
     let parts = Parts {
         store: Box::new(SimulatedStore::new(Disk::new(1))),
         clock: Arc::new(SystemClock),
@@ -108,7 +111,7 @@ fn assert_internal<T: Debug>(result: &Result<T, ClientError>, words: &str) {
 
 #[tokio::test]
 async fn a_read_that_panics_fails_alone_and_is_not_retried() {
-    Box::pin(with_node(async |client: Client, web: SocketAddr| {
+    Box::pin(with_node(Vec::new(), async |client: Client, web: SocketAddr| {
         plant("a dry run");
         assert_internal(&create_scope(&client, "second", true).await, "changed nothing");
         let revision = create_scope(&client, "second", false).await.unwrap();
@@ -137,6 +140,11 @@ async fn a_read_that_panics_fails_alone_and_is_not_retried() {
         let count = metrics.lines().find_map(|line| line.strip_prefix("quorate_panics_total "));
         assert!(count.unwrap().parse::<u64>().unwrap() >= 7, "{count:?}");
 
+        // The advice after a command is a read too.
+        plant("the search for look-alike names");
+        create_scope(&client, "First", false).await.unwrap();
+        assert!(!is_planted());
+
         // A command has no boundary, so this one never goes off.
         plant("CreateScope");
         create_scope(&client, "third", false).await.unwrap();
@@ -147,7 +155,7 @@ async fn a_read_that_panics_fails_alone_and_is_not_retried() {
 #[tokio::test]
 async fn a_failed_projection_shows_in_the_status_and_fails_its_reads_until_it_is_rebuilt() {
     const REMEDY: &str = "quorate projection rebuild denials";
-    Box::pin(with_node(async |client: Client, _: SocketAddr| {
+    Box::pin(with_node(Vec::new(), async |client: Client, _: SocketAddr| {
         plant("the projection denials");
         create_scope(&client, "second", false).await.unwrap();
         assert_internal(&client.get_denials(Default::default()).await, REMEDY);
@@ -158,6 +166,33 @@ async fn a_failed_projection_shows_in_the_status_and_fails_its_reads_until_it_is
         while problem(&client).await.contains(REMEDY) {}
         let revision = create_scope(&client, "third", false).await.unwrap();
         assert!(client.get_denials(Default::default()).await.unwrap().revision >= revision);
+    }))
+    .await;
+}
+
+#[tokio::test]
+async fn a_notification_that_panics_is_retried() {
+    let receiver = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", receiver.local_addr().unwrap());
+    let channel =
+        toml::from_str(&format!("name = 'ops'\nkind = 'slack'\nurl = '{url}'\nretry_ms = 100")).unwrap();
+    Box::pin(with_node(vec![channel], async |client: Client, _: SocketAddr| {
+        let (scope, name) = ("first".to_owned(), "full".to_owned());
+        let alert = v1::Alert {
+            scope: scope.clone(),
+            name: name.clone(),
+            kind: v1::AlertKind::Utilization.into(),
+            critical_percent: 90,
+            channels: vec!["ops".to_owned()],
+            ..Default::default()
+        };
+        let put = v1::PutAlertRequest { alert: Some(alert), ..Default::default() };
+        Box::pin(client.put_alert(new_request_id(), put)).await.unwrap();
+        plant("a notification");
+        let test = v1::TestAlertRequest { scope, name, ..Default::default() };
+        Box::pin(client.test_alert(new_request_id(), test)).await.unwrap();
+        receiver.accept().await.unwrap();
+        assert!(!is_planted());
     }))
     .await;
 }

@@ -14,8 +14,9 @@ use crate::ledger::Path;
 use crate::ledger::Revision;
 use crate::ledger::State;
 use crate::ledger::command::Plan;
-use crate::long_work::aside;
+use crate::long_work::aside_if;
 use crate::node::Read;
+use crate::panics::isolate;
 
 /// Most warnings of one response.
 const MAX_WARNINGS: usize = 32;
@@ -116,12 +117,9 @@ impl Service {
         let until = now + MAX_WAIT.min(deadline.saturating_duration_since(now) / 4);
         drop(Box::pin(self.node.reach(Read::AtLeast(revision), until)).await);
         let mut search = Search::default();
-        let mut run = || names.0.chunks(TOGETHER).for_each(|names| search.add(&self.node.state(), names));
-        if names.0.len() > TOGETHER {
-            aside(run);
-        } else {
-            run();
-        }
+        let run = || names.0.chunks(TOGETHER).for_each(|names| search.add(&self.node.state(), names));
+        // Advice only: after a panic the answer goes out with the warnings found so far.
+        drop(isolate("the search for look-alike names", || aside_if(names.0.len() > TOGETHER, run)));
         search.warnings
     }
 }

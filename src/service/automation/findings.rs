@@ -19,6 +19,7 @@ use crate::ledger::automation::Named;
 use crate::ledger::automation::Placed;
 use crate::ledger::rejection::QuotaName;
 use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::page;
@@ -63,12 +64,14 @@ pub(crate) async fn watch_findings(service: Service) {
     }
 }
 
+const ACTIVITY: &str = "the evaluation of an alert";
+
 impl Service {
     /// None if it is incomplete.
     async fn evaluate(&self, named: &Named, monitor: &Placed<Monitor>) -> Option<()> {
         let Monitor { alert, silenced_until } = &monitor.value;
         let (mut after, mut is_complete) = (None, true);
-        while let Some(quotas) = self.next_quotas(named, monitor, &mut after) {
+        while let Some(quotas) = isolate(ACTIVITY, || self.next_quotas(named, monitor, &mut after)).ok()? {
             for (quota, is_firing) in quotas {
                 if !is_firing && self.now_ms() < *silenced_until {
                     continue;
@@ -83,7 +86,7 @@ impl Service {
                         self.recent_anomaly(scope, resource, alert.within_ms).await
                     }
                 });
-                let found = Isolated::new("the evaluation of an alert", search).await;
+                let found = Isolated::new(ACTIVITY, search).await;
                 match found.map_err(Failure::from).flatten() {
                     Ok(detail) if detail.is_some() == is_firing => {}
                     Ok(detail) => {

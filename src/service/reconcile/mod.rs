@@ -33,6 +33,7 @@ use crate::ledger::access::Permission;
 use crate::node::Error;
 use crate::node::ErrorKind;
 use crate::panics::Isolated;
+use crate::panics::isolate;
 use crate::proto::v1;
 use crate::proto::v1::RepairOutcome;
 
@@ -65,7 +66,8 @@ impl Service {
         let root = command::path("scope", &request.scope)?;
         self.check_inventory(&root, &request)?;
 
-        let (mut entries, skipped) = self.gather_entries(caller, &root, &mut request).await?;
+        let gathering = Box::pin(self.gather_entries(caller, &root, &mut request));
+        let (mut entries, skipped) = Isolated::new("Reconcile", gathering).await??;
         let revision = self.node.state().revision();
         let mut changes = Changes::new(root, request.revision);
         if entries.values().any(|entry| entry.skip.is_none() && entry.held() != entry.wanted) {
@@ -76,7 +78,7 @@ impl Service {
                 }
             }
         }
-        let (mut drift, mut response) = compare::compare(entries, skipped);
+        let (mut drift, mut response) = isolate("Reconcile", || compare::compare(entries, skipped))?;
         response.revision = revision;
         self.metrics.note_drift(&response);
         if request.apply {
