@@ -14,7 +14,7 @@ set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
-readonly WAIT_SECONDS=120 EMPTY_NODE_KB=45000
+readonly WAIT_SECONDS=120 EMPTY_NODE_KB=48000
 
 usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "${BASH_SOURCE[0]}"; }
 

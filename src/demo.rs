@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::new_request_id;
-use quorate::client::v1;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::ClientOptions;
+use quorate_client::new_request_id;
+use quorate_client::v1;
 use rand::RngExt as _;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;

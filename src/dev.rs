@@ -15,19 +15,19 @@ use std::sync::Arc;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::config::Config;
-use quorate::config::DevArgs;
-use quorate::config::HttpSettings;
-use quorate::config::Settings;
-use quorate::net::Connection;
-use quorate::net::Listener;
-use quorate::net::Net;
-use quorate::net::TcpNet;
-use quorate::raft::identity::IdentityError;
-use quorate::server::ServerError;
+use quorate_base::net::Connection;
+use quorate_base::net::Listener;
+use quorate_base::net::Net;
+use quorate_base::net::TcpNet;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::ClientOptions;
+use quorate_config::Config;
+use quorate_config::DevArgs;
+use quorate_config::HttpSettings;
+use quorate_config::Settings;
+use quorate_engine::raft::identity::IdentityError;
+use quorate_server::server::ServerError;
 
 use crate::demo::Demo;
 

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::times::span;
-use crate::client::v1;
-use crate::values::quantity;
-use crate::values::quantity::Quantity;
+use quorate_base::values::quantity;
+use quorate_base::values::quantity::Quantity;
+use quorate_client::v1;
 
 const LINE_FORM: &str = "write SCOPE:RESOURCE=AMOUNT[@SEQUENCE], for example acme/ml:memory_gb=16; \
     with --partial the amount may be LEAST..MOST, for example 8..16";
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn a_request_id_is_a_uuid_of_version_7() {
-        let made = crate::client::new_request_id();
+        let made = quorate_client::new_request_id();
         assert_eq!(request_id(&made.to_string()), Ok(made));
         let random = "67e55044-10b1-426f-9247-bb680e5fe0c8";
         assert!(request_id(random).expect_err("version 4").contains("version 4"));

@@ -20,18 +20,18 @@ use super::output::Output;
 use super::output::fields;
 use super::times::Bound;
 use super::times::utc;
-use crate::backup::restore::Restored;
-use crate::backup::restore::restore;
-use crate::backup::roll_forward::RollForward;
-use crate::backup::roll_forward::Target;
-use crate::backup::verify::Verified;
-use crate::backup::verify::verify;
-use crate::client::Backup;
-use crate::config;
-use crate::config::StartArgs;
-use crate::proof::signed_note::NoteVerifier;
-use crate::rng::Rng as _;
-use crate::rng::SystemRng;
+use quorate_base::rng::Rng as _;
+use quorate_base::rng::SystemRng;
+use quorate_client::Backup;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_config as config;
+use quorate_config::StartArgs;
+use quorate_engine::backup::restore::Restored;
+use quorate_engine::backup::restore::restore;
+use quorate_engine::backup::roll_forward::RollForward;
+use quorate_engine::backup::roll_forward::Target;
+use quorate_engine::backup::verify::Verified;
+use quorate_engine::backup::verify::verify;
 
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {

@@ -22,14 +22,14 @@ use super::output::one_line;
 use super::output::replayed;
 use super::preview::changes;
 use super::reserve::granted;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::code_name;
-use crate::client::number_commands;
-use crate::client::v1;
-use crate::client::v1::batch_result::Result as Answer;
-use crate::client::v1::rejection::Reason;
-use crate::describe;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::code_name;
+use quorate_client::number_commands;
+use quorate_client::v1;
+use quorate_client::v1::batch_result::Result as Answer;
+use quorate_client::v1::rejection::Reason;
+use quorate_describe as describe;
 
 /// How many commands of an independent batch are sent at once.
 const CHUNK: usize = 1_000;
@@ -363,7 +363,7 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
 mod tests {
     use super::*;
     use crate::cli::document::COMMAND_BYTES;
-    use crate::describe::tests::denied;
+    use crate::cli::samples::denied;
 
     fn lines(text: &str) -> Result<Commands, String> {
         Commands::parse(text)
@@ -433,7 +433,7 @@ mod tests {
 
     #[test]
     fn a_result_that_nobody_knows_says_how_to_repeat_the_batch() {
-        let request_id = crate::client::new_request_id();
+        let request_id = quorate_client::new_request_id();
         let mut shown = Shown::default();
         shown.add(&v1::BatchResult::default());
         assert!(shown.verdict(request_id).is_ok());
@@ -447,7 +447,7 @@ mod tests {
 
     #[test]
     fn what_a_node_did_not_try_can_be_repeated_without_doing_the_rest_twice() {
-        let request_id = crate::client::new_request_id();
+        let request_id = quorate_client::new_request_id();
         for reason in UNTRIED {
             let mut shown = Shown::default();
             shown.add(&v1::BatchResult::default());

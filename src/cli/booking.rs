@@ -20,8 +20,8 @@ use super::times::Moment;
 use super::times::span;
 use super::times::span_text;
 use super::times::utc;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 #[derive(Debug, Subcommand)]
 pub enum BookingCommand {

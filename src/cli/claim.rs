@@ -6,11 +6,11 @@
 use std::fmt::Write as _;
 
 use super::Failure;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::new_request_id;
-use crate::client::v1;
-use crate::codec::sha256::sha256;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::new_request_id;
+use quorate_client::v1;
+use quorate_codec::sha256::sha256;
 
 pub(super) struct Claim {
     key: String,

@@ -13,7 +13,7 @@ use super::output::table;
 use super::output::text_or_dash;
 use super::provision;
 use super::settings;
-use crate::client::v1;
+use quorate_client::v1;
 
 /// Enough of a digest for a person to compare.
 const DIGEST_SHOWN: usize = 12;

@@ -19,8 +19,8 @@ use super::failure::Failure;
 use super::output::Output;
 use super::output::table;
 use super::secret_file;
-use crate::client::Client;
-use crate::client::ClientOptions;
+use quorate_client::Client;
+use quorate_client::ClientOptions;
 
 #[derive(Debug, Clone, Subcommand)]
 #[command(after_help = "The file is $QUORATE_CONTEXTS, or else ~/.config/quorate/contexts.toml.")]

@@ -11,7 +11,7 @@ use super::output::table;
 use super::read::ReadArgs;
 use super::times::Bound;
 use super::times::utc;
-use crate::client::v1;
+use quorate_client::v1;
 
 #[derive(Debug, Subcommand)]
 pub enum CostCommand {

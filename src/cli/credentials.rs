@@ -10,7 +10,7 @@ use super::Global;
 use super::contexts::Contexts;
 use super::contexts::Named;
 use super::failure::Failure;
-use crate::client::Credentials;
+use quorate_client::Credentials;
 
 #[derive(Clone, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Credentials")]
@@ -110,7 +110,10 @@ impl Named {
                 ));
             }
         };
-        let ca_certificate = self.ca_cert.as_deref().map(read).transpose()?;
-        Ok(Credentials { token: self.token.clone(), ca_certificate, client_certificate })
+        let mut credentials = Credentials::default();
+        credentials.token = self.token.clone();
+        credentials.ca_certificate = self.ca_cert.as_deref().map(read).transpose()?;
+        credentials.client_certificate = client_certificate;
+        Ok(credentials)
     }
 }

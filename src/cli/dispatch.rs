@@ -16,11 +16,11 @@ use super::definition;
 use super::hold;
 use super::output::Output;
 use super::spelling;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::ClientOptions;
-use crate::client::new_request_id;
-use crate::config::is_loopback;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::ClientOptions;
+use quorate_client::new_request_id;
+use quorate_config::is_loopback;
 
 pub(super) async fn carry_out(
     global: &Global,

@@ -10,11 +10,11 @@ use super::policy::change_text;
 use super::policy::limit_text;
 use super::policy::policy_text;
 use super::times::utc;
-use crate::client::v1;
-use crate::client::v1::event::Body;
-use crate::client::v1::scheduled::Plan;
-use crate::describe;
-use crate::describe::over_text;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
+use quorate_client::v1::scheduled::Plan;
+use quorate_describe as describe;
+use quorate_describe::over_text;
 
 /// One event in one line: revision, time, actor, what happened, and why.
 pub(super) fn line(event: &v1::Event) -> String {
@@ -417,7 +417,7 @@ fn signed(change: &str) -> String {
 mod tests {
     use super::*;
     use crate::cli::policy::tests::amount;
-    use crate::describe::tests::denied;
+    use crate::cli::samples::denied;
 
     fn event(body: Body) -> v1::Event {
         v1::Event {
@@ -596,7 +596,7 @@ mod tests {
         assert!(words.iter().all(|words| !words.contains("something")), "{words:?}");
         words.sort();
         words.dedup();
-        assert_eq!(words.len(), crate::codec::event::filter::KINDS.len(), "{words:?}");
+        assert_eq!(words.len(), quorate_codec::event::filter::KINDS.len(), "{words:?}");
     }
 
     #[test]

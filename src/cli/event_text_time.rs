@@ -6,8 +6,8 @@ use super::event_text::changed;
 use super::event_text::overruns;
 use super::event_text::quota;
 use super::times::utc;
-use crate::client::v1;
-use crate::client::v1::event::Body;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
 
 pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
     let used = |lines: &[v1::EventLine]| lines_text(lines, |line| &line.used);

@@ -14,10 +14,10 @@ use super::event_text::line;
 use super::read::ReadArgs;
 use super::spelling;
 use super::times::Bound;
-use crate::client::v1;
-use crate::client::v1::watch_request::Start;
-use crate::client::v1::watch_response::Item;
-use crate::codec::event::filter::KINDS;
+use quorate_client::v1;
+use quorate_client::v1::watch_request::Start;
+use quorate_client::v1::watch_response::Item;
+use quorate_codec::event::filter::KINDS;
 
 /// The most that the server gives at once.
 const LARGEST_PAGE: u64 = 1_000;
@@ -235,8 +235,8 @@ mod tests {
     use prost_reflect::Value;
 
     use super::*;
-    use crate::codec::event::filter::Filter;
-    use crate::describe::label;
+    use quorate_codec::event::filter::Filter;
+    use quorate_describe::label;
 
     #[test]
     fn every_rejection_is_found_by_the_word_that_it_is_printed_with() {

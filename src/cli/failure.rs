@@ -12,15 +12,15 @@ use uuid::Uuid;
 use super::flags;
 use super::output::json_value;
 use super::output::one_line;
-use crate::audit::AuditError;
-use crate::backup::BackupError;
-use crate::bench::BenchError;
-use crate::client::ClientError;
-use crate::client::code_name;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
-use crate::describe;
-use crate::describe::escape;
+use quorate_audit::AuditError;
+use quorate_bench::BenchError;
+use quorate_client::ClientError;
+use quorate_client::code_name;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
+use quorate_describe as describe;
+use quorate_describe::escape;
+use quorate_engine::backup::BackupError;
 
 pub(super) const ERROR: u8 = 1;
 pub(super) const USAGE: u8 = 2;
@@ -327,9 +327,9 @@ mod tests {
     use tonic::Status;
 
     use super::*;
-    use crate::describe::tests::denied;
-    use crate::describe::tests::quota;
-    use crate::describe::tests::rejection;
+    use crate::cli::samples::denied;
+    use crate::cli::samples::quota;
+    use crate::cli::samples::rejection;
 
     fn rejected(code: Code, rejection: Option<v1::Rejection>) -> Failure {
         Failure::Client(ClientError::Rejected {
@@ -415,7 +415,7 @@ mod tests {
 
     #[test]
     fn an_unknown_outcome_says_how_to_repeat_the_command() {
-        let request_id = crate::client::new_request_id();
+        let request_id = quorate_client::new_request_id();
         let unknown = ClientError::Unknown { request_id: Some(request_id), last: "silence".into() };
         let text = Failure::from(unknown).explain(&words("quota lock acme gpu --reason it's"), 0);
         let line = format!("  quorate --request-id {request_id} quota lock acme gpu --reason 'it'\\''s'\n");
@@ -440,7 +440,7 @@ mod tests {
 
     #[test]
     fn a_repeat_of_a_repeat_has_one_request_id() {
-        let request_id = crate::client::new_request_id();
+        let request_id = quorate_client::new_request_id();
         let invocation = words(&format!("--request-id={request_id} commit 3"));
         assert_eq!(repeat(&invocation, request_id), format!("quorate --request-id={request_id} commit 3"));
     }

@@ -4,8 +4,8 @@ use clap::Arg;
 use clap::ArgMatches;
 
 use super::definition_for;
-use crate::client::v1;
-use crate::describe::problem_text;
+use quorate_client::v1;
+use quorate_describe::problem_text;
 
 /// The arguments that a field can come from, where that is not just its name without `_ms`.
 const ALIASES: &[(&str, &[&str])] = &[

@@ -19,9 +19,9 @@ use super::reserve::warnings;
 use super::times::span;
 use super::times::utc;
 use super::times::utc_and_distance;
-use crate::client::Client;
-use crate::client::v1;
-use crate::describe::hold_state;
+use quorate_client::Client;
+use quorate_client::v1;
+use quorate_describe::hold_state;
 
 #[derive(Debug, Args)]
 pub(super) struct HoldName {

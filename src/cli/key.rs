@@ -7,8 +7,8 @@ use clap::Arg;
 use clap::ArgMatches;
 
 use super::Failure;
-use crate::codec::idempotency;
-use crate::codec::idempotency::MAX_KEY_BYTES;
+use quorate_codec::idempotency;
+use quorate_codec::idempotency::MAX_KEY_BYTES;
 
 const ID: &str = "idempotency_key";
 

@@ -13,17 +13,16 @@ use super::Context;
 use super::Failure;
 use super::document;
 use super::times;
-use crate::config::TlsMode;
-use crate::config::TlsSettings;
-use crate::kube::Access;
-use crate::kube::ConfigFile;
-use crate::kube::Error;
-use crate::kube::Kube;
-use crate::kube::Settings;
-use crate::net::Net;
-use crate::net::TcpNet;
-use crate::telemetry;
-use crate::tls::Tls;
+use quorate_base::net::Net;
+use quorate_base::net::TcpNet;
+use quorate_config::TlsSettings;
+use quorate_config::telemetry;
+use quorate_config::tls::Tls;
+use quorate_kube::Access;
+use quorate_kube::ConfigFile;
+use quorate_kube::Error;
+use quorate_kube::Kube;
+use quorate_kube::Settings;
 
 /// The longest call to the ledger: above a failover, and below the time that the API server waits.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(4);
@@ -129,18 +128,9 @@ impl KubeArgs {
     }
 
     fn tls(&self) -> Result<Arc<Tls>, Failure> {
-        let settings = TlsSettings {
-            certificate: self.webhook_cert.clone(),
-            key: self.webhook_key.clone(),
-            ca: None,
-            peers: TlsMode::Off,
-            clients: TlsMode::Required,
-            public_certificate: None,
-            public_key: None,
-            client_ca: self.webhook_client_ca.clone(),
-            // Probes have none.
-            require_client_certificate: false,
-        };
+        let mut settings = TlsSettings::for_clients(self.webhook_cert.clone(), self.webhook_key.clone());
+        // A certificate is asked for and not required: probes have none.
+        settings.client_ca = self.webhook_client_ca.clone();
         Tls::load(settings, &self.cluster, 0).map_err(|problem| {
             // It names the keys of a node's configuration, and the file only if that cannot be read.
             let name = |word: &str| {

@@ -49,6 +49,9 @@ mod reserve;
 mod resource;
 mod rollout;
 mod run;
+#[cfg(test)]
+#[path = "../../crates/describe/src/samples.rs"]
+mod samples;
 mod scope;
 mod secret_file;
 mod settings;
@@ -79,12 +82,12 @@ pub use self::document::plan_to_document;
 use self::failure::Failure;
 pub use self::output::Format;
 use self::output::Output;
-use crate::client::Client;
-use crate::client::new_request_id;
-use crate::client::request_time_ms;
-use crate::config::DevArgs;
-use crate::config::StartArgs;
-use crate::describe::escape;
+use quorate_client::Client;
+use quorate_client::new_request_id;
+use quorate_client::request_time_ms;
+use quorate_config::DevArgs;
+use quorate_config::StartArgs;
+use quorate_describe::escape;
 
 const DEFAULT_ENDPOINTS: &str = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103";
 

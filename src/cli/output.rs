@@ -20,8 +20,8 @@ use prost_reflect::MessageDescriptor;
 use prost_reflect::SerializeOptions;
 use serde_json::Value;
 
-use crate::client::v1;
-use crate::describe::escape;
+use quorate_client::v1;
+use quorate_describe::escape;
 
 /// How answers are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -6,7 +6,7 @@ use std::future::Future;
 
 use clap::Args;
 
-use crate::client::ClientError;
+use quorate_client::ClientError;
 
 /// The most that the server gives at once.
 const LARGEST_PAGE: u32 = 1_000;

@@ -11,7 +11,7 @@ use super::failure::DENIED;
 use super::output::table;
 use super::read::ReadArgs;
 use super::times::span;
-use crate::client::v1;
+use quorate_client::v1;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -19,10 +19,10 @@ use super::output::replayed;
 use super::preview::changes;
 use super::read::ReadArgs;
 use super::rollout;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
 
 const PLAN_HELP: &str = "\
 A plan names resources, templates, scopes with their quotas, grants and rules; what it does not name stays as it is:
@@ -259,7 +259,7 @@ pub(super) fn without_defaults(mut plan: v1::Plan) -> v1::Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::v1::event::Body;
+    use quorate_client::v1::event::Body;
 
     #[test]
     fn an_export_leaves_out_what_is_so_without_saying() {

@@ -11,8 +11,8 @@ use super::policy_time::TimeArgs;
 use super::policy_time::period_text;
 use super::policy_time::rate_text;
 use super::times::span_text;
-use crate::client::v1;
-use crate::client::v1::limit::Limit;
+use quorate_client::v1;
+use quorate_client::v1::limit::Limit;
 
 /// What a policy says besides its limit.
 #[derive(Debug, Default, Args)]
@@ -170,7 +170,7 @@ pub(super) fn policy_text(policy: &v1::Policy) -> String {
 }
 
 /// A change that was scheduled: of the whole policy, or of what a mask names.
-pub(super) fn change_text(policy: &v1::Policy, mask: Option<&crate::proto::FieldMask>) -> String {
+pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::FieldMask>) -> String {
     let Some(mask) = mask.filter(|mask| !mask.paths.is_empty()) else {
         return format!("change to {}", policy_text(policy));
     };

@@ -8,7 +8,7 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 
 use super::arguments;
-use crate::client::v1;
+use quorate_client::v1;
 
 #[derive(Debug, Default, Args)]
 #[group(id = "policy_time")]

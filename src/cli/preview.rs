@@ -10,8 +10,8 @@ use super::automation::text::is_bookkeeping;
 use super::event_text::happened;
 use super::output::one_line;
 use super::output::replayed;
-use crate::client::v1;
-use crate::client::v1::event::Body;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
 
 #[derive(Debug, Default, Clone, Copy, Args)]
 pub(super) struct Preview {

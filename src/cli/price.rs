@@ -17,8 +17,8 @@ use super::preview::was_unchanged;
 use super::read::ReadArgs;
 use super::times::Moment;
 use super::times::utc;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 #[derive(Debug, Subcommand)]
 pub enum PriceCommand {

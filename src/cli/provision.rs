@@ -14,10 +14,10 @@ use super::failure::Failure;
 use super::now_ms;
 use super::output::Output;
 use super::secret_file;
-use crate::auth::token;
-use crate::config::is_loopback;
-use crate::tls::authority;
-use crate::tls::authority::Issued;
+use quorate_config::auth::token;
+use quorate_config::is_loopback;
+use quorate_config::tls::authority;
+use quorate_config::tls::authority::Issued;
 
 const FIRST_PORT: u16 = 7101;
 /// From the client port to the peer port, and on to the HTTP port.

@@ -19,8 +19,8 @@ use super::quota_view;
 use super::quota_view::GetQuotaArgs;
 use super::quota_view::ListQuotasArgs;
 use super::times::Moment;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {
@@ -262,7 +262,7 @@ impl SetArgs {
             scope,
             resource,
             policy: Some(policy),
-            update_mask: patch.then_some(crate::proto::FieldMask { paths: fields }),
+            update_mask: patch.then_some(quorate_proto::FieldMask { paths: fields }),
             effective_at_ms,
             effective_from_now_ms: context.distance_of(at),
             if_version: guard.if_version,

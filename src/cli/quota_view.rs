@@ -23,10 +23,10 @@ use super::read::ReadArgs;
 use super::times::distance;
 use super::times::span_text;
 use super::times::utc_and_distance;
-use crate::client::v1;
-use crate::client::v1::scheduled::Plan;
-use crate::describe::lock_text;
-use crate::describe::rule_text;
+use quorate_client::v1;
+use quorate_client::v1::scheduled::Plan;
+use quorate_describe::lock_text;
+use quorate_describe::rule_text;
 
 #[derive(Debug, Args)]
 pub struct GetQuotaArgs {
@@ -361,7 +361,7 @@ mod tests {
     fn a_change_of_a_part_says_only_that_part() {
         let mut item = v1::Scheduled {
             plan: Some(Plan::Change(v1::Policy { soft: "8".into(), ..Default::default() })),
-            change_mask: Some(crate::proto::FieldMask { paths: vec!["soft".into(), "grace_ms".into()] }),
+            change_mask: Some(quorate_proto::FieldMask { paths: vec!["soft".into(), "grace_ms".into()] }),
             ..Default::default()
         };
         let text = scheduled_text(&item, 0);

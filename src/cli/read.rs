@@ -10,8 +10,8 @@ use clap::Args;
 use super::Context;
 use super::times::Moment;
 use super::times::span;
-use crate::client::Client;
-use crate::client::Read;
+use quorate_client::Client;
+use quorate_client::Read;
 
 /// Without any of these an answer shows everything that was acknowledged before.
 #[derive(Debug, Clone, Copy, Default, Args)]

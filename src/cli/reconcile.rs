@@ -10,9 +10,9 @@ use super::failure::DIFFERS;
 use super::output::one_line;
 use super::output::table;
 use super::output::text_or_dash;
-use crate::client::v1;
-use crate::client::v1::HoldDriftKind;
-use crate::client::v1::RepairOutcome;
+use quorate_client::v1;
+use quorate_client::v1::HoldDriftKind;
+use quorate_client::v1::RepairOutcome;
 
 const HELP: &str = "\
 Read the revision first (quorate scope get SCOPE --output json), then list what exists:

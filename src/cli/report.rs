@@ -24,11 +24,11 @@ use super::output::Output;
 use super::output::fields;
 use super::output::table;
 use super::times::Bound;
-use crate::audit::compliance;
-use crate::audit::compliance::Query;
-use crate::audit::compliance::Report;
-use crate::audit::compliance::ReportError;
-use crate::proof::signed_note::NoteVerifier;
+use quorate_audit::compliance;
+use quorate_audit::compliance::Query;
+use quorate_audit::compliance::Report;
+use quorate_audit::compliance::ReportError;
+use quorate_codec::proof::signed_note::NoteVerifier;
 
 const COMPLIANCE_HELP: &str = "\
 The checks: every scope governed, time over a limit, forced grants, enforcement, changes of limits,

@@ -7,11 +7,11 @@ use super::Failure;
 use super::times::Moment;
 use super::times::span_text;
 use super::times::utc;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::request_time_ms;
-use crate::client::v1;
-use crate::proto::tables::HasKey;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::request_time_ms;
+use quorate_client::v1;
+use quorate_proto::tables::HasKey;
 
 /// Log time may be this far ahead of the time of day through ordinary clock skew.
 const SKEW_MS: u64 = 60_000;

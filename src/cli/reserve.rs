@@ -11,9 +11,9 @@ use super::output::one_line;
 use super::output::replayed;
 use super::times::span;
 use super::times::utc_and_distance;
-use crate::client::Client;
-use crate::client::v1;
-use crate::describe::over_text;
+use quorate_client::Client;
+use quorate_client::v1;
+use quorate_describe::over_text;
 
 const EXAMPLES: &str = "\
 Examples:

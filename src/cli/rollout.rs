@@ -14,9 +14,9 @@ use super::automation::text::is_bookkeeping;
 use super::output::Output;
 use super::output::json_value;
 use super::preview::changes;
-use crate::client::Rollout;
-use crate::client::v1;
-use crate::client::v1::event::Body;
+use quorate_client::Rollout;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
 
 /// A difference of more changes than one command holds is summarised, …
 pub(super) const MOST_LISTED: usize = 8_192;

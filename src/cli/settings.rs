@@ -10,9 +10,9 @@ use super::preview::Told;
 use super::preview::was_unchanged;
 use super::times::span;
 use super::times::span_text;
-use crate::client::Client;
-use crate::client::v1;
-use crate::codec::settings::Setting;
+use quorate_client::Client;
+use quorate_client::v1;
+use quorate_codec::settings::Setting;
 
 #[derive(Debug, Args)]
 pub struct SettingsArgs {

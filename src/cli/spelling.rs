@@ -8,10 +8,10 @@ use tokio::time::timeout;
 
 use super::Context;
 use super::Failure;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
 
 const PATIENCE: Duration = Duration::from_secs(1);
 

@@ -9,9 +9,9 @@ use super::preview::Preview;
 use super::preview::Told;
 use super::reserve::warnings;
 use super::times::Bound;
-use crate::client::Client;
-use crate::client::request_time_ms;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::request_time_ms;
+use quorate_client::v1;
 
 #[derive(Debug, Args)]
 struct Spend {

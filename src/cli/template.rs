@@ -20,8 +20,8 @@ use super::preview::Preview;
 use super::preview::Told;
 use super::preview::was_unchanged;
 use super::read::ReadArgs;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 const PUT_HELP: &str = "\
 A template is a document like:

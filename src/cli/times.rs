@@ -6,11 +6,11 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-pub(super) use crate::describe::distance;
-pub(super) use crate::describe::span_text;
-pub(super) use crate::describe::utc;
-use crate::values::duration;
-use crate::values::time;
+use quorate_base::values::duration;
+use quorate_base::values::time;
+pub(super) use quorate_describe::distance;
+pub(super) use quorate_describe::span_text;
+pub(super) use quorate_describe::utc;
 
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;

@@ -20,10 +20,10 @@ use super::read::ReadArgs;
 use super::spelling;
 use super::times;
 use super::times::utc;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::client::v1::get_history_request::Of;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_client::v1::get_history_request::Of;
 
 /// So many periods are asked for at once: a node tells 1,500.
 const PERIODS: u64 = 1_440;
@@ -376,7 +376,7 @@ impl DenialsArgs {
             let rows = response.denials.iter().map(|denial| {
                 let rule = match denial.rule() {
                     v1::Rule::Unspecified => "-".to_owned(),
-                    rule => crate::describe::rule_text(rule).to_owned(),
+                    rule => quorate_describe::rule_text(rule).to_owned(),
                 };
                 vec![
                     denial.count.to_string(),

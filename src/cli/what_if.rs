@@ -12,7 +12,7 @@ use super::output::table;
 use super::output::text_or_dash;
 use super::times::Bound;
 use super::times::utc;
-use crate::client::v1;
+use quorate_client::v1;
 
 const HELP: &str = "\
 Nothing is changed. The plan's quotas, templates and rules hold throughout the window, at each scope

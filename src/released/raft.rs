@@ -1,83 +1,140 @@
-//! Public paths of items that live in other modules.
+//! The adapters to openraft.
+
+pub use quorate_engine::raft::Faults;
+pub use quorate_engine::raft::Log;
+pub use quorate_engine::raft::Member;
+pub use quorate_engine::raft::NodeId;
+pub use quorate_engine::raft::Payload;
+pub use quorate_engine::raft::Peers;
+pub use quorate_engine::raft::Raft;
+pub use quorate_engine::raft::Reply;
+pub use quorate_engine::raft::Settings;
+pub use quorate_engine::raft::StartError;
+pub use quorate_engine::raft::StateMachine;
+pub use quorate_engine::raft::TypeConfig;
+pub use quorate_engine::raft::start;
+pub use quorate_engine::replica::Replica as Applied;
+pub use quorate_engine::replica::Written;
+pub use quorate_engine::replica::events::OpenBlock;
 
 #[doc(hidden)]
 pub mod decide {
-    pub use crate::replica::decide::Decided;
-    pub use crate::replica::decide::decide;
+    pub use quorate_engine::replica::decide::Decided;
+    pub use quorate_engine::replica::decide::decide;
 }
-
 #[doc(hidden)]
 pub mod digest {
-    pub use crate::replica::digest::Digested;
+    pub use quorate_engine::replica::digest::Digested;
 }
-
+pub mod fault {
+    pub use quorate_engine::raft::fault::Faults;
+    pub use quorate_engine::raft::fault::Reports;
+    pub use quorate_engine::raft::fault::faults;
+}
 #[doc(hidden)]
 pub mod fresh {
-    pub use crate::replica::recent_events::Fresh;
+    pub use quorate_engine::replica::recent_events::Fresh;
 }
-
+pub mod identity {
+    pub use quorate_engine::raft::identity::Identity;
+    pub use quorate_engine::raft::identity::IdentityError;
+    pub use quorate_engine::raft::identity::signing_key;
+}
 #[doc(hidden)]
 pub mod keyframe {
-    pub use crate::replica::keyframe::Keyframe;
-    pub use crate::replica::keyframe::first;
-    pub use crate::replica::keyframe::newest;
+    pub use quorate_engine::replica::keyframe::Keyframe;
+    pub use quorate_engine::replica::keyframe::first;
+    pub use quorate_engine::replica::keyframe::newest;
 }
-
+pub mod log_store {
+    pub use quorate_engine::raft::log_store::Log;
+    pub use quorate_engine::raft::log_store::OpenError;
+}
+pub mod network {
+    pub use quorate_engine::raft::network::Factory;
+    pub use quorate_engine::raft::network::Network;
+}
 #[doc(hidden)]
 pub mod past {
-    pub use crate::replica::point_in_time::PastError;
+    pub use quorate_engine::replica::point_in_time::PastError;
 }
-
+pub mod peers {
+    pub use quorate_engine::raft::peers::Introduce;
+    pub use quorate_engine::raft::peers::KEEPALIVE;
+    pub use quorate_engine::raft::peers::MAX_MESSAGE_BYTES;
+    pub use quorate_engine::raft::peers::PeerChannel;
+    pub use quorate_engine::raft::peers::Peers;
+    pub use quorate_engine::raft::peers::Purpose;
+    pub use quorate_engine::raft::peers::Recognize;
+    pub use quorate_engine::raft::peers::WINDOW_BYTES;
+}
 #[doc(hidden)]
 pub mod records {
-    pub use crate::replica::records::WITH_REQUESTS;
-    pub use crate::replica::records::WITHOUT_REQUESTS;
-    pub use crate::replica::records::scan;
-    pub use crate::replica::records::space_of;
+    pub use quorate_engine::replica::records::WITH_REQUESTS;
+    pub use quorate_engine::replica::records::WITHOUT_REQUESTS;
+    pub use quorate_engine::replica::records::scan;
+    pub use quorate_engine::replica::records::space_of;
 }
-
 #[doc(hidden)]
 pub mod recovery {
-    use crate::ledger::LogTime;
-    use crate::ledger::State;
-    use crate::raft::state_machine::decode_position;
-    use crate::raft::types::LogId;
-    use crate::raft::types::StoredMembership;
-    use crate::replica::recovery::AppliedState;
-    pub use crate::replica::recovery::RecoveryError;
-    use crate::replica::recovery::load;
-    use crate::store::StateStore;
-
-    /// The content of a state store, in the types of the consensus engine.
-    #[derive(Debug)]
-    #[non_exhaustive]
-    pub struct Recovered {
-        /// The ledger.
-        pub state: State,
-        /// The last log entry that is in it.
-        pub last_applied: Option<LogId>,
-        /// The last membership that is in it.
-        pub membership: StoredMembership,
-        /// The log time of the last entry that is in it; never behind that of its last event.
-        pub time: LogTime,
-    }
-
-    /// Loads the rows and folds the events after them.
-    pub fn recover(store: &dyn StateStore) -> Result<Recovered, RecoveryError> {
-        let AppliedState { state, position, time, .. } = load(store)?;
-        let meta = decode_position(position)?;
-        Ok(Recovered { state, last_applied: meta.last_log_id, membership: meta.last_membership, time })
-    }
+    pub use crate::released::recovery::Recovered;
+    pub use crate::released::recovery::recover;
+    pub use quorate_engine::replica::recovery::RecoveryError;
 }
-
-/// Re-exported by `raft::state_machine`.
-pub(super) mod in_state_machine {
-    pub use crate::replica::Progress;
-    pub use crate::replica::Replica as Applied;
-    pub use crate::replica::StateGuard;
-    pub use crate::replica::Written;
+pub mod runtime {
+    pub use quorate_engine::raft::runtime::Random;
+    pub use quorate_engine::raft::runtime::Runtime;
+    pub use quorate_engine::raft::runtime::seed_this_thread;
 }
-
-pub use crate::replica::Replica as Applied;
-pub use crate::replica::Written;
-pub use crate::replica::events::OpenBlock;
+pub mod service {
+    pub use quorate_engine::raft::service::RaftService;
+}
+pub mod snapshot {
+    pub use quorate_engine::raft::snapshot::Builder;
+    pub use quorate_engine::raft::snapshot::SnapshotData;
+    pub use quorate_engine::raft::snapshot::copy;
+}
+pub mod state_machine {
+    pub use quorate_engine::raft::state_machine::StateMachine;
+    pub use quorate_engine::replica::Progress;
+    pub use quorate_engine::replica::Replica as Applied;
+    pub use quorate_engine::replica::StateGuard;
+    pub use quorate_engine::replica::Written;
+}
+pub mod types {
+    pub use quorate_engine::raft::types::Entry;
+    pub use quorate_engine::raft::types::LeaderId;
+    pub use quorate_engine::raft::types::LogId;
+    pub use quorate_engine::raft::types::Member;
+    pub use quorate_engine::raft::types::NodeId;
+    pub use quorate_engine::raft::types::Payload;
+    pub use quorate_engine::raft::types::Reply;
+    pub use quorate_engine::raft::types::SnapshotMeta;
+    pub use quorate_engine::raft::types::StoredMembership;
+    pub use quorate_engine::raft::types::TypeConfig;
+    pub use quorate_engine::raft::types::Vote;
+}
+pub mod wire {
+    pub use quorate_engine::raft::wire::decode_append;
+    pub use quorate_engine::raft::wire::decode_append_result;
+    pub use quorate_engine::raft::wire::decode_entry;
+    pub use quorate_engine::raft::wire::decode_log_id;
+    pub use quorate_engine::raft::wire::decode_member;
+    pub use quorate_engine::raft::wire::decode_stored_membership;
+    pub use quorate_engine::raft::wire::decode_transfer;
+    pub use quorate_engine::raft::wire::decode_transfer_reply;
+    pub use quorate_engine::raft::wire::decode_vote;
+    pub use quorate_engine::raft::wire::decode_vote_reply;
+    pub use quorate_engine::raft::wire::decode_vote_request;
+    pub use quorate_engine::raft::wire::encode_append;
+    pub use quorate_engine::raft::wire::encode_append_result;
+    pub use quorate_engine::raft::wire::encode_entry;
+    pub use quorate_engine::raft::wire::encode_log_id;
+    pub use quorate_engine::raft::wire::encode_member;
+    pub use quorate_engine::raft::wire::encode_stored_membership;
+    pub use quorate_engine::raft::wire::encode_transfer;
+    pub use quorate_engine::raft::wire::encode_transfer_reply;
+    pub use quorate_engine::raft::wire::encode_vote;
+    pub use quorate_engine::raft::wire::encode_vote_reply;
+    pub use quorate_engine::raft::wire::encode_vote_request;
+}

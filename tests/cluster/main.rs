@@ -64,7 +64,7 @@ mod snapshots;
 mod standard_clients;
 mod upgrade;
 mod values;
-#[path = "../store/wal.rs"]
+#[path = "../../crates/store/tests/store/wal.rs"]
 mod wal;
 mod watches;
 #[path = "../watching/mod.rs"]

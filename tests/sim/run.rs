@@ -212,7 +212,7 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
     progress::check(answered.into_iter(), faults.with_majority())?;
     let histories = shared.histories.borrow();
     histories.iter().try_for_each(|history| linear::check(history))?;
-    assert_eq!(quorate::panics::isolated_count(), 0, "a read or a projection panicked");
+    assert_eq!(quorate_base::panics::isolated_count(), 0, "a read or a projection panicked");
     Ok(Summary {
         nodes: shape.nodes,
         ticks: cluster.sim.elapsed().as_millis(),

@@ -15,15 +15,15 @@ use std::thread::Scope;
 use prost::Message as _;
 
 use super::AuditError;
-use crate::codec::Corrupt;
-use crate::codec::block;
-use crate::codec::event::Recorded;
-use crate::codec::json;
-use crate::proof::merkle;
-use crate::proof::merkle::Hash;
-use crate::proto::v1;
-use crate::proto::v1::export_record::Record;
-use crate::text_file::Decoder;
+use quorate_base::text_file::Decoder;
+use quorate_codec::Corrupt;
+use quorate_codec::block;
+use quorate_codec::event::Recorded;
+use quorate_codec::json;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Hash;
+use quorate_proto::v1;
+use quorate_proto::v1::export_record::Record;
 
 /// A chunk has so many bytes, or one record more.
 const CHUNK: usize = 1 << 20;

@@ -7,9 +7,13 @@
 //! | `replay` | decides everything again, from the first event on |
 //! | `verify` | whether an export is what was decided, and signed |
 //!
-//! Knows nothing of nodes or networks.
+//! It uses the ledger and the codec, and no store or network. Start with `verify`.
 
-pub(crate) mod compliance;
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
+
+pub mod compliance;
 pub mod export;
 pub mod replay;
 #[cfg(test)]

@@ -11,20 +11,20 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use super::AuditError;
-use crate::codec::Corrupt;
-use crate::codec::batch;
-use crate::codec::block;
-use crate::codec::digest::StateDigest;
-use crate::codec::event;
-use crate::codec::event::Position;
-use crate::codec::event::Recorded;
-use crate::ledger;
-use crate::ledger::Request;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::epoch::EpochCause;
-use crate::proto::v1;
+use quorate_codec::Corrupt;
+use quorate_codec::batch;
+use quorate_codec::block;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::event;
+use quorate_codec::event::Position;
+use quorate_codec::event::Recorded;
+use quorate_ledger as ledger;
+use quorate_ledger::Request;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::epoch::EpochCause;
+use quorate_proto::v1;
 
 /// What is wrong with an event of which only the bytes differ from what was decided.
 pub(super) const UNKNOWN: &str = "it has something in it that this program does not know, so that it cannot be judged: \
@@ -161,7 +161,8 @@ impl fmt::Debug for Replay {
 
 impl Replay {
     /// Goes on from a state.
-    pub(crate) fn after(state: State) -> Self {
+    #[doc(hidden)]
+    pub fn after(state: State) -> Self {
         Self { state, ..Self::default() }
     }
 

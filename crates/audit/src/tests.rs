@@ -10,27 +10,27 @@ use super::export::Form;
 use super::replay::Replay;
 use super::verify::Report;
 use super::verify::verify;
-use crate::codec::block;
-use crate::codec::command;
-use crate::codec::command::Message;
-use crate::codec::digest::StateDigest;
-use crate::codec::event;
-use crate::codec::event::Position;
-use crate::codec::event::Recorded;
-use crate::ledger;
-use crate::ledger::Request;
-use crate::ledger::RequestId;
-use crate::ledger::State;
-use crate::proof::merkle;
-use crate::proof::merkle::Hash;
-use crate::proof::merkle::Nodes;
-use crate::proof::signed_note;
-use crate::proof::signed_note::Checkpoint;
-use crate::proof::signed_note::NoteSigner;
-use crate::proof::signed_note::SignedNote;
-use crate::proto::v1;
-use crate::proto::v1::export_record::Record;
 use prost::Message as _;
+use quorate_codec::block;
+use quorate_codec::command;
+use quorate_codec::command::Message;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::event;
+use quorate_codec::event::Position;
+use quorate_codec::event::Recorded;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::merkle::Nodes;
+use quorate_codec::proof::signed_note;
+use quorate_codec::proof::signed_note::Checkpoint;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_codec::proof::signed_note::SignedNote;
+use quorate_ledger as ledger;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::State;
+use quorate_proto::v1;
+use quorate_proto::v1::export_record::Record;
 
 const NOW: u64 = 1_767_225_600_000;
 
@@ -59,13 +59,13 @@ impl Ledger {
         let time = NOW + self.index * 1_000;
         let request = |(number, command): (usize, ledger::Command)| Request {
             id: RequestId::made_at(time, (u128::from(self.index) << 16) + number as u128),
-            fingerprint: crate::codec::batch::fingerprint(&command),
+            fingerprint: quorate_codec::batch::fingerprint(&command),
             actor: "alice".into(),
             reason: "a new year".into(),
             command,
         };
         let requests: Vec<_> = commands.into_iter().enumerate().map(request).collect();
-        let commands = crate::codec::batch::commands(&requests);
+        let commands = quorate_codec::batch::commands(&requests);
         let applied = ledger::apply(&mut self.state, time, &requests);
         let position = Position { term: 1, index: self.index };
         let block = event::write_entry(&applied.events, &requests, &commands, position);

@@ -12,19 +12,19 @@ use super::export::Exported;
 use super::export::Parsed;
 use super::replay;
 use super::replay::Replay;
-use crate::codec::block;
-use crate::codec::digest::StateDigest;
-use crate::codec::event::Recorded;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::proof::merkle;
-use crate::proof::merkle::Edge;
-use crate::proof::merkle::Hash;
-use crate::proof::signed_note::Checkpoint;
-use crate::proof::signed_note::NoteError;
-use crate::proof::signed_note::NoteVerifier;
-use crate::proof::signed_note::SignedNote;
-use crate::proto::v1;
+use quorate_codec::block;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::event::Recorded;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Edge;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::signed_note::Checkpoint;
+use quorate_codec::proof::signed_note::NoteError;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_codec::proof::signed_note::SignedNote;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 /// The format of exports that this program writes and reads.
 pub const FORMAT: u32 = 1;
@@ -79,7 +79,7 @@ pub fn verify(
 
 /// Verifies the hashes and the signature of an export, and leaves deciding to the caller: `follow` is shown the
 /// header and each event, with the tree that includes it. Nothing it was shown is authentic until this returns.
-pub(crate) fn follow(
+pub fn follow(
     reader: impl BufRead,
     keys: &[NoteVerifier],
     mut follow: impl FnMut(&Edge, Option<Recorded>) -> Result<(), AuditError>,

@@ -29,7 +29,7 @@ thread_local! {
 /// The message of a caught panic.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Panicked(pub String);
+pub struct Panicked(pub String);
 
 /// Whether a panic on this thread would be caught, so that the panic hook must let it unwind.
 pub fn is_caught() -> bool {
@@ -37,7 +37,7 @@ pub fn is_caught() -> bool {
 }
 
 /// Turns a panic of `work` into an error. The caller discards or restores any state that `work` was changing.
-pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
+pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Panicked> {
     let outer = IS_CAUGHT.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
     IS_CAUGHT.set(outer);
@@ -62,7 +62,7 @@ pub fn abort_unless_caught() {
 }
 
 /// A panic of `work` ends the node, even within a boundary.
-pub(crate) fn fatal<T>(work: impl FnOnce() -> T) -> T {
+pub fn fatal<T>(work: impl FnOnce() -> T) -> T {
     let outer = IS_CAUGHT.replace(false);
     let result = work();
     IS_CAUGHT.set(outer);
@@ -75,9 +75,9 @@ pub fn isolated_count() -> u64 {
 }
 
 /// Runs work that only reads. Its panic is logged and counted here.
-pub(crate) fn isolate<T>(activity: impl Display, work: impl FnOnce() -> T) -> Result<T, Panicked> {
-    #[cfg(test)]
-    let work = tests::with_planted_panic(&activity, work);
+pub fn isolate<T>(activity: impl Display, work: impl FnOnce() -> T) -> Result<T, Panicked> {
+    #[cfg(feature = "planted-panics")]
+    let work = planting::with_planted_panic(&activity, work);
     catch(work).inspect_err(|panicked| {
         if has_outlived_its_runtime(&panicked.0) {
             resume_unwind(Box::new(panicked.0.clone()));
@@ -88,18 +88,18 @@ pub(crate) fn isolate<T>(activity: impl Display, work: impl FnOnce() -> T) -> Re
 }
 
 /// A future that is polled within [`isolate`].
-pub(crate) struct Isolated<F> {
+pub struct Isolated<F> {
     activity: Option<&'static str>,
     future: F,
 }
 
 impl<F> Isolated<F> {
-    pub(crate) fn new(activity: &'static str, future: F) -> Self {
+    pub fn new(activity: &'static str, future: F) -> Self {
         Self::when(true, activity, future)
     }
 
     /// Without `only_reads` there is no boundary: a command that was proposed must never be told as failed.
-    pub(crate) fn when(only_reads: bool, activity: &'static str, future: F) -> Self {
+    pub fn when(only_reads: bool, activity: &'static str, future: F) -> Self {
         Self { activity: only_reads.then_some(activity), future }
     }
 }
@@ -118,7 +118,7 @@ impl<F: Future + Unpin> Future for Isolated<F> {
 }
 
 /// A stream that is polled within [`isolate`]. A panic becomes its last item.
-pub(crate) fn isolate_stream<T, E: From<Panicked>>(
+pub fn isolate_stream<T, E: From<Panicked>>(
     activity: &'static str,
     items: impl Stream<Item = Result<T, E>> + Unpin,
 ) -> impl Stream<Item = Result<T, E>> {
@@ -133,29 +133,21 @@ pub(crate) fn isolate_stream<T, E: From<Panicked>>(
     })
 }
 
-#[cfg(test)]
-pub(crate) mod tests {
-    use std::os::unix::process::ExitStatusExt as _;
-    use std::process::Command;
-
-    use rustix::process::Resource;
-    use rustix::process::Rlimit;
-    use rustix::process::setrlimit;
-    use signal_hook::consts::SIGABRT;
-
-    use super::*;
-    use crate::long_work::aside;
+#[cfg(feature = "planted-panics")]
+pub mod planting {
+    use std::cell::Cell;
+    use std::fmt::Display;
 
     thread_local! {
         static PLANTED: Cell<Option<&'static str>> = const { Cell::new(None) };
     }
 
     /// Makes the next step of an activity on this thread panic, once.
-    pub(crate) fn plant(activity: &'static str) {
+    pub fn plant(activity: &'static str) {
         PLANTED.set(Some(activity));
     }
 
-    pub(crate) fn is_planted() -> bool {
+    pub fn is_planted() -> bool {
         PLANTED.get().is_some()
     }
 
@@ -172,9 +164,24 @@ pub(crate) mod tests {
         }
     }
 
-    pub(crate) fn bug() {
+    pub fn bug() {
         panic!("planted");
     }
+}
+
+#[cfg(all(test, feature = "planted-panics"))]
+mod tests {
+    use std::os::unix::process::ExitStatusExt as _;
+    use std::process::Command;
+
+    use rustix::process::Resource;
+    use rustix::process::Rlimit;
+    use rustix::process::setrlimit;
+    use signal_hook::consts::SIGABRT;
+
+    use super::planting::bug;
+    use super::*;
+    use crate::long_work::aside;
 
     #[test]
     fn the_hook_lets_a_caught_panic_unwind_and_aborts_on_any_other() {

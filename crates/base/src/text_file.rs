@@ -22,7 +22,7 @@ fn invalid(problem: impl Into<String>) -> io::Error {
 }
 
 /// Decodes a stream. Bytes that are not UTF-16 pass through unchecked, so that the reader can name the line of a bad one.
-pub(crate) struct Decoder<R> {
+pub struct Decoder<R> {
     source: io::Chain<io::Cursor<Vec<u8>>, R>,
     utf16: Option<encoding_rs::Decoder>,
     decoded: Vec<u8>,
@@ -35,7 +35,7 @@ pub(crate) struct Decoder<R> {
 
 impl<R: BufRead> Decoder<R> {
     /// Detects the encoding. Without a byte order mark, UTF-16 shows by the zero byte of its first, ASCII, character.
-    pub(crate) fn new(mut source: R) -> io::Result<Self> {
+    pub fn new(mut source: R) -> io::Result<Self> {
         let mut start = Vec::new();
         source.by_ref().take(4).read_to_end(&mut start)?;
         let (utf16, mark) = match start[..] {
@@ -129,12 +129,12 @@ impl<R: BufRead> Read for Decoder<R> {
 }
 
 /// All of a stream as text, unless that takes more than `most_mib`.
-pub(crate) fn read(source: impl BufRead, most_mib: usize) -> io::Result<String> {
+pub fn read(source: impl BufRead, most_mib: usize) -> io::Result<String> {
     utf8(read_bytes(Decoder::new(source)?, most_mib)?)
 }
 
 /// All of a decoded stream, not yet checked to be UTF-8.
-pub(crate) fn read_bytes(mut decoded: impl BufRead, most_mib: usize) -> io::Result<Vec<u8>> {
+pub fn read_bytes(mut decoded: impl BufRead, most_mib: usize) -> io::Result<Vec<u8>> {
     let most = most_mib << 20;
     let mut bytes = Vec::new();
     loop {
@@ -160,7 +160,7 @@ fn too_large(most_mib: usize) -> io::Error {
 }
 
 /// Checks decoded bytes, and drops the byte order marks that concatenated files have at the start of a line.
-pub(crate) fn utf8(bytes: Vec<u8>) -> io::Result<String> {
+pub fn utf8(bytes: Vec<u8>) -> io::Result<String> {
     let line = |before: &[u8]| before.split(|byte| *byte == b'\n').count();
     let text = String::from_utf8(bytes).map_err(|error| {
         let line = line(&error.as_bytes()[..error.utf8_error().valid_up_to()]);
@@ -176,7 +176,7 @@ pub(crate) fn utf8(bytes: Vec<u8>) -> io::Result<String> {
 /// The text of bytes that are not UTF-8 and look like Windows-1252: a few accented letters within Latin words.
 ///
 /// Other code pages can look the same, so the caller must show how it was read.
-pub(crate) fn windows_1252(bytes: &[u8]) -> Option<String> {
+pub fn windows_1252(bytes: &[u8]) -> Option<String> {
     if std::str::from_utf8(bytes).is_ok() || bytes.contains(&0) {
         return None;
     }
@@ -191,7 +191,7 @@ pub(crate) fn windows_1252(bytes: &[u8]) -> Option<String> {
 }
 
 /// The name that a misspelled key of a file most likely means.
-pub(crate) fn closest<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if written.len() > 64 {
         return None;
     }

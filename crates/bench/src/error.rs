@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use thiserror::Error;
 
-use crate::client::ClientError;
+use quorate_client::ClientError;
 
 /// Why a measurement could not be made.
 #[derive(Debug, Error)]
@@ -78,7 +78,8 @@ impl BenchError {
     }
 
     /// Says what was being done with a file or a process.
-    pub(crate) fn machine(what: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+    #[doc(hidden)]
+    pub fn machine(what: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::Machine { what, path, source }
     }

@@ -19,9 +19,9 @@ use super::meter::histogram;
 use super::meter::nanoseconds;
 use super::spawn::Cluster;
 use super::tree::Tree;
-use crate::client::Client;
-use crate::client::ClientOptions;
-use crate::client::new_request_id;
+use quorate_client::Client;
+use quorate_client::ClientOptions;
+use quorate_client::new_request_id;
 
 /// How long a grant may take: then the cluster does not come back.
 const PATIENCE: Duration = Duration::from_secs(60);

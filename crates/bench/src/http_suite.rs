@@ -13,7 +13,7 @@ use super::Report;
 use super::load;
 use super::site::Site;
 use super::tree::Tree;
-use crate::client::Read;
+use quorate_client::Read;
 
 /// Each is measured by one client, so that its latency has no queueing in it.
 const READS: [(&str, HttpCall); 4] = [

@@ -1,13 +1,12 @@
-//! The load generator: asks a cluster for as much as it can take, or as much as it is told, and
-//! counts what comes back.
+//! The load generator: drives a cluster at full speed or at a given rate, and records outcomes and latencies.
 //!
-//! It is a client like any other and goes through [`crate::client`]: what it measures is what
-//! others get. It knows processes (it can start a cluster of its own, and reads what nodes on this
-//! machine take), trees of scopes, and histograms. It knows nothing of the command line or of how a
-//! report is shown.
-//!
-//! It shares its machine with nodes more often than not, so it is made to take little of it: one
-//! thread, messages that are made ahead, and few connections.
+//! It goes through the ordinary client, so it measures what users get, and calls the ledger directly only to measure
+//! the rules alone. It can start a local cluster and read the CPU time and memory of its nodes. Since it often shares
+//! their machine, it keeps to one thread, prebuilt messages and few connections. Start with [`measure`].
+
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 mod course;
 mod draw;
@@ -35,22 +34,22 @@ use std::time::Duration;
 pub use self::draw::Skew;
 pub use self::error::BenchError;
 use self::lifecycle::Cycle;
-pub(crate) use self::lifecycle::Lifecycle;
+pub use self::lifecycle::Lifecycle;
 pub use self::meter::Interval;
 pub use self::meter::Outcomes;
 pub use self::process::Usage;
 use self::realistic::MAX_AMOUNT;
 use self::realistic::Realistic;
-pub(crate) use self::security::CLUSTER_NAME;
-pub(crate) use self::security::Security;
+pub use self::security::CLUSTER_NAME;
+pub use self::security::Security;
 use self::site::Site;
 use self::spawn::Cluster;
 pub use self::tree::Shape;
 use self::tree::Tree;
-use crate::client::ClientOptions;
-use crate::client::Credentials;
-use crate::client::Read;
 use hdrhistogram::Histogram;
+use quorate_client::ClientOptions;
+use quorate_client::Credentials;
+use quorate_client::Read;
 
 /// What is asked for, over and over.
 #[derive(Debug, Clone, PartialEq)]
@@ -165,34 +164,34 @@ pub struct Plan {
 
 /// Settings beside the [`Plan`], which cannot gain fields: its users construct it with a literal.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Options {
+pub struct Options {
     /// Gives every reservation a distinct job and a random amount.
-    pub(crate) realistic: bool,
+    pub realistic: bool,
     /// The program that spawned nodes run; the current one by default.
-    pub(crate) node_program: Option<PathBuf>,
+    pub node_program: Option<PathBuf>,
     /// Replaces the gRPC call of the work.
-    pub(crate) http_call: Option<HttpCall>,
+    pub http_call: Option<HttpCall>,
     /// Measures the other HTTP calls too, and gRPC beside them.
-    pub(crate) http_suite: bool,
+    pub http_suite: bool,
     /// Measures Envoy's rate limit service after unary gRPC.
-    pub(crate) envoy: bool,
+    pub envoy: bool,
     /// Connections whose rate limit service replaces the call of the work.
-    pub(crate) envoy_channels: Vec<tonic::transport::Channel>,
+    pub envoy_channels: Vec<tonic::transport::Channel>,
     /// The HTTP addresses of running nodes, in the order of their endpoints.
-    pub(crate) http_endpoints: Vec<String>,
+    pub http_endpoints: Vec<String>,
     /// For nodes that were not started for it.
-    pub(crate) credentials: Credentials,
+    pub credentials: Credentials,
     /// Gives spawned nodes TLS and authentication.
-    pub(crate) security: Option<Security>,
+    pub security: Option<Security>,
     /// Commits and releases the reservations too.
-    pub(crate) lifecycle: Option<Lifecycle>,
+    pub lifecycle: Option<Lifecycle>,
     /// The holds of each client, whose commands replace the reservations of the work.
-    pub(crate) cycles: Vec<Arc<tokio::sync::Mutex<Cycle>>>,
+    pub cycles: Vec<Arc<tokio::sync::Mutex<Cycle>>>,
 }
 
 /// What is asked for over HTTP.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum HttpCall {
+pub enum HttpCall {
     Allocate,
     Check(Read),
     Read(Read),
@@ -300,7 +299,7 @@ pub async fn measure(plan: &Plan, observer: Arc<dyn Observer>) -> Result<Report,
 }
 
 /// [`measure`] with [`Options`].
-pub(crate) async fn measure_with(
+pub async fn measure_with(
     plan: &Plan,
     options: &Options,
     observer: Arc<dyn Observer>,
@@ -416,7 +415,8 @@ impl Work {
     }
 
     /// Whether the result depends on what is reserved. Failover reserves only to probe for a leader.
-    pub(crate) fn has_workload(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_workload(&self) -> bool {
         !matches!(self, Self::Read { .. } | Self::Memory | Self::Failover { .. })
     }
 

@@ -8,9 +8,9 @@ use hdrhistogram::Histogram;
 use tokio::time::Instant;
 use tonic::Code;
 
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::describe;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_describe as describe;
 
 /// The longest latency that is told from longer ones: an hour, in nanoseconds.
 const LONGEST_NS: u64 = 3_600_000_000_000;

@@ -4,7 +4,7 @@
 //! Knows nothing of scopes or of how a reservation is sent.
 
 use super::draw::Random;
-use crate::client::v1;
+use quorate_client::v1;
 
 /// Amounts are uniform from 1 to this.
 pub(super) const MAX_AMOUNT: usize = 1_000;

@@ -23,12 +23,12 @@ use super::meter::nanoseconds;
 use super::spawn::Cluster;
 use super::tree::RESOURCE;
 use super::tree::Tree;
-use crate::client::Client;
-use crate::client::ClientOptions;
-use crate::client::new_request_id;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
-use crate::client::v1::batch_result::Result as Answer;
+use quorate_client::Client;
+use quorate_client::ClientOptions;
+use quorate_client::new_request_id;
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
+use quorate_client::v1::batch_result::Result as Answer;
 
 /// How many commands make the past at once.
 const CHUNK: u64 = 4_096;

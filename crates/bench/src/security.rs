@@ -6,19 +6,19 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use super::BenchError;
-use crate::client::Credentials;
+use quorate_client::Credentials;
 
 /// The name of a spawned cluster, to which its certificates are bound.
-pub(crate) const CLUSTER_NAME: &str = "bench";
+pub const CLUSTER_NAME: &str = "bench";
 
 /// Made for one run.
 #[derive(Debug, Clone)]
-pub(crate) struct Security {
+pub struct Security {
     /// The CA's certificate and the administrator's token.
-    pub(crate) credentials: Credentials,
-    pub(crate) token_hash: String,
+    pub credentials: Credentials,
+    pub token_hash: String,
     /// The certificate and the private key of each node, as PEM.
-    pub(crate) nodes: Vec<(String, String)>,
+    pub nodes: Vec<(String, String)>,
 }
 
 impl Security {

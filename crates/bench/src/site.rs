@@ -10,10 +10,10 @@ use super::process::listener_at;
 use super::spawn::Cluster;
 use super::spawn::PATIENCE;
 use super::spawn::POLL;
-use crate::client::Client;
-use crate::client::ClientOptions;
-use crate::client::Credentials;
-use crate::client::v1::Role;
+use quorate_client::Client;
+use quorate_client::ClientOptions;
+use quorate_client::Credentials;
+use quorate_client::v1::Role;
 
 /// The nodes of a cluster that were named or started.
 #[derive(Debug)]

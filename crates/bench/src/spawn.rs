@@ -22,12 +22,12 @@ use tokio::time::Instant;
 use super::BenchError;
 use super::CLUSTER_NAME;
 use super::Security;
-use crate::client::Client;
-use crate::client::ClientOptions;
-use crate::client::Credentials;
-use crate::client::new_request_id;
-use crate::client::v1::NodeStatus;
-use crate::client::v1::Role;
+use quorate_client::Client;
+use quorate_client::ClientOptions;
+use quorate_client::Credentials;
+use quorate_client::new_request_id;
+use quorate_client::v1::NodeStatus;
+use quorate_client::v1::Role;
 
 /// How long nodes may take to answer, and to agree on a leader.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);

@@ -10,10 +10,10 @@ use std::time::Duration;
 use super::BenchError;
 use super::Observer;
 use super::realistic::MAX_AMOUNT;
-use crate::client::Client;
-use crate::client::new_request_id;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
+use quorate_client::Client;
+use quorate_client::new_request_id;
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
 
 /// What is counted.
 pub(super) const RESOURCE: &str = "bench_units";
@@ -66,7 +66,7 @@ pub(super) struct Tree {
 impl Tree {
     pub(super) fn new(shape: Shape, payload: usize, ttl: Option<Duration>) -> Self {
         // The time in it tells trees of earlier runs apart.
-        let root = format!("bench-{:x}", crate::client::request_time_ms(new_request_id()));
+        let root = format!("bench-{:x}", quorate_client::request_time_ms(new_request_id()));
         let ttl_ms = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX));
         Self { root, shape, labels: labels(payload), ttl_ms }
     }

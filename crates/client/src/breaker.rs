@@ -59,6 +59,7 @@ pub enum Admission {
 /// and release with the [`Client`] itself, so that an open circuit costs no hold.
 ///
 /// ```no_run
+/// # mod quorate { pub use quorate_client as client; }
 /// use quorate::client::{Admission, CircuitBreaker, Client, ClientError, FailureMode, new_request_id, v1};
 ///
 /// # async fn admit(client: Client, request: v1::ReserveRequest) -> Result<(), ClientError> {
@@ -214,14 +215,14 @@ impl Tries {
 
 impl Client {
     /// A client for one call at a time, which can tell [`Self::met_outage`].
-    #[cfg(feature = "server")]
-    pub(crate) fn noting_tries(&self) -> Self {
+    #[doc(hidden)]
+    pub fn noting_tries(&self) -> Self {
         Self { tries: Some(Arc::default()), ..self.clone() }
     }
 
     /// Whether the failed tries of the last call show an outage; `None` if none failed.
-    #[cfg(feature = "server")]
-    pub(crate) fn met_outage(&self) -> Option<bool> {
+    #[doc(hidden)]
+    pub fn met_outage(&self) -> Option<bool> {
         lock(self.tries.as_ref()?).show_outage()
     }
 

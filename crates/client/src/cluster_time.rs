@@ -52,7 +52,7 @@ impl Client {
     /// of a stream or a batch that is not atomic, use [`Client::new_request_id`].
     ///
     /// ```no_run
-    /// # use quorate::client::{Client, ClientError, v1};
+    /// # use quorate_client::{Client, ClientError, v1};
     /// # async fn example(client: Client, message: v1::ReserveRequest) -> Result<(), ClientError> {
     /// let granted = client.with_new_id(|id| client.reserve(id, message.clone())).await?;
     /// # Ok(()) }

@@ -18,8 +18,8 @@ use super::Inner;
 use super::credentials::Bearer;
 use super::credentials::authorized;
 use super::nodes::Nodes;
-use crate::proto::v1;
-use crate::proto::v1::cluster_client::ClusterClient;
+use quorate_proto::v1;
+use quorate_proto::v1::cluster_client::ClusterClient;
 
 /// Between two refreshes, unless a node fails meanwhile…
 const PERIOD: Duration = Duration::from_secs(3);

@@ -11,8 +11,8 @@ use tonic::Status;
 use tonic_types::pb;
 use uuid::Uuid;
 
-use crate::proto::v1::ERROR_DOMAIN as DOMAIN;
-use crate::proto::v1::Rejection;
+use quorate_proto::v1::ERROR_DOMAIN as DOMAIN;
+use quorate_proto::v1::Rejection;
 
 /// The reasons of a node that had too much to do to try it, and of one where its turn did not come in time.
 const UNTRIED: [&str; 2] = [OVERLOADED, "NOT_TRIED"];

@@ -4,7 +4,7 @@
 
 use uuid::Uuid;
 
-use crate::proto::v1::BatchCommand;
+use quorate_proto::v1::BatchCommand;
 
 /// Makes the retry identity of a new command: a UUIDv7, whose time the ledger reads to refuse
 /// repeats that are older than it remembers. That time is this machine's: where its clock may be wrong, use
@@ -51,8 +51,8 @@ pub fn number_commands(base: Uuid, first: u64, commands: &mut [BatchCommand]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::proto::v1::ReleaseRequest;
-    use crate::proto::v1::batch_command::Command;
+    use quorate_proto::v1::ReleaseRequest;
+    use quorate_proto::v1::batch_command::Command;
 
     #[test]
     fn numbered_ids_are_of_version_7_of_one_age_and_all_different() {

@@ -7,6 +7,12 @@
 //! A command carries a `request_id` made before the first try and kept through all of them, so a
 //! repeat returns the first outcome instead of taking effect again. To repeat it later or from another process,
 //! set the `key` of its message: an idempotency key of your own.
+//!
+//! It is pure Rust unless the feature `tls` is on. Start with [`Client`]; `retry.rs` has the failover loop.
+
+#![forbid(unsafe_code)]
+#![warn(missing_docs, unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 mod breaker;
 mod cluster_time;
@@ -57,11 +63,14 @@ pub use self::read::Read;
 use self::retry::Jitter;
 use self::window::Window;
 /// The messages that the methods take and return.
-pub use crate::proto::v1;
+pub use quorate_proto::v1;
 
 /// What a rejection says, in words.
 pub mod tell {
-    pub use crate::describe::*;
+    pub use quorate_describe::{
+        blocking_text, denial_headline, distance, hold_state, is_denial, label, lock_text, over_text,
+        reasons, reasons_at, rule_text, sentence, span_text, utc,
+    };
 }
 
 /// The most that one reply may weigh.

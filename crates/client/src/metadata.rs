@@ -6,7 +6,7 @@ use tonic::metadata::MetadataMap;
 use tonic::metadata::MetadataValue;
 
 use super::ClientError;
-use crate::describe::escape::is_unprintable;
+use quorate_describe::escape::is_unprintable;
 
 /// A text under its two keys.
 #[derive(Debug)]

@@ -24,7 +24,7 @@ use super::ClientError;
 use super::code_name;
 use super::error::Details;
 use super::window::Place;
-use crate::proto::v1::rejection::Reason;
+use quorate_proto::v1::rejection::Reason;
 
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(500);
@@ -329,9 +329,9 @@ mod tests {
     use tonic_types::StatusExt as _;
 
     use super::*;
-    use crate::client::ClientOptions;
-    use crate::client::new_request_id;
-    use crate::proto::v1::ERROR_DOMAIN;
+    use crate::ClientOptions;
+    use crate::new_request_id;
+    use quorate_proto::v1::ERROR_DOMAIN;
 
     /// What a node says that has not tried it.
     fn put_off(reason: &str, pause: Duration) -> Status {

@@ -5,26 +5,26 @@ use super::array;
 use super::command::Message;
 use super::command::name;
 use super::command::path;
-use crate::ledger::Malformed;
-use crate::ledger::Path;
-use crate::ledger::ScopeId;
-use crate::ledger::access::AccessChange;
-use crate::ledger::access::ApiKey;
-use crate::ledger::access::Assignment;
-use crate::ledger::access::NewKey;
-pub(crate) use crate::ledger::access::Permission;
-use crate::ledger::access::Permissions;
-use crate::ledger::access::Principal;
-use crate::ledger::access::PrincipalName;
-use crate::ledger::access::TokenHash;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
-use crate::proto::v1::access_changed::Change;
+use quorate_ledger::Malformed;
+use quorate_ledger::Path;
+use quorate_ledger::ScopeId;
+use quorate_ledger::access::AccessChange;
+use quorate_ledger::access::ApiKey;
+use quorate_ledger::access::Assignment;
+use quorate_ledger::access::NewKey;
+pub(crate) use quorate_ledger::access::Permission;
+use quorate_ledger::access::Permissions;
+use quorate_ledger::access::Principal;
+use quorate_ledger::access::PrincipalName;
+use quorate_ledger::access::TokenHash;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_proto::v1::access_changed::Change;
 
 const WHAT: &str = "a principal";
 
 /// How the top is written: an omitted scope must not grant everything.
-pub(crate) const TOP: &str = "/";
+pub const TOP: &str = "/";
 
 pub(crate) fn scope(field: &str, text: &str) -> Result<Option<Path>, Malformed> {
     match text {
@@ -34,15 +34,15 @@ pub(crate) fn scope(field: &str, text: &str) -> Result<Option<Path>, Malformed> 
     }
 }
 
-pub(crate) fn encode_scope(scope: Option<&Path>) -> String {
+pub fn encode_scope(scope: Option<&Path>) -> String {
     scope.map_or(TOP, Path::as_str).to_owned()
 }
 
-pub(crate) fn encode_hash(hash: &TokenHash) -> String {
+pub fn encode_hash(hash: &TokenHash) -> String {
     hash.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-pub(crate) fn hash(field: &str, text: &str) -> Result<TokenHash, Malformed> {
+pub fn hash(field: &str, text: &str) -> Result<TokenHash, Malformed> {
     let digits: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c.to_digit(16)?).ok()).collect();
     let digits = digits.filter(|digits| digits.len() == 64);
     // It is not quoted: it may be a token by mistake.
@@ -184,20 +184,20 @@ pub(super) fn encode_row(principal: &Principal) -> storage::PrincipalRow {
 pub(super) fn decode_row(row: storage::PrincipalRow) -> Result<Principal, Corrupt> {
     let malformed = Corrupt::from_malformed(WHAT);
     let key = |key: storage::ApiKeyRow| {
-        Ok::<_, Corrupt>(ApiKey {
-            hash: array(&key.token_hash, WHAT, "token_hash")?,
-            home: key.scope_id.map(ScopeId),
-            created_at: key.created_at_ms,
-            expires_at: Some(key.expires_at_ms).filter(|ms| *ms > 0),
-        })
+        Ok::<_, Corrupt>(ApiKey::from_fields(
+            array(&key.token_hash, WHAT, "token_hash")?,
+            key.scope_id.map(ScopeId),
+            key.created_at_ms,
+            Some(key.expires_at_ms).filter(|ms| *ms > 0),
+        ))
     };
     let grant = |grant: &storage::GrantRow| Ok((grant.scope_id.map(ScopeId), name("role", &grant.role)?));
-    let principal = Principal {
-        id: row.principal_id,
-        name: PrincipalName::parse("name", &row.name).map_err(&malformed)?,
-        key: row.key.map(key).transpose()?,
-        grants: row.grants.iter().map(grant).collect::<Result<_, _>>().map_err(&malformed)?,
-    };
+    let principal = Principal::from_fields(
+        row.principal_id,
+        PrincipalName::parse("name", &row.name).map_err(&malformed)?,
+        row.key.map(key).transpose()?,
+        row.grants.iter().map(grant).collect::<Result<_, _>>().map_err(&malformed)?,
+    );
     if principal.name.is_key() != principal.key.is_some() {
         return Err(Corrupt::new(WHAT, "an API key has a token, and only an API key"));
     }

@@ -21,18 +21,18 @@ use super::packed;
 use super::required;
 use super::sha256::sha256;
 use super::sha256::sha256_of_each;
-use crate::ledger::Command;
-use crate::ledger::Fingerprint;
-use crate::ledger::Name;
-use crate::ledger::Request;
-use crate::ledger::RequestId;
-use crate::ledger::apply::RefusedClock;
-use crate::ledger::apply::Stamp;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::command::Reserve;
-use crate::ledger::warm::TOGETHER;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
+use quorate_ledger::Command;
+use quorate_ledger::Fingerprint;
+use quorate_ledger::Name;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::apply::RefusedClock;
+use quorate_ledger::apply::Stamp;
+use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::command::Reserve;
+use quorate_ledger::warm::TOGETHER;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 const WHAT: &str = "a batch of the log";
 
@@ -246,12 +246,12 @@ pub fn join<'a>(stamp: &Stamp, requests: impl Iterator<Item = &'a [u8]> + Clone)
 }
 
 /// Adds the wall clock to a payload that may begin an epoch.
-pub(crate) fn add_epoch_clock(payload: &mut Vec<u8>, clock_ms: u64) {
+pub fn add_epoch_clock(payload: &mut Vec<u8>, clock_ms: u64) {
     storage::Batch { epoch_clock_ms: Some(clock_ms), ..Default::default() }.encode_raw(payload);
 }
 
 /// What [`add_epoch_clock`] has added.
-pub(crate) fn epoch_clock(payload: &[u8]) -> Result<Option<u64>, Corrupt> {
+pub fn epoch_clock(payload: &[u8]) -> Result<Option<u64>, Corrupt> {
     let batch = storage::Batch::decode(payload).map_err(|error| Corrupt::new("a log entry", error))?;
     Ok(batch.epoch_clock_ms)
 }

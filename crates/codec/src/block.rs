@@ -13,8 +13,8 @@ use super::fields::Writer;
 use super::keys::FORMAT;
 use super::local;
 use super::packed;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 const WHAT: &str = "an event block";
 

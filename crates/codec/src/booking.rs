@@ -8,15 +8,15 @@ use super::rejection::decode_its;
 use super::rejection::decode_number;
 use super::rejection::encode_quota;
 use super::required;
-use crate::ledger::Rejection;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::booking::BookedLine;
-use crate::ledger::booking::Booking;
-use crate::ledger::calendar::Window;
-use crate::ledger::rejection::BookingConflict;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
+use quorate_ledger::Rejection;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::booking::BookedLine;
+use quorate_ledger::booking::Booking;
+use quorate_ledger::calendar::Window;
+use quorate_ledger::rejection::BookingConflict;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 const WHAT: &str = "a booking";
 

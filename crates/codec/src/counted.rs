@@ -23,9 +23,9 @@ use super::rows::ACCOUNT;
 use super::rows::ROWS;
 use super::rows::split;
 use super::rows::write_counted;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::rows::Count;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::rows::Count;
 
 const WHAT: &str = "what is counted at an account";
 

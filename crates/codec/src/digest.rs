@@ -7,7 +7,7 @@ use super::Corrupt;
 use super::keys::FORMAT;
 use super::rows;
 use super::sha256::Sha256;
-use crate::ledger::State;
+use quorate_ledger::State;
 
 /// SHA-256 over all rows in order, each with its format byte, which its length before it counts. How they are
 /// spread over records makes no difference.

@@ -18,8 +18,8 @@ use rust_decimal::Decimal;
 use super::Corrupt;
 use super::number;
 use super::sum::Sum;
-use crate::ledger::Amount;
-use crate::ledger::amount::number_of;
+use quorate_ledger::Amount;
+use quorate_ledger::amount::number_of;
 
 /// The fields of a message, in the order in which they stand there.
 ///
@@ -27,7 +27,7 @@ use crate::ledger::amount::number_of;
 /// value that could be either of several things would be put together in memory for each of them, which takes
 /// longer than to read it.
 #[derive(Debug, Clone)]
-pub(crate) struct Fields<'a> {
+pub struct Fields<'a> {
     what: &'static str,
     rest: &'a [u8],
     /// Of the field whose value comes next; `READ` when a field does.
@@ -48,14 +48,15 @@ const NOT_COMPACT: u64 = 31;
 
 impl<'a> Fields<'a> {
     /// Those of an encoded message; `what` names it in the error.
-    pub(crate) fn new(what: &'static str, message: &'a [u8]) -> Self {
+    pub fn new(what: &'static str, message: &'a [u8]) -> Self {
         Self { what, rest: message, kind: READ }
     }
 
     /// The number of the next field; `None` at the end. Passes over what nobody asked for of the one before.
     // Most fields are passed over: that is to cost next to nothing wherever they are read.
     #[inline(always)]
-    pub(crate) fn next(&mut self) -> Result<Option<u32>, Corrupt> {
+    #[allow(clippy::should_implement_trait, reason = "the value of each field is read between two calls")]
+    pub fn next(&mut self) -> Result<Option<u32>, Corrupt> {
         if self.kind != READ {
             self.pass_over()?;
         }
@@ -72,7 +73,7 @@ impl<'a> Fields<'a> {
 
     /// The number that the field has.
     #[inline(always)]
-    pub(crate) fn number(&mut self) -> Result<u64, Corrupt> {
+    pub fn number(&mut self) -> Result<u64, Corrupt> {
         if std::mem::replace(&mut self.kind, READ) != NUMBER {
             return Err(self.corrupt("something else stands where a number should"));
         }
@@ -88,7 +89,7 @@ impl<'a> Fields<'a> {
 
     /// The bytes that the field has: a text, bytes or a message.
     #[inline(always)]
-    pub(crate) fn bytes(&mut self) -> Result<&'a [u8], Corrupt> {
+    pub fn bytes(&mut self) -> Result<&'a [u8], Corrupt> {
         if std::mem::replace(&mut self.kind, READ) != BYTES {
             return Err(self.corrupt("something else stands where text should"));
         }
@@ -97,7 +98,7 @@ impl<'a> Fields<'a> {
 
     /// Bytes behind their length, of no field.
     #[inline(always)]
-    pub(crate) fn counted(&mut self) -> Result<&'a [u8], Corrupt> {
+    pub fn counted(&mut self) -> Result<&'a [u8], Corrupt> {
         let length = self.varint()?;
         self.take(length)
     }
@@ -111,13 +112,13 @@ impl<'a> Fields<'a> {
 
     /// So many bytes, of no field.
     #[inline(always)]
-    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], Corrupt> {
+    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Corrupt> {
         Ok(self.take(N as u64)?.try_into().expect("so many were taken"))
     }
 
     /// What [`Writer::compact`] wrote.
     #[inline(always)]
-    pub(crate) fn compact(&mut self) -> Result<Decimal, Corrupt> {
+    pub fn compact(&mut self) -> Result<Decimal, Corrupt> {
         let number = self.varint()?;
         let (digits, scale) = match number {
             NOT_COMPACT => (i128::from_le_bytes(self.array()?), u8::from_le_bytes(self.array()?)),
@@ -137,7 +138,7 @@ impl<'a> Fields<'a> {
 
     /// The decimal number that the field has; zero when it is empty.
     #[inline]
-    pub(crate) fn decimal(&mut self) -> Result<Decimal, Corrupt> {
+    pub fn decimal(&mut self) -> Result<Decimal, Corrupt> {
         match self.bytes()? {
             b"" => Ok(Decimal::ZERO),
             digits => match number::whole(digits) {
@@ -162,7 +163,7 @@ impl<'a> Fields<'a> {
     }
 
     /// What is left to be read.
-    pub(crate) fn rest(&self) -> &'a [u8] {
+    pub fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
@@ -180,7 +181,7 @@ impl<'a> Fields<'a> {
 
     /// A number of as many bytes as it needs: mostly one, and of lengths and the last fields two.
     #[inline(always)]
-    pub(crate) fn varint(&mut self) -> Result<u64, Corrupt> {
+    pub fn varint(&mut self) -> Result<u64, Corrupt> {
         match *self.rest {
             [byte, ref rest @ ..] if byte < 0x80 => {
                 self.rest = rest;
@@ -213,12 +214,12 @@ impl<'a> Fields<'a> {
 
 /// Adds fields to the bytes of a message.
 #[derive(Debug)]
-pub(crate) struct Writer<'a>(pub(crate) &'a mut Vec<u8>);
+pub struct Writer<'a>(pub &'a mut Vec<u8>);
 
 impl Writer<'_> {
     /// A number, unless it is 0.
     #[inline]
-    pub(crate) fn number(&mut self, field: u32, number: impl Into<u64>) {
+    pub fn number(&mut self, field: u32, number: impl Into<u64>) {
         let number = number.into();
         if number != 0 {
             self.chosen(field, number);
@@ -246,7 +247,7 @@ impl Writer<'_> {
 
     /// A number of as many bytes as it needs, of no field.
     #[inline(always)]
-    pub(crate) fn varint(&mut self, number: u64) {
+    pub fn varint(&mut self, number: u64) {
         let low = (number & 0x7F) as u8;
         match number {
             0..0x80 => self.0.push(low),
@@ -278,7 +279,7 @@ impl Writer<'_> {
 
     /// Bytes behind their length, of no field.
     #[inline]
-    pub(crate) fn counted(&mut self, bytes: &[u8]) {
+    pub fn counted(&mut self, bytes: &[u8]) {
         self.varint(bytes.len() as u64);
         // To copy nothing is a call all the same.
         if !bytes.is_empty() {
@@ -289,7 +290,7 @@ impl Writer<'_> {
     /// A decimal number, of no field: a varint of its digits, its sign (1 bit) and how many of them are decimals (5 bits).
     /// When they do not fit: 31, the digits with their sign in 16 bytes, the lowest first, and the decimals in one.
     #[inline(always)]
-    pub(crate) fn compact(&mut self, number: Decimal) {
+    pub fn compact(&mut self, number: Decimal) {
         let digits = number.mantissa();
         match u64::try_from(digits.unsigned_abs() << 6) {
             Ok(few) => self.varint(few | u64::from(digits < 0) << 5 | u64::from(number.scale())),
@@ -303,7 +304,7 @@ impl Writer<'_> {
 
     /// Bytes, unless there are none.
     #[inline]
-    pub(crate) fn bytes(&mut self, field: u32, bytes: &[u8]) {
+    pub fn bytes(&mut self, field: u32, bytes: &[u8]) {
         if !bytes.is_empty() {
             self.encoded(field, bytes);
         }
@@ -311,7 +312,7 @@ impl Writer<'_> {
 
     /// A text, unless it is empty.
     #[inline]
-    pub(crate) fn text(&mut self, field: u32, text: &str) {
+    pub fn text(&mut self, field: u32, text: &str) {
         self.bytes(field, text.as_bytes());
     }
 
@@ -324,7 +325,7 @@ impl Writer<'_> {
 
     /// A message of which the fields are written; it is there also when it is empty.
     #[inline]
-    pub(crate) fn message<T>(&mut self, field: u32, write: impl FnOnce(&mut Writer<'_>) -> T) -> T {
+    pub fn message<T>(&mut self, field: u32, write: impl FnOnce(&mut Writer<'_>) -> T) -> T {
         self.varint(u64::from(field) << 3 | WireType::LengthDelimited as u64);
         self.measured(write)
     }
@@ -352,7 +353,7 @@ impl Writer<'_> {
     }
 
     /// A message.
-    pub(crate) fn of(&mut self, field: u32, message: &impl Message) {
+    pub fn of(&mut self, field: u32, message: &impl Message) {
         prost::encoding::message::encode(field, message, self.0);
     }
 
@@ -373,7 +374,7 @@ impl Writer<'_> {
 
     /// A number as text, without trailing zeros.
     #[inline(always)]
-    pub(crate) fn decimal(&mut self, field: u32, number: Decimal) {
+    pub fn decimal(&mut self, field: u32, number: Decimal) {
         match i64::try_from(number.mantissa()) {
             Ok(whole) if number.scale() == 0 => self.whole(field, whole),
             _ => self.shown(field, number.normalize()),
@@ -407,7 +408,7 @@ impl Writer<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::proto::v1;
+    use quorate_proto::v1;
 
     #[test]
     fn fields_are_written_as_messages_write_them() {

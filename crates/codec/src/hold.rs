@@ -7,9 +7,9 @@ use super::command::Labelled;
 use super::command::encode_labels;
 use super::command::labels;
 use super::fields::Writer;
-use crate::ledger::HoldState;
-use crate::ledger::hold::Tags;
-use crate::proto::v1;
+use quorate_ledger::HoldState;
+use quorate_ledger::hold::Tags;
+use quorate_proto::v1;
 
 /// The job, the consumer and the labels of a hold; all are empty when nothing is attached.
 pub(super) fn encode_tags(tags: Option<&Tags>) -> (String, String, Labelled) {

@@ -5,14 +5,14 @@ use super::command;
 use super::command::Logged;
 use super::command::Message;
 use super::sha256::sha256;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::command::ByHoldKey;
-use crate::ledger::command::Keyed;
-use crate::ledger::key::Key;
-use crate::ledger::key::KeyHash;
-pub use crate::ledger::key::MAX_KEY_BYTES;
-use crate::proto::v1;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::command::ByHoldKey;
+use quorate_ledger::command::Keyed;
+use quorate_ledger::key::Key;
+use quorate_ledger::key::KeyHash;
+pub use quorate_ledger::key::MAX_KEY_BYTES;
+use quorate_proto::v1;
 
 /// Reads a key; `field` names it in the error. Keys are compared byte for byte.
 pub fn key(field: &str, text: &str) -> Result<Key, Malformed> {

@@ -45,12 +45,12 @@
 
 use std::ops::RangeInclusive;
 
-use crate::ledger::HoldId;
-use crate::ledger::RequestId;
-use crate::ledger::Revision;
-use crate::ledger::automation::EntryKey;
-use crate::ledger::key::KeySlot;
-use crate::ledger::rows::RowKey;
+use quorate_ledger::HoldId;
+use quorate_ledger::RequestId;
+use quorate_ledger::Revision;
+use quorate_ledger::automation::EntryKey;
+use quorate_ledger::key::KeySlot;
+use quorate_ledger::rows::RowKey;
 
 /// Who this node is.
 pub const IDENTITY: &[u8] = b"identity";
@@ -63,7 +63,7 @@ pub const COMMITTED: &[u8] = b"committed";
 /// The last purged log id.
 pub const PURGED: &[u8] = b"purged";
 /// Present while a restore or a recovery rewrites the data directory.
-pub(crate) const UNFINISHED: &[u8] = b"unfinished";
+pub const UNFINISHED: &[u8] = b"unfinished";
 /// How far the state has come.
 pub const APPLIED: &[u8] = b"applied";
 /// The revision of the rows.
@@ -216,9 +216,9 @@ pub fn keyframe_of(key: &[u8]) -> Option<(Revision, bool)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::ResourceId;
-    use crate::ledger::ScopeId;
-    use crate::ledger::rows::TemplateId;
+    use quorate_ledger::ResourceId;
+    use quorate_ledger::ScopeId;
+    use quorate_ledger::rows::TemplateId;
 
     #[test]
     fn records_have_the_same_order_as_their_rows() {

@@ -4,21 +4,25 @@
 //! or a [`Malformed`] that names the field. Bytes from the log or the disk go through the same
 //! functions, but there a problem is [`Corrupt`]: a fault of this node.
 //!
-//! Knows nothing of rules, transport or storage engines.
+//! It uses the types of the ledger and of the protos, and knows nothing of transports or storage engines. Start with
+//! `batch`, the payload of a log entry, and `event`. `proof` has the Merkle tree over the encoded events.
 
-pub(crate) mod access;
-pub(crate) mod automation;
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
+
+pub mod access;
+pub mod automation;
 pub mod batch;
 pub mod block;
 mod booking;
 pub mod command;
-mod compat;
 mod cost;
 pub mod counted;
 pub mod digest;
 pub mod event;
 pub mod familiar;
-pub(crate) mod fields;
+pub mod fields;
 mod hold;
 pub mod idempotency;
 pub mod json;
@@ -29,11 +33,12 @@ pub mod number;
 pub mod packed;
 pub mod plan;
 pub mod policy;
+pub mod proof;
 pub mod rejection;
 pub mod rows;
-pub(crate) mod settings;
+pub mod settings;
 pub mod sha256;
-pub(crate) mod sum;
+pub mod sum;
 #[cfg(test)]
 mod tests;
 mod timing;
@@ -42,9 +47,7 @@ pub mod view;
 
 use std::fmt;
 
-#[doc(hidden)]
-pub use self::compat::*;
-use crate::ledger::Malformed;
+use quorate_ledger::Malformed;
 
 /// Bytes that should have been written by this program cannot be understood: a fault.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,10 +1,10 @@
 //! Masks: which fields of a policy are meant.
 
-use crate::proto::FieldMask;
+use quorate_proto::FieldMask;
 
-use crate::ledger::Malformed;
-use crate::ledger::quota::PolicyField;
-use crate::proto::v1;
+use quorate_ledger::Malformed;
+use quorate_ledger::quota::PolicyField;
+use quorate_proto::v1;
 
 /// The mask that names these fields.
 pub(super) fn encode(fields: &[PolicyField]) -> FieldMask {

@@ -2,7 +2,7 @@
 
 use rust_decimal::Decimal;
 
-use crate::ledger::Malformed;
+use quorate_ledger::Malformed;
 
 /// Longer text than any number that can be counted exactly.
 const MAX_TEXT: usize = 64;

@@ -16,15 +16,15 @@ use super::command::planned_template;
 use super::command::tree;
 use super::command::within;
 use super::policy;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::access::PlanWithGrants;
-use crate::ledger::command::ApplyAndPrune;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::command::Plan;
-use crate::ledger::command::PlannedQuota;
-use crate::ledger::command::PlannedScope;
-use crate::proto::v1;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::access::PlanWithGrants;
+use quorate_ledger::command::ApplyAndPrune;
+use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::command::Plan;
+use quorate_ledger::command::PlannedQuota;
+use quorate_ledger::command::PlannedScope;
+use quorate_proto::v1;
 
 /// A plan from its message; fields are named from "plan" on. A [`Plan`] has no room for grants, so they are refused.
 pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
@@ -38,7 +38,7 @@ pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
 }
 
 /// The command that applies a plan of at most `most` items, with or without pruning.
-pub(crate) fn decode_command(message: v1::Plan, prune: bool, most: usize) -> Result<Command, Malformed> {
+pub fn decode_command(message: v1::Plan, prune: bool, most: usize) -> Result<Command, Malformed> {
     let keeps: Vec<bool> = message.scopes.iter().map(|scope| scope.keep_unnamed).collect();
     let grants =
         message.grants.iter().enumerate().map(|(position, v1::RoleGrant { principal, role, scope })| {

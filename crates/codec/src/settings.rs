@@ -1,9 +1,9 @@
 //! Cluster settings from and to their message.
 
-use crate::ledger::Malformed;
-pub(crate) use crate::ledger::settings::Setting;
-use crate::ledger::settings::Settings;
-use crate::proto::v1;
+use quorate_ledger::Malformed;
+pub use quorate_ledger::settings::Setting;
+use quorate_ledger::settings::Settings;
+use quorate_proto::v1;
 
 fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64> {
     match setting {
@@ -14,7 +14,7 @@ fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64
     }
 }
 
-pub(crate) fn encode(settings: &Settings) -> v1::ClusterSettings {
+pub fn encode(settings: &Settings) -> v1::ClusterSettings {
     let mut message = v1::ClusterSettings::default();
     settings.iter().for_each(|(setting, value)| *field(&mut message, setting) = Some(value));
     message

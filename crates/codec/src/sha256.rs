@@ -31,7 +31,7 @@ impl Sha256 {
 }
 
 /// Over all parts, one after the other.
-pub(crate) fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     let mut hasher = Sha256::default();
     parts.iter().for_each(|part| hasher.update(part));
     hasher.finish()

@@ -6,7 +6,7 @@ use std::ops::AddAssign;
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use crate::ledger::Amount;
+use quorate_ledger::Amount;
 
 const SCALE: u32 = Decimal::MAX_SCALE;
 /// Leaves 256 bits room to add a billion of the largest.
@@ -14,7 +14,7 @@ const MAX_WHOLE_DIGITS: usize = 39;
 
 /// A signed fixed-point number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Sum(I256);
+pub struct Sum(I256);
 
 impl Sum {
     fn of(digits: i128, scale: u32) -> Self {
@@ -22,7 +22,7 @@ impl Sum {
     }
 
     /// Reads digits with an optional sign and point.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
         let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
         let scale = u32::try_from(fraction.len()).ok().filter(|scale| *scale <= SCALE)?;
@@ -35,7 +35,7 @@ impl Sum {
         Some(Self((whole + Self::of(fraction.parse().ok()?, scale).0) * sign))
     }
 
-    pub(crate) fn is_zero(self) -> bool {
+    pub fn is_zero(self) -> bool {
         self.0 == 0
     }
 
@@ -46,7 +46,7 @@ impl Sum {
     }
 
     /// Its leading 28 digits, for estimates and charts.
-    pub(crate) fn approximate(self) -> Decimal {
+    pub fn approximate(self) -> Decimal {
         self.to_string().parse().unwrap_or(if self.0 < 0 { Decimal::MIN } else { Decimal::MAX })
     }
 }

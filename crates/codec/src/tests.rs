@@ -21,53 +21,53 @@ use super::local;
 use super::rejection;
 use super::rows;
 use super::verdict;
-use crate::ledger::Amount;
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Command;
-use crate::ledger::Event;
-use crate::ledger::Grant;
-use crate::ledger::Granted;
-use crate::ledger::Hold;
-use crate::ledger::HoldState;
-use crate::ledger::Labels;
-use crate::ledger::Limit;
-use crate::ledger::Lock;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Policy;
-use crate::ledger::Quota;
-use crate::ledger::Rejection;
-use crate::ledger::Request;
-use crate::ledger::RequestId;
-use crate::ledger::Resource;
-use crate::ledger::ResourceId;
-use crate::ledger::ResourceKind;
-use crate::ledger::ScopeId;
-use crate::ledger::apply::RefusedClock;
-use crate::ledger::apply::Stamp;
-use crate::ledger::command::*;
-use crate::ledger::event::*;
-use crate::ledger::hold::Closing;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::hold::Origin;
-use crate::ledger::hold::Tags;
-use crate::ledger::outcome::Details;
-use crate::ledger::quota::*;
-use crate::ledger::rejection::*;
-use crate::ledger::request::Decided;
-use crate::ledger::rows::Row;
-use crate::ledger::rows::TemplateId;
-use crate::ledger::scope::Account;
-use crate::ledger::template;
-use crate::ledger::template::Template;
-use crate::ledger::transfer::Transfer;
-use crate::ledger::tree::ChildPolicy;
-use crate::ledger::tree::Schema;
-use crate::ledger::tree::TreeRules;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
+use quorate_ledger::Amount;
+use quorate_ledger::Body;
+use quorate_ledger::Cause;
+use quorate_ledger::Command;
+use quorate_ledger::Event;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Hold;
+use quorate_ledger::HoldState;
+use quorate_ledger::Labels;
+use quorate_ledger::Limit;
+use quorate_ledger::Lock;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Policy;
+use quorate_ledger::Quota;
+use quorate_ledger::Rejection;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::Resource;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ResourceKind;
+use quorate_ledger::ScopeId;
+use quorate_ledger::apply::RefusedClock;
+use quorate_ledger::apply::Stamp;
+use quorate_ledger::command::*;
+use quorate_ledger::event::*;
+use quorate_ledger::hold::Closing;
+use quorate_ledger::hold::HoldLine;
+use quorate_ledger::hold::Origin;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::outcome::Details;
+use quorate_ledger::quota::*;
+use quorate_ledger::rejection::*;
+use quorate_ledger::request::Decided;
+use quorate_ledger::rows::Row;
+use quorate_ledger::rows::TemplateId;
+use quorate_ledger::scope::Account;
+use quorate_ledger::template;
+use quorate_ledger::template::Template;
+use quorate_ledger::transfer::Transfer;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::tree::Schema;
+use quorate_ledger::tree::TreeRules;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 const DECIMALS: u8 = 2;
 
@@ -344,7 +344,7 @@ fn commands_are_encoded_as_they_always_were() {
     let encoded = batch::decode(&entry).expect("what was encoded").commands.concat();
     let batches = requests.iter().filter(|request| matches!(request.command, Command::Batch(_)));
     let fingerprints: Vec<_> = batches.map(|request| batch::fingerprint(&request.command)).collect();
-    let digest = super::merkle::leaf(&[encoded.as_slice(), &fingerprints.concat()].concat());
+    let digest = crate::proof::merkle::leaf(&[encoded.as_slice(), &fingerprints.concat()].concat());
     assert_eq!(digest.to_string(), "CY7n7laMgMQC23MDGHKPTGatkY0czdgTX/AoosBxvmY=");
 }
 
@@ -362,7 +362,7 @@ fn a_command_is_the_same_however_a_client_says_it() {
             scope: "acme".into(),
             resource: "vcpus".into(),
             policy: Some(policy),
-            update_mask: Some(crate::proto::FieldMask { paths }),
+            update_mask: Some(quorate_proto::FieldMask { paths }),
             ..Default::default()
         };
         command::decode(Message::SetQuota(Box::new(message))).map(|command| batch::fingerprint(&command))
@@ -412,7 +412,7 @@ fn what_is_wrong_in_a_message_is_named() {
             scope: "acme".into(),
             resource: "vcpus".into(),
             policy,
-            update_mask: Some(crate::proto::FieldMask { paths }),
+            update_mask: Some(quorate_proto::FieldMask { paths }),
             ..Default::default()
         })))
     };
@@ -732,7 +732,7 @@ fn hold_bodies() -> Vec<Body> {
         Body::Renewed { hold: 3, origin: origin(), expires_at: NonZeroU64::MIN },
         Body::Resized { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::TimeRefused { clock: 0, node: 2 },
-        Body::EpochStarted { epoch: 2, id: 77, cause: crate::ledger::epoch::EpochCause::Recovery },
+        Body::EpochStarted { epoch: 2, id: 77, cause: quorate_ledger::epoch::EpochCause::Recovery },
         Body::Rejected { command: "Reserve".into(), rejection: Box::new(Rejection::UnknownHold(1)) },
         Body::Unchanged { command: "LockQuota".into(), version: 3 },
     ]

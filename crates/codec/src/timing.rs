@@ -8,21 +8,21 @@ use super::automation::encode_autoscale;
 use super::event::Decimals;
 use super::event::decode_total;
 use super::number;
-use crate::ledger::Malformed;
-use crate::ledger::ResourceId;
-use crate::ledger::bounds::MAX_DEFICIT;
-use crate::ledger::calendar::Anchor;
-use crate::ledger::calendar::Every;
-use crate::ledger::calendar::Zone;
-use crate::ledger::calendar::parse_span;
-use crate::ledger::calendar::span_text;
-use crate::ledger::meter::Bucket;
-use crate::ledger::meter::Meter;
-use crate::ledger::meter::PeriodUse;
-use crate::ledger::timing::Rate;
-use crate::ledger::timing::Timing;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
+use quorate_ledger::Malformed;
+use quorate_ledger::ResourceId;
+use quorate_ledger::bounds::MAX_DEFICIT;
+use quorate_ledger::calendar::Anchor;
+use quorate_ledger::calendar::Every;
+use quorate_ledger::calendar::Zone;
+use quorate_ledger::calendar::parse_span;
+use quorate_ledger::calendar::span_text;
+use quorate_ledger::meter::Bucket;
+use quorate_ledger::meter::Meter;
+use quorate_ledger::meter::PeriodUse;
+use quorate_ledger::timing::Rate;
+use quorate_ledger::timing::Timing;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 const WHAT: &str = "a meter";
 
@@ -119,10 +119,9 @@ pub(super) fn decode_meter(
         .map_or(Some(0), |text| text.parse().ok())
         .filter(|deficit| (0..=MAX_DEFICIT).contains(deficit));
     let deficit = deficit.ok_or_else(|| Corrupt::new(WHAT, "no bucket lacks so much"))?;
-    Ok(Meter {
-        period: row.period.map(period).transpose()?,
-        bucket: Bucket { deficit, at: row.deficit_at_ms },
-        denials: row.denials,
-        exhausted: row.exhausted,
-    })
+    let mut meter = Meter::default();
+    meter.period = row.period.map(period).transpose()?;
+    meter.bucket = Bucket { deficit, at: row.deficit_at_ms };
+    (meter.denials, meter.exhausted) = (row.denials, row.exhausted);
+    Ok(meter)
 }

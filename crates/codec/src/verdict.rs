@@ -7,12 +7,12 @@ use super::fields::Writer;
 use super::number;
 use super::rejection;
 use super::required;
-use crate::ledger::Grant;
-use crate::ledger::Granted;
-use crate::ledger::outcome::Details;
-use crate::ledger::outcome::Verdict;
-use crate::proto::storage::v1 as storage;
-use crate::proto::storage::v1::verdict::Verdict as Message;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::outcome::Details;
+use quorate_ledger::outcome::Verdict;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::verdict::Verdict as Message;
 
 const WHAT: &str = "a verdict";
 

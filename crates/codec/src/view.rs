@@ -9,27 +9,27 @@ use super::hold;
 use super::number;
 use super::policy;
 use super::rejection;
-use crate::ledger::Hold;
-use crate::ledger::Limit;
-use crate::ledger::LogTime;
-use crate::ledger::Policy;
-use crate::ledger::Quota;
-use crate::ledger::Resource;
-use crate::ledger::ResourceId;
-use crate::ledger::ResourceKind;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::booking::Booking;
-use crate::ledger::drift::Drift;
-use crate::ledger::hold::Closing;
-use crate::ledger::holders::Holder;
-use crate::ledger::meter::Standing;
-use crate::ledger::price::PriceKey;
-use crate::ledger::price::PriceStep;
-use crate::ledger::quota::Ceiling;
-use crate::ledger::quota::ClockKind;
-use crate::ledger::template::Template;
-use crate::proto::v1;
+use quorate_ledger::Hold;
+use quorate_ledger::Limit;
+use quorate_ledger::LogTime;
+use quorate_ledger::Policy;
+use quorate_ledger::Quota;
+use quorate_ledger::Resource;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ResourceKind;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
+use quorate_ledger::booking::Booking;
+use quorate_ledger::drift::Drift;
+use quorate_ledger::hold::Closing;
+use quorate_ledger::holders::Holder;
+use quorate_ledger::meter::Standing;
+use quorate_ledger::price::PriceKey;
+use quorate_ledger::price::PriceStep;
+use quorate_ledger::quota::Ceiling;
+use quorate_ledger::quota::ClockKind;
+use quorate_ledger::template::Template;
+use quorate_proto::v1;
 
 /// A resource.
 pub fn resource(resource: &Resource) -> v1::Resource {
@@ -97,17 +97,12 @@ pub fn quota_at(state: &State, scope: &Scope, resource: ResourceId, now: LogTime
 }
 
 /// The ceiling that readers are shown. A period turns without an event; the end of a clock has one.
-pub(crate) fn ceiling(state: &State, quota: &Quota, now: LogTime) -> Option<Ceiling> {
+pub fn ceiling(state: &State, quota: &Quota, now: LogTime) -> Option<Ceiling> {
     quota.ceiling(if quota.meter().period.is_some() { now } else { state.time() })
 }
 
 /// The limit of a policy once the loans of its quota have returned; `None` when it is the same.
-pub(crate) fn lasting_limit(
-    state: &State,
-    scope: &Scope,
-    resource: ResourceId,
-    policy: &Policy,
-) -> Option<String> {
+pub fn lasting_limit(state: &State, scope: &Scope, resource: ResourceId, policy: &Policy) -> Option<String> {
     match state.lasting_policy(scope, resource, policy)?.limit {
         Limit::Amount(amount) => Some(amount.to_string()),
         Limit::Unlimited | Limit::Inherit => None,
@@ -130,7 +125,7 @@ fn counters(standing: &Standing, ceiling: Option<Ceiling>) -> v1::Counters {
 }
 
 fn loans(state: &State, scope: &Scope, resource: ResourceId) -> Vec<v1::Loan> {
-    let loan = |transfer: &crate::ledger::transfer::Transfer| v1::Loan {
+    let loan = |transfer: &quorate_ledger::transfer::Transfer| v1::Loan {
         transfer_id: transfer.id,
         from: state.scope(transfer.from).path.to_string(),
         to: state.scope(transfer.to).path.to_string(),

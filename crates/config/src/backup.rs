@@ -37,7 +37,8 @@ fn default_keep() -> usize {
 
 impl BackupSettings {
     /// The bucket and the prefix of the keys; `None` for a folder.
-    pub(crate) fn bucket(&self) -> Option<(&str, &str)> {
+    #[doc(hidden)]
+    pub fn bucket(&self) -> Option<(&str, &str)> {
         let rest = self.destination.strip_prefix("s3://")?;
         Some(rest.split_once('/').unwrap_or((rest, "")))
     }
@@ -89,12 +90,12 @@ impl BackupSettings {
 }
 
 /// Whether it can stand in a host name and in a header. The S3 client panics on what cannot.
-pub(crate) fn is_label(text: &str) -> bool {
+pub fn is_label(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
 }
 
 /// Whether both URL parsers of the S3 client take it.
-pub(crate) fn is_endpoint(url: &str) -> bool {
+pub fn is_endpoint(url: &str) -> bool {
     let is_base = |url: reqwest::Url| {
         matches!(url.scheme(), "http" | "https") && url.query().is_none() && url.fragment().is_none()
     };

@@ -27,7 +27,7 @@ impl fmt::Debug for Secret {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum ChannelKind {
+pub enum ChannelKind {
     Webhook,
     Slack,
     Email,
@@ -35,7 +35,7 @@ pub(crate) enum ChannelKind {
 }
 
 impl ChannelKind {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Webhook => "webhook",
             Self::Slack => "slack",
@@ -57,7 +57,7 @@ impl ChannelKind {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum SmtpTls {
+pub enum SmtpTls {
     #[default]
     StartTls,
     Implicit,
@@ -67,16 +67,16 @@ pub(crate) enum SmtpTls {
 /// One channel; docs/channels.md describes the keys.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ChannelSettings {
-    pub(crate) name: String,
-    pub(crate) kind: ChannelKind,
-    pub(crate) scopes: Option<Vec<String>>,
-    pub(crate) ca: Option<PathBuf>,
+pub struct ChannelSettings {
+    pub name: String,
+    pub kind: ChannelKind,
+    pub scopes: Option<Vec<String>>,
+    pub ca: Option<PathBuf>,
     #[serde(default = "default_timeout_ms")]
-    pub(crate) timeout_ms: u64,
+    pub timeout_ms: u64,
     #[serde(default = "default_retry_ms")]
-    pub(crate) retry_ms: u64,
-    pub(crate) group: Option<bool>,
+    pub retry_ms: u64,
+    pub group: Option<bool>,
     url: Option<Secret>,
     url_file: Option<PathBuf>,
     secret: Option<Secret>,
@@ -84,14 +84,14 @@ pub(crate) struct ChannelSettings {
     routing_key: Option<Secret>,
     routing_key_file: Option<PathBuf>,
     server: Option<String>,
-    pub(crate) tls: Option<SmtpTls>,
-    pub(crate) username: Option<String>,
+    pub tls: Option<SmtpTls>,
+    pub username: Option<String>,
     password: Option<Secret>,
     password_file: Option<PathBuf>,
     #[serde(default)]
-    pub(crate) from: String,
+    pub from: String,
     #[serde(default)]
-    pub(crate) to: Vec<String>,
+    pub to: Vec<String>,
 }
 
 fn default_timeout_ms() -> u64 {
@@ -121,7 +121,7 @@ impl ChannelSettings {
     }
 
     /// The value of `KEY`, or the content of `KEY_file`.
-    pub(crate) fn reveal(&self, key: &str) -> Result<Option<String>, String> {
+    pub fn reveal(&self, key: &str) -> Result<Option<String>, String> {
         let value = match self.secrets().into_iter().find(|(name, ..)| *name == key) {
             Some((_, Some(secret), _)) => secret.0.clone(),
             Some((_, _, Some(path))) => {
@@ -135,7 +135,7 @@ impl ChannelSettings {
     }
 
     /// The host and port of the SMTP server.
-    pub(crate) fn server(&self) -> Option<(&str, u16)> {
+    pub fn server(&self) -> Option<(&str, u16)> {
         let (host, port) = host_and_port(self.server.as_deref()?)?;
         (port != 0).then_some((host.trim_matches(['[', ']']), port))
     }

@@ -2,12 +2,12 @@
 
 use serde::Deserialize;
 
-use crate::ledger::Name;
-use crate::ledger::Path;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct EnvoySettings {
+pub struct EnvoySettings {
     /// Ignores a descriptor that no rule matches, instead of denying the request.
     pub allow_unmatched: bool,
     /// The first that matches applies.
@@ -16,7 +16,7 @@ pub(crate) struct EnvoySettings {
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DescriptorRule {
+pub struct DescriptorRule {
     pub domain: String,
     /// All entries, in order: `KEY` or `KEY=VALUE`.
     pub descriptor: Vec<String>,
@@ -55,7 +55,7 @@ impl EnvoySettings {
 
 impl DescriptorRule {
     /// The key of each entry, and the value that it must have.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+    pub fn entries(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
         self.descriptor.iter().map(|entry| match entry.split_once('=') {
             Some((key, value)) => (key, Some(value)),
             None => (entry.as_str(), None),
@@ -63,7 +63,7 @@ impl DescriptorRule {
     }
 
     /// The position of the entry that a segment of `scope` stands for.
-    pub(crate) fn placeholder(&self, segment: &str) -> Option<usize> {
+    pub fn placeholder(&self, segment: &str) -> Option<usize> {
         let name = segment.strip_prefix('{')?.strip_suffix('}')?;
         self.entries().position(|(key, _)| key == name)
     }

@@ -1,17 +1,24 @@
 //! The settings of one node: a TOML file, over which the environment wins, over which flags win.
 //!
-//! Settings are checked once, here, and are plain data afterwards. Knows nothing of sockets,
-//! stores or the runtime, and opens nothing but the file. Every key is described in
-//! `docs/configuration.md`.
+//! Settings are validated once, here, and are plain data afterwards; `docs/configuration.md` describes every key. Start
+//! with [`load`]. Three modules turn settings into parts of a process: `tls`, `auth` and `telemetry`. The crate uses the
+//! names of the ledger and the codec's keys, and knows nothing of stores or Raft.
 
-pub(crate) mod backup;
-pub(crate) mod channels;
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
+
+pub mod auth;
+pub mod backup;
+pub mod channels;
 mod check;
 mod dev;
-pub(crate) mod envoy;
+pub mod envoy;
 mod http;
 mod security;
-pub(crate) mod source;
+pub mod source;
+pub mod telemetry;
+pub mod tls;
 mod usage;
 
 use std::fmt;
@@ -29,8 +36,8 @@ pub use self::security::OidcSettings;
 pub use self::security::Security;
 pub use self::security::TlsMode;
 pub use self::security::TlsSettings;
-pub(crate) use self::security::is_loopback;
-pub(crate) use self::security::is_secure_url;
+pub use self::security::is_loopback;
+pub use self::security::is_secure_url;
 pub use self::usage::UsageSettings;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
@@ -114,9 +121,11 @@ pub struct Settings {
     /// TLS, and who may call.
     pub security: Security,
     /// Where notifications of alerts go.
-    pub(crate) channels: Vec<channels::ChannelSettings>,
+    #[doc(hidden)]
+    pub channels: Vec<channels::ChannelSettings>,
     /// The rules of Envoy's rate limit service.
-    pub(crate) envoy: envoy::EnvoySettings,
+    #[doc(hidden)]
+    pub envoy: envoy::EnvoySettings,
 }
 
 impl From<Config> for Settings {

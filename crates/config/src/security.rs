@@ -53,6 +53,24 @@ pub struct TlsSettings {
     pub require_client_certificate: bool,
 }
 
+impl TlsSettings {
+    /// Of a server that requires TLS of its clients, and has no peers.
+    #[doc(hidden)]
+    pub fn for_clients(certificate: PathBuf, key: PathBuf) -> Self {
+        Self {
+            certificate,
+            key,
+            ca: None,
+            peers: TlsMode::Off,
+            clients: TlsMode::Required,
+            public_certificate: None,
+            public_key: None,
+            client_ca: None,
+            require_client_certificate: false,
+        }
+    }
+}
+
 /// What this node allows of principals.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -127,7 +145,7 @@ pub struct Security {
 }
 
 /// Whether a `host:port` can be reached from this machine only.
-pub(crate) fn is_loopback(address: &str) -> bool {
+pub fn is_loopback(address: &str) -> bool {
     let host =
         address.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(address, |(host, _)| host);
     let host = host.trim_matches(['[', ']']);
@@ -135,7 +153,7 @@ pub(crate) fn is_loopback(address: &str) -> bool {
 }
 
 /// Whether nobody can change what comes from a URL on its way.
-pub(crate) fn is_secure_url(url: &str) -> bool {
+pub fn is_secure_url(url: &str) -> bool {
     let is_local = |rest: &str| {
         rest.split(['/', '?', '#']).next().is_some_and(|host| !host.contains('@') && is_loopback(host))
     };

@@ -6,16 +6,16 @@ use std::path::Path;
 
 use toml::de::DeTable;
 
-use crate::text_file;
+use quorate_base::text_file;
 
 const MOST_MIB: usize = 1;
 
-pub(crate) fn read(path: &Path) -> io::Result<String> {
+pub fn read(path: &Path) -> io::Result<String> {
     text_file::read(io::BufReader::new(File::open(path)?), MOST_MIB)
 }
 
 /// The parser's message, and the key that a misspelled one most likely means.
-pub(crate) fn explain(error: &toml::de::Error) -> String {
+pub fn explain(error: &toml::de::Error) -> String {
     // serde says: unknown field `x`, expected one of `a`, `b`
     let mut names = error.message().split('`').skip(1).step_by(2);
     let written = names.next().filter(|_| error.message().starts_with("unknown "));

@@ -15,13 +15,31 @@ use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::DefaultFields;
 use tracing_subscriber::fmt::format::Writer;
 
-use crate::config::LogFormat;
-use crate::config::LogSettings;
-use crate::describe::escape;
+use crate::LogFormat;
+use crate::LogSettings;
+use quorate_describe::escape;
 
 /// Libraries whose `info` is about their own insides. They are heard from `warn` on unless the
 /// settings name them.
 const QUIET: [&str; 4] = ["openraft", "h2", "hyper", "tower"];
+
+/// The documented target of each module that logs, and its path in the workspace. Directives and records use the first.
+const TARGETS: [(&str, &str); 14] = [
+    ("quorate::api", "quorate_server::api"),
+    ("quorate::auth", "quorate_config::auth"),
+    ("quorate::backup", "quorate_engine::backup"),
+    ("quorate::kube", "quorate_kube"),
+    ("quorate::node", "quorate_node"),
+    ("quorate::notify", "quorate_server::notify"),
+    ("quorate::panics", "quorate_base::panics"),
+    ("quorate::projection", "quorate_engine::projection"),
+    ("quorate::raft", "quorate_engine::raft"),
+    ("quorate::replica", "quorate_engine::replica"),
+    ("quorate::server", "quorate_server::server"),
+    ("quorate::service", "quorate_server::service"),
+    ("quorate::store", "quorate_store"),
+    ("quorate::tls", "quorate_config::tls"),
+];
 
 /// Why logging could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -41,13 +59,14 @@ pub enum TelemetryError {
 
 /// Sends the log of this process to standard error. Once, before anything is logged.
 pub fn init(settings: &LogSettings) -> Result<(), TelemetryError> {
+    let format = settings.format;
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter(&settings.level)?)
-        .with_writer(std::io::stderr)
+        .with_writer(move || Records(format))
         .with_ansi(std::io::stderr().is_terminal());
-    match settings.format {
+    match format {
         LogFormat::Text => subscriber.fmt_fields(EscapedFields).try_init(),
-        LogFormat::Json => subscriber.with_writer(|| EscapedJson).json().flatten_event(true).try_init(),
+        LogFormat::Json => subscriber.json().flatten_event(true).try_init(),
     }
     .map_err(TelemetryError::Again)
 }
@@ -64,11 +83,16 @@ impl<'a> FormatFields<'a> for EscapedFields {
 }
 
 /// Standard error, for one whole record at a time.
-struct EscapedJson;
+struct Records(LogFormat);
 
-impl io::Write for EscapedJson {
+impl io::Write for Records {
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {
-        io::stderr().write_all(escape::lines(&String::from_utf8_lossy(record)).as_bytes())?;
+        let text = String::from_utf8_lossy(record);
+        let text = match self.0 {
+            LogFormat::Text => with_documented_target(&text, ""),
+            LogFormat::Json => escape::lines(&with_documented_target(&text, "\"target\":\"")).to_string(),
+        };
+        io::stderr().write_all(text.as_bytes())?;
         Ok(record.len())
     }
 
@@ -77,8 +101,19 @@ impl io::Write for EscapedJson {
     }
 }
 
+/// Renames the first module path that follows `key`. A message may name one too, and is left alone.
+fn with_documented_target(record: &str, key: &str) -> String {
+    let found = TARGETS
+        .iter()
+        .filter_map(|(target, path)| Some((record.find(&format!("{key}{path}"))?, target, path)));
+    let Some((at, target, path)) = found.min() else { return record.to_owned() };
+    let start = at + key.len();
+    [&record[..start], target, &record[start + path.len()..]].concat()
+}
+
 fn filter(level: &str) -> Result<EnvFilter, TelemetryError> {
-    let directives = with_quiet_libraries(level);
+    let directives =
+        TARGETS.iter().fold(with_quiet_libraries(level), |text, (target, path)| text.replace(target, path));
     EnvFilter::builder()
         .parse(directives)
         .map_err(|source| TelemetryError::Level { level: level.to_owned(), source })
@@ -116,6 +151,23 @@ mod tests {
         assert!(with_quiet_libraries("error").contains("openraft=error"));
         assert!(with_quiet_libraries("off").contains("openraft=off"));
         assert!(with_quiet_libraries("quorate=debug").contains("openraft=error"));
+    }
+
+    #[test]
+    fn directives_and_records_name_modules_by_their_documented_targets() {
+        assert!(
+            filter("quorate::raft::log_store=debug")
+                .unwrap()
+                .to_string()
+                .contains("quorate_engine::raft::log_store=debug")
+        );
+        let text = "INFO quorate_node::write: about quorate_store";
+        assert_eq!(with_documented_target(text, ""), "INFO quorate::node::write: about quorate_store");
+        let json = r#"{"message":"quorate_node","target":"quorate_store::rocks"}"#;
+        assert_eq!(
+            with_documented_target(json, "\"target\":\""),
+            r#"{"message":"quorate_node","target":"quorate::store::rocks"}"#
+        );
     }
 
     #[test]

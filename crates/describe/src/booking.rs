@@ -2,7 +2,7 @@
 
 use super::name;
 use super::utc;
-use crate::proto::v1;
+use quorate_proto::v1;
 
 pub(super) fn refusal(refusal: &v1::rejection::Unbookable) -> Vec<String> {
     let conflict = |conflict: &v1::rejection::BookingConflict| {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 /// The characters that the ledger refuses in names.
-pub(crate) fn is_unprintable(c: char) -> bool {
+pub fn is_unprintable(c: char) -> bool {
     matches!(
         u32::from(c),
         0..=0x1F
@@ -44,12 +44,12 @@ fn escape(text: &str, keep: impl Fn(&str) -> bool) -> Cow<'_, str> {
 }
 
 /// A text that stays on its line.
-pub(crate) fn line(text: &str) -> Cow<'_, str> {
+pub fn line(text: &str) -> Cow<'_, str> {
     escape(text, |_| false)
 }
 
 /// A text that keeps its line breaks and tabs.
-pub(crate) fn lines(text: &str) -> Cow<'_, str> {
+pub fn lines(text: &str) -> Cow<'_, str> {
     if text.bytes().fold(true, |plain, byte| plain & matches!(byte, b' '..=b'~' | b'\n')) {
         return text.into();
     }
@@ -57,7 +57,7 @@ pub(crate) fn lines(text: &str) -> Cow<'_, str> {
 }
 
 /// A message that may quote input. It continues only on indented lines, so input cannot forge another message.
-pub(crate) fn message(text: &str) -> Cow<'_, str> {
+pub fn message(text: &str) -> Cow<'_, str> {
     escape(text.trim_end_matches('\n'), |rest| rest.starts_with("\n  "))
 }
 

@@ -1,20 +1,25 @@
-//! A rejection in words for people: what stood in the way, and what to do about it. The one place
-//! that says it, for the messages of nodes and for the program.
+//! Rejections in words: what stood in the way, and the remedy. Nodes and clients share it, so both say the same.
 //!
-//! Knows the vocabulary of the ledger. Knows nothing of gRPC, exit codes or where the words go.
+//! It uses only the protobuf messages, and knows nothing of gRPC or exit codes. Start with [`sentence`]. `escape` makes
+//! untrusted text safe to print.
+
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 mod booking;
-#[cfg_attr(not(feature = "server"), allow(dead_code))]
-pub(crate) mod escape;
+pub mod escape;
 mod malformed;
+#[cfg(test)]
+mod samples;
 mod time;
 
-pub(crate) use self::malformed::problem_text;
+pub use self::malformed::problem_text;
 pub use self::time::distance;
 pub use self::time::span_text;
 pub use self::time::utc;
-use crate::proto::v1;
-use crate::proto::v1::rejection::Reason;
+use quorate_proto::v1;
+use quorate_proto::v1::rejection::Reason;
 
 /// All of it in one line: "denied: acme/ml  memory_gb  hard limit 20, …".
 pub fn sentence(rejection: &v1::Rejection) -> String {
@@ -377,33 +382,9 @@ pub fn hold_state(state: v1::HoldState) -> &'static str {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
+    use super::samples::{denied, quota, rejection};
     use super::*;
-
-    pub(crate) fn rejection(reason: Reason) -> v1::Rejection {
-        v1::Rejection { reason: Some(reason), omitted: 0 }
-    }
-
-    pub(crate) fn quota(scope: &str) -> Option<v1::QuotaName> {
-        Some(v1::QuotaName { scope: scope.into(), resource: "memory_gb".into() })
-    }
-
-    pub(crate) fn denied() -> v1::Rejection {
-        rejection(Reason::Denied(v1::rejection::Denied {
-            blocking: vec![v1::Blocking {
-                scope: "acme/ml".into(),
-                resource: "memory_gb".into(),
-                rule: v1::Rule::HardLimit.into(),
-                limit: "20".into(),
-                used: "0".into(),
-                held: "16".into(),
-                requested: "16".into(),
-                shortfall: "12".into(),
-                waiting_can_help: true,
-                ..Default::default()
-            }],
-        }))
-    }
 
     #[test]
     fn a_denial_says_the_limit_the_counters_and_what_is_missing() {

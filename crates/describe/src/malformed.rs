@@ -9,7 +9,7 @@ const TIMES: [&str; 7] =
     ["start_ms", "end_ms", "until_ms", "effective_at_ms", "from_ms", "to_ms", "at_time_ms"];
 
 /// The problem of a field, for people.
-pub(crate) fn problem_text(field: &str, problem: &str) -> String {
+pub fn problem_text(field: &str, problem: &str) -> String {
     if problem.contains("decimals, the resource allows") {
         return format!("{problem}; round it, or raise the decimals with: quorate resource update");
     }

@@ -13,10 +13,10 @@ use super::statistics::median;
 use super::statistics::rounded;
 
 /// The score from which a sample is reported.
-pub(crate) const THRESHOLD: f64 = 0.5;
+pub const THRESHOLD: f64 = 0.5;
 
 /// A range is of so much of the past.
-pub(crate) const MEMORY_MS: u64 = 28 * DAY_MS;
+pub const MEMORY_MS: u64 = 28 * DAY_MS;
 /// No signal is judged before it has a past of a day, and of so many values.
 const WARM_UP: usize = 24;
 /// An anomaly is reported at its start. What follows within this time belongs to it.
@@ -28,7 +28,7 @@ const LONGEST_WINDOW: usize = 360;
 const DAYS: u64 = 7;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Anomaly {
+pub struct Anomaly {
     pub sample: Sample,
     /// 0 to 1.
     pub score: f64,
@@ -133,14 +133,14 @@ fn usual_at(averages: &[Sample], time_ms: u64) -> Option<f64> {
 }
 
 /// Says so if none of the samples can be judged.
-pub(crate) fn too_short(samples: &[Sample]) -> Option<String> {
+pub fn too_short(samples: &[Sample]) -> Option<String> {
     let span_ms = samples.last().zip(samples.first()).map_or(0, |(last, first)| last.time_ms - first.time_ms);
     (samples.len() <= WARM_UP || span_ms < DAY_MS)
         .then(|| format!("the history is too short: a value is judged after a day and {WARM_UP} values"))
 }
 
 /// The anomalies among ascending samples that score at least `threshold`.
-pub(crate) fn find(samples: &[Sample], threshold: f64) -> Vec<Anomaly> {
+pub fn find(samples: &[Sample], threshold: f64) -> Vec<Anomaly> {
     let mut ranges: [Range; 4] = Default::default();
     let (mut averages, mut found) = (Vec::with_capacity(samples.len()), Vec::<Anomaly>::new());
     for (at, &sample) in samples.iter().enumerate() {

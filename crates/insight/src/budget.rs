@@ -13,7 +13,7 @@ const MOST_TURNS_PER_HOUR: usize = 4;
 
 /// A budget at one time.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Budget {
+pub struct Budget {
     pub now_ms: u64,
     pub available: f64,
     /// Of each later period.
@@ -24,7 +24,7 @@ pub(crate) struct Budget {
 
 impl Budget {
     /// When it runs out at the earliest, and likely. `period_end` gives the end of the period with a time.
-    pub(crate) fn runs_out(
+    pub fn runs_out(
         self,
         past: &[f64],
         points: &[Point],
@@ -74,7 +74,7 @@ impl Budget {
 }
 
 /// The most that was spent within the length of a period. A shorter history is extrapolated, as at least a day.
-pub(crate) fn most_per_period(hours: &[f64], period_ms: u64) -> f64 {
+pub fn most_per_period(hours: &[f64], period_ms: u64) -> f64 {
     let length = usize::try_from(period_ms.div_ceil(HOUR_MS)).unwrap_or(usize::MAX).max(1);
     let (mut sum, mut most) = (0.0, 0.0_f64);
     for (at, spend) in hours.iter().enumerate() {
@@ -87,7 +87,7 @@ pub(crate) fn most_per_period(hours: &[f64], period_ms: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::insight::series::DAY_MS;
+    use crate::series::DAY_MS;
 
     /// The hour in which a budget likely runs out, from noon of the first day.
     fn hour([available, limit, rollover]: [f64; 3], period_ms: u64, past: &[f64], value: f64) -> Option<u64> {

@@ -8,10 +8,10 @@ use super::statistics::mean;
 use super::statistics::quantile;
 
 /// The share of values that an interval is to cover.
-pub(crate) const COVERAGE: f64 = 0.9;
+pub const COVERAGE: f64 = 0.9;
 
 /// Fewer values give no forecast.
-pub(crate) const LEAST_VALUES: usize = 8;
+pub const LEAST_VALUES: usize = 8;
 
 /// Of the errors of the back-test. It is above [`COVERAGE`], because the best of several methods has had some luck.
 const QUANTILE: f64 = 0.95;
@@ -23,7 +23,7 @@ const DISCOUNT: f64 = 0.9;
 const ORIGINS: usize = 28;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Point {
+pub struct Point {
     pub time_ms: u64,
     pub value: f64,
     pub low: f64,
@@ -31,7 +31,7 @@ pub(crate) struct Point {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Forecast {
+pub struct Forecast {
     pub points: Vec<Point>,
     pub method: String,
     /// The mean absolute errors in the back-test: of the method, and of seasonal naive.
@@ -43,7 +43,7 @@ pub(crate) struct Forecast {
 
 impl Forecast {
     /// When the interval first reaches a limit, and when the forecast itself does.
-    pub(crate) fn reaches(&self, limit: f64) -> [Option<u64>; 2] {
+    pub fn reaches(&self, limit: f64) -> [Option<u64>; 2] {
         let first = |of: fn(&Point) -> f64| {
             self.points.iter().find(|point| of(point) >= limit).map(|point| point.time_ms)
         };
@@ -146,7 +146,7 @@ impl BackTest {
 }
 
 /// The next `horizon` steps, at least one; `None` for fewer than [`LEAST_VALUES`].
-pub(crate) fn forecast(series: &Series, horizon: usize) -> Option<Forecast> {
+pub fn forecast(series: &Series, horizon: usize) -> Option<Forecast> {
     let values = Some(&series.values[..]).filter(|values| values.len() >= LEAST_VALUES)?;
     let [day, week] = [DAY_MS, 7 * DAY_MS].map(|span| steps_in(span, series.step_ms).max(1));
     let seasons = Seasons { day, week };

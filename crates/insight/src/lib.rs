@@ -1,5 +1,7 @@
 //! Advice from a series of values. It uses floats, and never decides a command.
 //!
+//! It uses no other crate of the workspace. Start with `forecast`.
+//!
 //! | file | subject |
 //! |---|---|
 //! | `series`, `statistics` | samples, and values at even steps; medians and quantiles |
@@ -8,13 +10,17 @@
 //! | `trend`, `budget` | the slope of daily means; when a budget runs out, and what its periods need |
 //! | `table/` | samples from a CSV file |
 
-pub(crate) mod anomalies;
-pub(crate) mod budget;
-pub(crate) mod forecast;
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
+
+pub mod anomalies;
+pub mod budget;
+pub mod forecast;
 mod methods;
-pub(crate) mod series;
-pub(crate) mod statistics;
-pub(crate) mod table;
+pub mod series;
+pub mod statistics;
+pub mod table;
 #[cfg(test)]
 mod tests;
-pub(crate) mod trend;
+pub mod trend;

@@ -2,12 +2,12 @@
 
 use super::statistics::mean;
 
-pub(crate) const HOUR_MS: u64 = 60 * 60 * 1000;
-pub(crate) const DAY_MS: u64 = 24 * HOUR_MS;
+pub const HOUR_MS: u64 = 60 * 60 * 1000;
+pub const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// One measurement. Its value is finite.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Sample {
+pub struct Sample {
     /// Since the Unix epoch.
     pub time_ms: u64,
     pub value: f64,
@@ -15,7 +15,7 @@ pub(crate) struct Sample {
 
 /// Values at even steps.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Series {
+pub struct Series {
     /// Of the last value.
     pub end_ms: u64,
     /// At least 1.
@@ -26,7 +26,7 @@ pub(crate) struct Series {
 }
 
 /// The median time between ascending samples; `None` for fewer than two times.
-pub(crate) fn usual_step_ms(samples: &[Sample]) -> Option<u64> {
+pub fn usual_step_ms(samples: &[Sample]) -> Option<u64> {
     let steps = samples.windows(2).map(|pair| pair[1].time_ms - pair[0].time_ms);
     let mut steps: Vec<u64> = steps.filter(|step| *step > 0).collect();
     let middle = steps.len().checked_sub(1)? / 2;
@@ -40,7 +40,7 @@ pub(super) fn steps_in(span_ms: u64, step_ms: u64) -> usize {
 
 impl Series {
     /// The last `most` steps of ascending samples. Those of one step are averaged, and gaps are interpolated.
-    pub(crate) fn resample(samples: &[Sample], step_ms: u64, most: usize) -> Self {
+    pub fn resample(samples: &[Sample], step_ms: u64, most: usize) -> Self {
         let end_ms = samples.last().map_or(0, |last| last.time_ms);
         // Samples may come a little early or late.
         let slack_ms = usual_step_ms(samples).unwrap_or(0).min(step_ms) / 2;

@@ -1,6 +1,6 @@
 //! Robust statistics of finite numbers. Each gives 0 for none.
 
-pub(crate) fn mean(values: &[f64]) -> f64 {
+pub fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len().max(1) as f64
 }
 
@@ -25,6 +25,6 @@ pub(super) fn tail(values: &[f64], count: usize) -> &[f64] {
 }
 
 /// To six significant digits, for people.
-pub(crate) fn rounded(value: f64) -> f64 {
+pub fn rounded(value: f64) -> f64 {
     format!("{value:.5e}").parse().unwrap_or(value)
 }

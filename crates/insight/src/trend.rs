@@ -3,13 +3,13 @@
 use super::statistics::mean;
 use super::statistics::median;
 
-pub(crate) const LEAST_DAYS: usize = 3;
+pub const LEAST_DAYS: usize = 3;
 
 /// A smaller change from the first day to the last is none.
 const STEADY_PERCENT: f64 = 10.0;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Trend {
+pub struct Trend {
     pub average: f64,
     pub per_day: f64,
     /// From the first day to the last, of the average.
@@ -19,7 +19,7 @@ pub(crate) struct Trend {
 
 impl Trend {
     /// Of the last whole days of hourly values; `None` for fewer than [`LEAST_DAYS`].
-    pub(crate) fn of(hours: &[f64]) -> Option<Self> {
+    pub fn of(hours: &[f64]) -> Option<Self> {
         let means: Vec<f64> = hours[hours.len() % 24..].chunks(24).map(mean).collect();
         let days = Some(means.len()).filter(|days| *days >= LEAST_DAYS)?;
         let pairs = (0..days).flat_map(|late| (0..late).map(move |early| (early, late)));
@@ -29,7 +29,7 @@ impl Trend {
         Some(Self { average, per_day, percent, days })
     }
 
-    pub(crate) fn is_steady(&self) -> bool {
+    pub fn is_steady(&self) -> bool {
         self.percent.abs() < STEADY_PERCENT
     }
 }

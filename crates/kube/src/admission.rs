@@ -19,11 +19,11 @@ use super::plan;
 use super::usage::Amounts;
 use super::usage::Usage;
 use super::usage::growth;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
-use crate::describe;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
+use quorate_describe as describe;
 
 /// The label of a hold for growth: a checksum of what the object took before.
 const BASE: &str = "base";

@@ -15,7 +15,7 @@ use super::Access;
 use super::Error;
 use super::object::Kind;
 use super::object::Object;
-use crate::config::is_secure_url;
+use quorate_config::is_secure_url;
 
 const GET_TIMEOUT: Duration = Duration::from_secs(5);
 const LIST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,7 +36,7 @@ impl Api {
         let server =
             server.ok_or("the API server must have an https:// URL; http:// is for loopback only")?;
         // An error means that it is installed already.
-        drop(Arc::unwrap_or_clone(crate::tls::provider()).install_default());
+        drop(Arc::unwrap_or_clone(quorate_config::tls::provider()).install_default());
         let mut http = reqwest::Client::builder()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())

@@ -14,11 +14,11 @@ use super::Kube;
 use super::holds::lines;
 use super::object::Texts;
 use super::usage::Amounts;
-use crate::client::Client;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
-use crate::values::kubernetes;
-use crate::values::quantity::Target;
+use quorate_base::values::kubernetes;
+use quorate_base::values::quantity::Target;
+use quorate_client::Client;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
 
 /// How long a new resource or quota may go unnoticed.
 const FRESH: Duration = Duration::from_secs(2);

@@ -19,8 +19,8 @@ use super::plan;
 use super::plan::Desired;
 use super::plan::Step;
 use super::usage::Usage;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
 
 const CONCURRENCY: usize = 16;
 /// Steps for one object before others get their turn.

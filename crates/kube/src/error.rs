@@ -1,10 +1,10 @@
 //! Why an object could not be counted.
 
-use crate::client::ClientError;
-use crate::client::v1::rejection::Reason;
+use quorate_client::ClientError;
+use quorate_client::v1::rejection::Reason;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     #[error("the ledger: {0}")]
     Ledger(#[from] ClientError),
     #[error("the API server: {0}")]

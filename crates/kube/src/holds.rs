@@ -4,8 +4,8 @@ use super::Error;
 use super::Kube;
 use super::object::Reference;
 use super::usage::Amounts;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 const CLUSTER_UID: &str = "cluster-uid";
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-pub(crate) struct Access {
+pub struct Access {
     pub(super) server: String,
     /// PEM. Without it, the system's roots.
     pub(super) ca: Option<Vec<u8>>,
@@ -20,7 +20,7 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    pub(crate) fn in_cluster() -> Result<Self, String> {
+    pub fn in_cluster() -> Result<Self, String> {
         let variable = |name: &str| {
             std::env::var(name).map_err(|_| format!("{name} is not set: outside a pod, give --kubeconfig"))
         };
@@ -37,7 +37,7 @@ impl Access {
     }
 
     /// The current context of a kubeconfig whose scalars are all text. Paths are relative to `folder`.
-    pub(crate) fn of_kubeconfig(file: &Value, folder: &Path) -> Result<Self, String> {
+    pub fn of_kubeconfig(file: &Value, folder: &Path) -> Result<Self, String> {
         let context =
             entry(file, "context", text(file, "current-context").ok_or("it has no current-context")?)?;
         let cluster = entry(file, "cluster", text(context, "cluster").ok_or("its context has no cluster")?)?;

@@ -3,6 +3,8 @@
 //! Admission only adds holds that expire. The controller makes an object's committed holds add up to what the stored
 //! object takes. Neither has state of its own to lose, so replicas need no coordination.
 //!
+//! It uses the client and the TLS of `quorate-config`, and nothing of a node. Start with `admission`, then `controller`.
+//!
 //! | file | subject |
 //! |---|---|
 //! | `object`, `usage` | the fields that are read of an object; what it takes |
@@ -13,6 +15,10 @@
 //! | `admission`, `webhook` | the decision; its HTTPS server |
 //! | `plan`, `controller` | the next change to an object's holds; making it |
 //! | `settings`, `metrics`, `error` | as named |
+
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 mod admission;
 mod api;
@@ -42,22 +48,22 @@ use tokio::task::JoinSet;
 use self::api::Api;
 use self::cache::Cache;
 use self::catalog::Catalog;
-pub(crate) use self::error::Error;
-pub(crate) use self::kubeconfig::Access;
+pub use self::error::Error;
+pub use self::kubeconfig::Access;
 use self::metrics::Metrics;
 use self::object::Kind;
-pub(crate) use self::settings::ConfigFile;
-pub(crate) use self::settings::Settings;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::net::Listener;
-use crate::tls::Tls;
+pub use self::settings::ConfigFile;
+pub use self::settings::Settings;
+use quorate_base::net::Listener;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_config::tls::Tls;
 
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// The parts that the webhook and the controller share.
-pub(crate) struct Kube {
+pub struct Kube {
     settings: Settings,
     client: Client,
     api: Api,
@@ -72,7 +78,7 @@ pub(crate) struct Kube {
 }
 
 impl Kube {
-    pub(crate) fn new(settings: Settings, access: Access, client: Client) -> Result<Arc<Self>, String> {
+    pub fn new(settings: Settings, access: Access, client: Client) -> Result<Arc<Self>, String> {
         Ok(Arc::new(Self {
             catalog: Catalog::new(settings.resources.clone()),
             settings,
@@ -87,11 +93,7 @@ impl Kube {
     }
 
     /// Runs until it is stopped, or finds at the start that it is set up wrongly.
-    pub(crate) async fn run(
-        self: Arc<Self>,
-        listener: Box<dyn Listener>,
-        tls: Arc<Tls>,
-    ) -> Result<(), Error> {
+    pub async fn run(self: Arc<Self>, listener: Box<dyn Listener>, tls: Arc<Tls>) -> Result<(), Error> {
         let (mut serving, mut tasks) = (JoinSet::new(), JoinSet::new());
         tasks.spawn(Arc::clone(&tls).keep_current());
         serving.spawn(webhook::serve(Arc::clone(&self), listener, tls));
@@ -131,12 +133,12 @@ impl Kube {
         Ok(())
     }
 
-    pub(crate) async fn until_ready(&self) {
+    pub async fn until_ready(&self) {
         until_set(&self.ready).await;
     }
 
     /// Lets `run` end once the requests under way are answered.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.stopping.send_replace(true);
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use crate::client::v1;
+use quorate_client::v1;
 
 const SCOPE: &str = "quorate.io/scope";
 const MAX_JOB_BYTES: usize = 255;

@@ -4,7 +4,7 @@ use rust_decimal::Decimal;
 
 use super::Error;
 use super::usage::Amounts;
-use crate::client::v1;
+use quorate_client::v1;
 
 /// The amounts that an object should have in the ledger.
 #[derive(Default)]

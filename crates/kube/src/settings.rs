@@ -7,10 +7,10 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use super::usage;
-use crate::config::LogSettings;
-use crate::config::source;
+use quorate_config::LogSettings;
+use quorate_config::source;
 
-pub(crate) struct Settings {
+pub struct Settings {
     /// `kube/CLUSTER`: the consumer of every hold, and the start of its key.
     pub consumer: String,
     pub fails_open: bool,
@@ -22,14 +22,14 @@ pub(crate) struct Settings {
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct ConfigFile {
+pub struct ConfigFile {
     /// Resources of the ledger by their names in Kubernetes; "" is not counted.
     pub resources: BTreeMap<String, String>,
     pub log: LogSettings,
 }
 
 impl ConfigFile {
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    pub fn read(path: &Path) -> Result<Self, String> {
         let text = source::read(path).map_err(|error| format!("read {}: {error}", path.display()))?;
         // A line break in an error is printed as one only before an indent.
         Self::parse(&text)

@@ -21,9 +21,9 @@ use super::plan::next_step;
 use super::usage::Amounts;
 use super::usage::Usage;
 use super::usage::growth;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::values::kubernetes::quantity;
+use quorate_base::values::kubernetes::quantity;
+use quorate_client::ClientError;
+use quorate_client::v1;
 
 fn object(value: Value) -> Object {
     api::parse(value.to_string().as_bytes()).unwrap()

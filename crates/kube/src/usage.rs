@@ -9,8 +9,8 @@ use super::object::Kind;
 use super::object::Object;
 use super::object::Resources;
 use super::object::Texts;
-use crate::values::kubernetes;
-use crate::values::kubernetes::BANDWIDTHS;
+use quorate_base::values::kubernetes;
+use quorate_base::values::kubernetes::BANDWIDTHS;
 
 const CLASS_SUFFIX: &str = ".storageclass.storage.k8s.io/";
 const STORAGE: &str = "requests.storage";

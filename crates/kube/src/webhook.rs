@@ -20,12 +20,12 @@ use tokio::time::timeout;
 use super::Kube;
 use super::RETRY;
 use super::until_set;
-use crate::net::Connection;
-use crate::net::Listener;
-use crate::net::Origin;
-use crate::tls::Port;
-use crate::tls::Tls;
-use crate::values::duration;
+use quorate_base::net::Connection;
+use quorate_base::net::Listener;
+use quorate_base::net::Origin;
+use quorate_base::values::duration;
+use quorate_config::tls::Port;
+use quorate_config::tls::Tls;
 
 const MAX_CONNECTIONS: usize = 900;
 /// A review has an object twice, and the API server takes one of up to 3 MiB.

@@ -29,8 +29,8 @@ use super::state::State;
 use super::warm::TOGETHER;
 use super::warm::warm;
 use super::warm::warm_due;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// How many holds one entry lets expire. The others follow with the next entry, so that no entry
 /// takes for ever, however many are due at once; until then they count as held, so that nothing is

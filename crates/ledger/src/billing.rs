@@ -23,7 +23,7 @@ use super::state::Due;
 use super::state::State;
 
 /// Accruals are counted in units × milliseconds; so many make a unit.
-pub(crate) const HOUR: i128 = HOUR_MS as i128;
+pub const HOUR: i128 = HOUR_MS as i128;
 
 /// What a live hold costs.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -49,13 +49,13 @@ pub(super) const MAX_TOTAL: i128 = (1 << 116) - 1;
 const SMALL_GROWTH: i128 = 1 << 64;
 
 /// The most units that a line accrues in an hour.
-pub(crate) const MAX_HOURLY: i128 = 1 << 72;
+pub const MAX_HOURLY: i128 = 1 << 72;
 
 /// The size of a token bucket, in units × the milliseconds of its rate.
 pub(super) const MAX_BUCKET: i128 = 1 << 120;
 
 /// The deficit of a token bucket with its debt, in the same measure.
-pub(crate) const MAX_DEFICIT: i128 = 1 << 124;
+pub const MAX_DEFICIT: i128 = 1 << 124;
 
 const _: () = {
     assert!(MAX_TOTAL.checked_mul(1000).is_some(), "a total can be a percentage");

@@ -52,8 +52,8 @@ use super::state::State;
 use super::transfer::Transfer;
 use super::tree::ChildPolicy;
 use super::version::Version;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
 /// for each. All of it is in memory until it is done, on each node, and a few commands can touch very much: a scope that

@@ -91,14 +91,14 @@ const SPAN_UNITS: [(&str, u64); 5] =
     [("d", DAY_MS), ("h", HOUR_MS), ("m", 60_000), ("s", SECOND_MS), ("ms", 1)];
 
 /// A whole number of one unit: "90m".
-pub(crate) fn parse_span(text: &str) -> Option<u64> {
+pub fn parse_span(text: &str) -> Option<u64> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     let (_, ms) = SPAN_UNITS.iter().find(|(name, _)| *name == unit)?;
     number.parse::<u64>().ok()?.checked_mul(*ms)
 }
 
 /// In the largest unit of which it is a whole number.
-pub(crate) fn span_text(ms: u64) -> String {
+pub fn span_text(ms: u64) -> String {
     let (name, unit) = SPAN_UNITS.iter().find(|(_, unit)| ms.is_multiple_of(*unit)).expect("1 divides all");
     format!("{}{name}", ms / unit)
 }

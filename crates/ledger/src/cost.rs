@@ -49,7 +49,8 @@ impl Command {
     }
 
     /// Whether deciding it may take so long that it should be offloaded.
-    pub(crate) fn may_take_long(&self) -> bool {
+    #[doc(hidden)]
+    pub fn may_take_long(&self) -> bool {
         match self.cost() {
             Cost::Small | Cost::Limits(..) | Cost::Transfer(_) => false,
             Cost::Subtree(_)

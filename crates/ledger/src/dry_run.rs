@@ -22,18 +22,18 @@ use super::state::State;
 
 /// The state in which a reservation was decided.
 #[derive(Clone, Copy)]
-pub(crate) struct DryRun<'a> {
-    pub(crate) state: &'a State,
-    pub(crate) now: LogTime,
+pub struct DryRun<'a> {
+    pub state: &'a State,
+    pub now: LogTime,
     actor: &'a Arc<str>,
 }
 
 /// Takes the verdict on each reservation.
-pub(crate) type DryRunVisitor<'a> = &'a mut (dyn FnMut(DryRun<'_>, &Reserve, Verdict) + Send);
+pub type DryRunVisitor<'a> = &'a mut (dyn FnMut(DryRun<'_>, &Reserve, Verdict) + Send);
 
 impl DryRun<'_> {
     /// Decides another reservation, without regard to permissions.
-    pub(crate) fn check(self, reserve: &Reserve) -> Result<(), Rejection> {
+    pub fn check(self, reserve: &Reserve) -> Result<(), Rejection> {
         self.decide(reserve).map(drop)
     }
 
@@ -44,7 +44,7 @@ impl DryRun<'_> {
 }
 
 /// Decides each of some strict reservations. The state is as before afterwards.
-pub(crate) fn dry_run_each(
+pub fn dry_run_each(
     state: &mut State,
     time: LogTime,
     actor: &Arc<str>,

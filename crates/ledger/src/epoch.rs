@@ -13,7 +13,7 @@ use super::state::State;
 use super::version::Version;
 
 /// The first cluster version with epochs.
-pub(crate) const SINCE: Version = 13;
+pub const SINCE: Version = 13;
 
 /// Hold ids per millisecond between two epochs. Ranges overlap only if the lost future averaged a million events a
 /// second; ids stay below 2^53, which JSON numbers hold exactly, until the year 2255.
@@ -35,7 +35,8 @@ pub struct Epoch {
 impl Epoch {
     /// What the id of a hold exceeds the revision that created it by.
     #[inline]
-    pub(crate) fn hold_offset(self) -> u64 {
+    #[doc(hidden)]
+    pub fn hold_offset(self) -> u64 {
         self.id.saturating_mul(HOLDS_PER_MS)
     }
 }

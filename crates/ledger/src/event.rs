@@ -566,7 +566,8 @@ pub struct Annotated {
 impl Annotated {
     /// The body alone when there is nothing to add.
     #[inline]
-    pub(crate) fn into_body(self) -> Body {
+    #[doc(hidden)]
+    pub fn into_body(self) -> Body {
         let is_plain = self.cost.is_none() && self.booking.is_none() && self.broken.is_empty();
         if is_plain { self.body } else { Body::Annotated(Box::new(self)) }
     }

@@ -50,7 +50,7 @@ fn scopes(state: &State, within: Option<ScopeId>, depth: usize) -> impl Iterator
     })
 }
 
-pub(crate) fn planned_template(state: &State, template: &Template) -> PutTemplate {
+pub fn planned_template(state: &State, template: &Template) -> PutTemplate {
     let quotas = template.quotas.iter().map(|(resource, policy)| TemplateQuota {
         resource: state.resource(*resource).name.clone(),
         policy: as_said(policy),
@@ -63,7 +63,7 @@ pub(crate) fn planned_template(state: &State, template: &Template) -> PutTemplat
     }
 }
 
-pub(crate) fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
+pub fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
     let rules = scope.rules.as_deref();
     let quotas = scope.accounts().iter().filter_map(|account| {
         let policy = state.declared_policy(scope, account.resource)?;
@@ -84,7 +84,7 @@ pub(crate) fn planned_scope(state: &State, scope: &Scope) -> PlannedScope {
 }
 
 /// Drops the quotas that are as the template of the scope says: applying that makes them.
-pub(crate) fn omit_template_quotas(state: &State, planned: &mut PlannedScope) {
+pub fn omit_template_quotas(state: &State, planned: &mut PlannedScope) {
     let Some(template) = planned.template.as_ref().and_then(|name| state.template(name)) else { return };
     planned.quotas.retain(|quota| {
         let given = state.resource_id(&quota.resource).and_then(|resource| template.policy(resource));

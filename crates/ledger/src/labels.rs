@@ -37,7 +37,8 @@ impl Labels {
     }
 
     /// As [`Self::new`], from borrowed text.
-    pub(crate) fn from_pairs(field: &str, pairs: &mut [(&str, &str)]) -> Result<Self, Malformed> {
+    #[doc(hidden)]
+    pub fn from_pairs(field: &str, pairs: &mut [(&str, &str)]) -> Result<Self, Malformed> {
         if pairs.is_empty() {
             return Ok(Self(None));
         }
@@ -76,7 +77,8 @@ impl Labels {
         std::iter::from_fn(move || Some((next()?, next()?)))
     }
 
-    pub(crate) fn is_ascii(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_ascii(&self) -> bool {
         self.packed().is_ascii()
     }
 

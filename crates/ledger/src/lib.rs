@@ -36,9 +36,13 @@
 //! | `automation/` | rules that assign quotas, autoscaling and alerts |
 //! | `evolve/` | the one place that changes state |
 //!
-//! Knows nothing of time but the log time it is given, nothing of disks, threads, protobuf or
-//! other nodes. Everything here is deterministic: same state and same requests, same result, on
-//! every node and at every replay.
+//! The crate is pure: the same state and requests give the same result on every node and at every replay. It sees only
+//! log time, uses no crate of the workspace but the planted bugs of `quorate-base`, and knows nothing of disks, threads
+//! or protobuf. Start with `apply.rs`, then `decide/reserve.rs`; `tests/ledger` shows each rule as a script.
+
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 pub mod access;
 pub mod amount;
@@ -46,7 +50,7 @@ pub mod apply;
 pub mod automation;
 pub mod billing;
 pub mod booking;
-pub(crate) mod bounds;
+pub mod bounds;
 mod bulk;
 pub mod calendar;
 mod changed;
@@ -81,20 +85,20 @@ pub mod request;
 mod rescale;
 pub mod resource;
 mod rising;
-pub(crate) mod rollout;
+pub mod rollout;
 pub mod rows;
 pub mod scope;
 pub mod settings;
 pub mod state;
 pub mod template;
-pub(crate) mod text;
+pub mod text;
 pub mod timing;
 pub mod transfer;
 pub mod tree;
 mod verdict;
 pub mod version;
 pub mod warm;
-pub(crate) mod what_if;
+pub mod what_if;
 
 pub use amount::Amount;
 pub use apply::Applied;
@@ -105,16 +109,16 @@ pub use apply::preview;
 pub use apply::preview_with;
 pub use bulk::as_said;
 pub use command::Command;
-pub(crate) use dry_run::DryRun;
-pub(crate) use dry_run::DryRunVisitor;
-pub(crate) use dry_run::dry_run_each;
+pub use dry_run::DryRun;
+pub use dry_run::DryRunVisitor;
+pub use dry_run::dry_run_each;
 pub use event::Body;
 pub use event::Cause;
 pub use event::Event;
 pub use hold::Hold;
 pub use hold::HoldId;
 pub use hold::HoldState;
-pub(crate) use hold_index::Tag;
+pub use hold_index::Tag;
 pub use labels::Labels;
 pub use name::Name;
 pub use name::Path;

@@ -16,8 +16,8 @@ use super::state::Due;
 use super::state::State;
 use super::version::NEWEST;
 use super::version::OLDEST;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// A state that is put together. Requests may be left out: then it is one to read from, which does not
 /// know what was decided before.

@@ -60,7 +60,8 @@ impl Path {
 
     /// Whether cluster version 12 has it.
     #[inline]
-    pub(crate) fn is_basic(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_basic(&self) -> bool {
         self.is_basic
     }
 
@@ -125,7 +126,8 @@ impl Name {
     }
 
     /// Checks a kind of scope: lower-case letters, digits and '_', beginning with a letter, 1 to 63.
-    pub(crate) fn parse_kind(text: &str) -> Result<Self, NameError> {
+    #[doc(hidden)]
+    pub fn parse_kind(text: &str) -> Result<Self, NameError> {
         let Some(first) = text.chars().next() else {
             return Err(NameError("is empty".into()));
         };

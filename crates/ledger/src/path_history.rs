@@ -97,7 +97,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::rows::Row;
+    use crate::rows::Row;
 
     #[test]
     fn an_empty_row_is_refused() {

@@ -14,8 +14,8 @@ use super::bounds::Width;
 use super::meter::Bucket;
 use super::meter::Meter;
 use super::timing::Timing;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// Most changes and overrides that wait on one quota.
 pub const MAX_SCHEDULED: usize = 32;
@@ -385,7 +385,8 @@ impl Quota {
         Self::restore_metered(policy, lock, live, Meter::default())
     }
 
-    pub(crate) fn restore_metered(policy: Policy, lock: Option<Lock>, live: Live, meter: Meter) -> Self {
+    #[doc(hidden)]
+    pub fn restore_metered(policy: Policy, lock: Option<Lock>, live: Live, meter: Meter) -> Self {
         let running = Running { live, meter };
         Self {
             policy,

@@ -45,8 +45,8 @@ use super::template;
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// The number of a template, given in the order in which they were made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,7 +95,8 @@ pub enum RowKey {
 
 impl RowKey {
     /// Where the accounts stand among ascending keys.
-    pub(crate) fn accounts_in(keys: &[Self]) -> Range<usize> {
+    #[doc(hidden)]
+    pub fn accounts_in(keys: &[Self]) -> Range<usize> {
         let first = Self::Account(ScopeId(u32::MIN), ResourceId(u32::MIN));
         let last = Self::Account(ScopeId(u32::MAX), ResourceId(u32::MAX));
         keys.partition_point(|key| *key < first)..keys.partition_point(|key| *key <= last)
@@ -426,7 +427,8 @@ impl State {
         self.promise_more(parent, resource, promised - promised_before);
     }
 
-    pub(crate) fn closed_row(&self, closing: &Closing) -> Row {
+    #[doc(hidden)]
+    pub fn closed_row(&self, closing: &Closing) -> Row {
         self.closed
             .scope_at(closing.revision)
             .map_or(Row::Closed(*closing), |scope| Row::ClosedWithin(*closing, scope))

@@ -13,7 +13,6 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// One setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Setting {
     /// How many outcomes the table of request ids holds.
     RequestCapacity,

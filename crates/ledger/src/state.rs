@@ -383,7 +383,8 @@ impl State {
     }
 
     /// The least name of a resource that is not before a text.
-    pub(crate) fn resource_from(&self, text: &str) -> Option<&Name> {
+    #[doc(hidden)]
+    pub fn resource_from(&self, text: &str) -> Option<&Name> {
         let names = (Bound::Included(text), Bound::Unbounded);
         self.resource_ids.range::<str, _>(names).next().map(|(name, _)| name)
     }

@@ -14,16 +14,16 @@ use super::request::Request;
 use super::version::Version;
 
 /// The first cluster version with *extended* names: those beyond the *basic* ones, which are short and mostly ASCII.
-pub(crate) const EXTENDED_SINCE: Version = 13;
+pub const EXTENDED_SINCE: Version = 13;
 
 /// Most bytes of a segment, a resource or template name, a job, a consumer, a label's key or value, and an actor.
-pub(crate) const MAX_BYTES: usize = 255;
+pub const MAX_BYTES: usize = 255;
 
 /// Most characters of an actor at cluster version 12.
 const MAX_BASIC_ACTOR: usize = 128;
 
 /// The class of a character that no name may have. Joiners are allowed: Persian and emoji need them.
-pub(crate) fn unprintable_class(c: char) -> Option<&'static str> {
+pub fn unprintable_class(c: char) -> Option<&'static str> {
     match u32::from(c) {
         0..=0x1F | 0x7F..=0x9F => Some("control"),
         0x61C | 0x200E | 0x200F | 0x202A..=0x202E | 0x2066..=0x2069 => Some("bidirectional"),
@@ -36,7 +36,7 @@ pub(crate) fn unprintable_class(c: char) -> Option<&'static str> {
 }
 
 /// Refuses the first unprintable character; the error reads after the name of a field.
-pub(crate) fn check_printable(text: &str) -> Result<(), String> {
+pub fn check_printable(text: &str) -> Result<(), String> {
     match text.chars().find_map(|c| Some((c, unprintable_class(c)?))) {
         Some((c, class)) => {
             Err(format!("has the {class} character {c:?}; only printable characters are allowed"))
@@ -46,7 +46,7 @@ pub(crate) fn check_printable(text: &str) -> Result<(), String> {
 }
 
 /// Refuses a text of more than [`MAX_BYTES`].
-pub(crate) fn check_length(text: &str) -> Result<(), String> {
+pub fn check_length(text: &str) -> Result<(), String> {
     match text.len() {
         0..=MAX_BYTES => Ok(()),
         bytes => Err(format!("is {bytes} bytes long; at most {MAX_BYTES} are allowed")),
@@ -78,7 +78,8 @@ impl Request {
 impl Command {
     /// As [`Request::extended_text`]. Commands of later versions are refused whatever they name.
     #[inline]
-    pub(crate) fn extended_text(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn extended_text(&self) -> Option<String> {
         let amounts = match self {
             Self::Commit(command) => &command.lines[..],
             Self::Release(command) => &command.lines,

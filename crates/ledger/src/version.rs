@@ -88,13 +88,15 @@ impl State {
 impl Request {
     /// The first cluster version that has its command, and all its names and texts.
     #[inline]
-    pub(crate) fn since(&self) -> Version {
+    #[doc(hidden)]
+    pub fn since(&self) -> Version {
         self.command.since().max(self.extended_text().map_or(OLDEST, |_| EXTENDED_SINCE))
     }
 
     /// As [`Command::check_version`], with its names and texts.
     #[inline]
-    pub(crate) fn check_version(&self, version: Version) -> Result<(), Rejection> {
+    #[doc(hidden)]
+    pub fn check_version(&self, version: Version) -> Result<(), Rejection> {
         self.command.check_version(version)?;
         if version < EXTENDED_SINCE
             && let Some(text) = self.extended_text()

@@ -3,9 +3,9 @@
 use openraft::async_runtime::watch::WatchReceiver as _;
 
 use super::Node;
-use crate::raft::NodeId;
+use quorate_engine::raft::NodeId;
 
-pub(crate) struct Backlog {
+pub struct Backlog {
     /// Of the write queue.
     pub commands: usize,
     pub bytes: usize,
@@ -16,7 +16,8 @@ pub(crate) struct Backlog {
 }
 
 impl Node {
-    pub(crate) fn backlog(&self) -> Backlog {
+    #[doc(hidden)]
+    pub fn backlog(&self) -> Backlog {
         let (commands, bytes) = self.writes.queued();
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -20,16 +20,16 @@ use super::context::Context;
 use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
-use crate::backup::BackupError;
-use crate::backup::write::Source;
-use crate::backup::write::Witness;
-use crate::backup::write::Writer;
-use crate::ledger::LogTime;
-use crate::long_work::aside;
-use crate::panics::Isolated;
-use crate::projection::proofs;
-use crate::proof::signed_note;
-use crate::proof::signed_note::NoteSigner;
+use quorate_base::long_work::aside;
+use quorate_base::panics::Isolated;
+use quorate_codec::proof::signed_note;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_engine::backup::BackupError;
+use quorate_engine::backup::write::Source;
+use quorate_engine::backup::write::Witness;
+use quorate_engine::backup::write::Writer;
+use quorate_engine::projection::proofs;
+use quorate_ledger::LogTime;
 
 const ACTION: &str = "make a backup";
 
@@ -49,7 +49,7 @@ pub(super) struct ScheduleReport {
     pub problem: Option<String>,
 }
 
-pub(crate) struct Backups {
+pub struct Backups {
     context: Arc<Context>,
     reads: Arc<ReadPath>,
     projections: Arc<Projections>,
@@ -73,7 +73,7 @@ impl Backups {
     }
 
     /// For a client. Unless it is `local`, it has everything that was acknowledged before the call.
-    pub(crate) async fn requested(&self, local: bool, deadline: Instant) -> Result<Chunks, Error> {
+    pub async fn requested(&self, local: bool, deadline: Instant) -> Result<Chunks, Error> {
         let Ok(turn) = Arc::clone(&self.turn).try_acquire_owned() else {
             return Err(Error::unavailable(
                 "this node is making another backup; ask another, or try again later",
@@ -82,12 +82,12 @@ impl Backups {
         self.begin(local, Some(turn), deadline).await
     }
 
-    pub(crate) async fn scheduled(&self, deadline: Instant) -> Result<Chunks, Error> {
+    pub async fn scheduled(&self, deadline: Instant) -> Result<Chunks, Error> {
         Isolated::new("a backup", pin!(self.begin(false, None, deadline))).await.map_err(Error::panicked)?
     }
 
     /// Takes note of how a scheduled backup went: when it was due, or what kept it from being stored.
-    pub(crate) fn report(&self, result: Result<LogTime, String>) {
+    pub fn report(&self, result: Result<LogTime, String>) {
         let mut schedule = self.schedule.lock().unwrap_or_else(PoisonError::into_inner);
         match result {
             Ok(last_ms) => *schedule = ScheduleReport { last_ms, problem: None },

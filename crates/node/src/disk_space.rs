@@ -10,9 +10,9 @@ use std::sync::PoisonError;
 use super::Error;
 use super::ErrorKind;
 use super::context::Context;
-use crate::ledger::Request;
-use crate::raft::NodeId;
-use crate::store::Health;
+use quorate_engine::raft::NodeId;
+use quorate_ledger::Request;
+use quorate_store::Health;
 
 /// There is room again when this part of the reserve is free besides it: what is freed by and by does not
 /// open and close the node with every command.

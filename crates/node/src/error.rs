@@ -6,9 +6,9 @@ use std::time::Duration;
 use tonic::Code;
 use tonic::Status;
 
-use crate::ledger::Revision;
-use crate::panics::Panicked;
-use crate::raft::NodeId;
+use quorate_base::panics::Panicked;
+use quorate_engine::raft::NodeId;
+use quorate_ledger::Revision;
 
 const NO_QUORUM: &str = "no quorum: this node cannot reach a majority of the voters; start the nodes that \
                                     are down, see: quorate cluster status";
@@ -67,7 +67,8 @@ impl Error {
     }
 
     /// A read has panicked. The cause stays in the log, since it may show the data of other tenants.
-    pub(crate) fn panicked(_: Panicked) -> Self {
+    #[doc(hidden)]
+    pub fn panicked(_: Panicked) -> Self {
         Self::bug("this call panicked and changed nothing; the node goes on, and its log has the cause")
     }
 
@@ -76,7 +77,8 @@ impl Error {
     }
 
     /// Whether it comes of a caught panic, which a retry would only repeat.
-    pub(crate) fn is_panic(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_panic(&self) -> bool {
         self.kind == ErrorKind::Fault && self.problem.starts_with(PANICKED)
     }
 

@@ -4,6 +4,8 @@
 //! [`Node`] is a facade: it wires the parts together and delegates to them. Each part owns its state and knows only
 //! parts above it in this table; `relay` alone knows the facade.
 //!
+//! It uses the engine and the crates below it, and knows nothing of client transports or settings. Start with `write/`.
+//!
 //! | module | subject |
 //! |---|---|
 //! | `error`, `deadline`, `context`, `retry` | shared by all: failures, handles, leader lookup, retries |
@@ -24,15 +26,18 @@
 //! (no leader, a leader that is going) is tried again until the caller's deadline, and then
 //! reported as *unknown*, never as done or not done.
 
-mod background;
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
+
+pub mod background;
 mod backlog;
 pub(crate) mod backup;
-mod compat;
 mod context;
 pub mod deadline;
 mod disk_space;
 mod error;
-mod membership;
+pub mod membership;
 pub mod proofs;
 mod read;
 pub mod relay;
@@ -40,7 +45,7 @@ mod retry;
 mod snapshot;
 mod time;
 pub mod watch;
-mod write;
+pub mod write;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,20 +61,18 @@ use self::background::joint_consensus::JointConsensus;
 use self::background::member_keys::MemberKeys;
 use self::background::proposer::Proposer;
 use self::background::retention::Compactor;
-pub(crate) use self::background::retention::Retention;
+pub use self::background::retention::Retention;
 use self::background::scrub::Scrubber;
 use self::background::tick::Ticker;
 use self::background::tree_check::TreeCheck;
 use self::backup::Backups;
-#[doc(hidden)]
-pub use self::compat::*;
 use self::context::Context;
 use self::disk_space::DiskSpace;
 pub use self::error::Error;
 pub use self::error::ErrorKind;
 use self::membership::Membership;
 pub(crate) use self::membership::SecurityReport;
-pub(crate) use self::membership::empty_disk_check;
+pub use self::membership::empty_disk_check;
 use self::membership::status::ClusterStatus;
 use self::proofs::Claim;
 use self::proofs::Proof;
@@ -85,39 +88,39 @@ use self::read::projections::Projections;
 pub use self::read::projections::journal;
 use self::read::read_index::ReadIndex;
 use self::time::LeaderClock;
-pub(crate) use self::time::Times;
+pub use self::time::Times;
 use self::watch::NoEvents;
 use self::watch::Wanted;
 use self::watch::Watcher;
 use self::watch::Watches;
 use self::write::WritePath;
-use crate::clock::Clock;
-use crate::codec::batch::Prepared;
-use crate::ledger;
-use crate::ledger::Command;
-use crate::ledger::LogTime;
-use crate::ledger::Outcome;
-use crate::ledger::Request;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::projection::About;
-use crate::projection::ProjectionError;
-use crate::projection::runner::Progress;
-use crate::projection::usage;
-use crate::proof::signed_note::Checkpoint;
-use crate::proof::signed_note::NoteSigner;
-use crate::proto::v1;
-use crate::raft::Faults;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::Peers;
-use crate::raft::Raft;
-use crate::replica::Replica;
-use crate::replica::StateGuard;
-use crate::replica::epoch::SharedEpochs;
-use crate::rng::Rng;
-use crate::store::Medium;
-use crate::store::StateStore;
+use quorate_base::clock::Clock;
+use quorate_base::rng::Rng;
+use quorate_codec::batch::Prepared;
+use quorate_codec::proof::signed_note::Checkpoint;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_engine::projection::About;
+use quorate_engine::projection::ProjectionError;
+use quorate_engine::projection::runner::Progress;
+use quorate_engine::projection::usage;
+use quorate_engine::raft::Faults;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::Peers;
+use quorate_engine::raft::Raft;
+use quorate_engine::replica::Replica;
+use quorate_engine::replica::StateGuard;
+use quorate_engine::replica::epoch::SharedEpochs;
+use quorate_ledger as ledger;
+use quorate_ledger::Command;
+use quorate_ledger::LogTime;
+use quorate_ledger::Outcome;
+use quorate_ledger::Request;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_proto::v1;
+use quorate_store::Medium;
+use quorate_store::StateStore;
 
 /// What a node is made of.
 pub struct Parts {
@@ -175,7 +178,8 @@ impl Node {
     }
 
     /// As [`Node::start`], with a retention for the usage projection.
-    pub(crate) fn start_keeping(
+    #[doc(hidden)]
+    pub fn start_keeping(
         usage_retention: usage::Retention,
         parts: Parts,
         tasks: &mut JoinSet<()>,
@@ -361,12 +365,14 @@ impl Node {
     }
 
     /// As [`Node::linearize`], with the time of day. Both are 0 from a leader that does not know them yet.
-    pub(crate) async fn leader_times(&self, deadline: Instant) -> Result<Times, Error> {
+    #[doc(hidden)]
+    pub async fn leader_times(&self, deadline: Instant) -> Result<Times, Error> {
         self.reads.linearize_at(deadline).await
     }
 
     /// 128 random bits.
-    pub(crate) fn random(&self) -> u128 {
+    #[doc(hidden)]
+    pub fn random(&self) -> u128 {
         u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64())
     }
 
@@ -388,7 +394,8 @@ impl Node {
     }
 
     /// A private copy of the applied state, without its request table. It is read from the store, so nothing waits for it.
-    pub(crate) async fn copy_of_state(&self) -> Result<State, Error> {
+    #[doc(hidden)]
+    pub async fn copy_of_state(&self) -> Result<State, Error> {
         self.reads.copy_of_state().await
     }
 
@@ -405,7 +412,8 @@ impl Node {
     }
 
     /// As [`Node::preview_with`], on the replica as it is, and not before a time.
-    pub(crate) async fn preview_at<T>(
+    #[doc(hidden)]
+    pub async fn preview_at<T>(
         &self,
         time: LogTime,
         request: &Request,
@@ -416,7 +424,8 @@ impl Node {
     }
 
     /// Decides each reservation alone, on the replica as it is and not before a time. Returns the revision.
-    pub(crate) async fn dry_run_each(
+    #[doc(hidden)]
+    pub async fn dry_run_each(
         &self,
         time: LogTime,
         actor: &Arc<str>,
@@ -429,12 +438,14 @@ impl Node {
     }
 
     /// Whether a read that begins now is answered without a round to the leader.
-    pub(crate) fn needs_no_leader(&self, read: Read) -> bool {
+    #[doc(hidden)]
+    pub fn needs_no_leader(&self, read: Read) -> bool {
         self.reads.needs_no_leader(read)
     }
 
     /// The own clock, right or wrong.
-    pub(crate) fn clock_ms(&self) -> LogTime {
+    #[doc(hidden)]
+    pub fn clock_ms(&self) -> LogTime {
         self.context.clock_ms()
     }
 
@@ -505,7 +516,8 @@ impl Node {
     }
 
     /// As [`Node::watch`]; an initial snapshot is at least of revision `oldest`.
-    pub(crate) async fn watch_at_least(
+    #[doc(hidden)]
+    pub async fn watch_at_least(
         &self,
         wanted: Wanted,
         oldest: Revision,
@@ -526,61 +538,73 @@ impl Node {
     }
 
     /// The same of what this node has applied, without a quorum.
-    pub(crate) async fn local_checkpoint(&self, deadline: Instant) -> Result<(Checkpoint, String), Error> {
+    #[doc(hidden)]
+    pub async fn local_checkpoint(&self, deadline: Instant) -> Result<(Checkpoint, String), Error> {
         self.prover.checkpoint(true, deadline).await
     }
 
-    pub(crate) fn usage_retention(&self) -> usage::Retention {
+    #[doc(hidden)]
+    pub fn usage_retention(&self) -> usage::Retention {
         self.usage_retention
     }
 
-    pub(crate) fn backups(&self) -> &Backups {
+    #[doc(hidden)]
+    pub fn backups(&self) -> &Backups {
         &self.backups
     }
 
     /// Readable without the lock of the state.
-    pub(crate) fn epochs(&self) -> &SharedEpochs {
+    #[doc(hidden)]
+    pub fn epochs(&self) -> &SharedEpochs {
         self.context.replica.epochs()
     }
 
     /// Readable without the lock of the state: it rises whenever rights may have changed, and is 0 on an open cluster.
-    pub(crate) fn access_generation(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn access_generation(&self) -> u64 {
         self.context.replica.access_generation()
     }
 
     /// Whether it follows a leader, which may know more than it has applied.
-    pub(crate) fn knows_leader(&self) -> bool {
+    #[doc(hidden)]
+    pub fn knows_leader(&self) -> bool {
         use openraft::async_runtime::watch::WatchReceiver as _;
         self.context.raft.metrics().borrow_watched().current_leader.is_some()
     }
 
     /// Has the status say what the server knows of its ports and certificates.
-    pub(crate) fn report_security(&self, report: SecurityReport) {
+    #[doc(hidden)]
+    pub fn report_security(&self, report: SecurityReport) {
         self.membership.status.security.get_or_init(|| report);
     }
 
     /// Adds the problems of channels to this node's status.
-    pub(crate) fn report_channels(&self, report: membership::ChannelReport) {
+    #[doc(hidden)]
+    pub fn report_channels(&self, report: membership::ChannelReport) {
         self.membership.status.channels.get_or_init(|| report);
     }
 
     /// Whether this node takes itself for the leader; no quorum is asked.
-    pub(crate) fn is_leader(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_leader(&self) -> bool {
         self.context.leading_term().is_some()
     }
 
     /// Proposes a command as the system principal; `None` when this node does not lead, or the outcome is unknown.
-    pub(crate) async fn decide_own(&self, command: Command) -> Option<Outcome> {
+    #[doc(hidden)]
+    pub async fn decide_own(&self, command: Command) -> Option<Outcome> {
         Box::pin(self.proposer.decide(command)).await
     }
 
     /// Whether it has applied any log entry.
-    pub(crate) fn has_state(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_state(&self) -> bool {
         self.epochs().get().has_state
     }
 
     /// The log time of the last entry that it has applied.
-    pub(crate) fn log_time(&self) -> LogTime {
+    #[doc(hidden)]
+    pub fn log_time(&self) -> LogTime {
         self.context.progress.borrow().time
     }
 

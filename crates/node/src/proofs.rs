@@ -14,16 +14,16 @@ use super::context::Context;
 use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
-use crate::ledger::Revision;
-use crate::panics::Isolated;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::projection::proofs;
-use crate::proof::merkle;
-use crate::proof::merkle::Hash;
-use crate::proof::signed_note;
-use crate::proof::signed_note::Checkpoint;
-use crate::proof::signed_note::NoteSigner;
+use quorate_base::panics::Isolated;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::signed_note;
+use quorate_codec::proof::signed_note::Checkpoint;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_engine::projection::proofs;
+use quorate_ledger::Revision;
 
 /// How long making a checkpoint may take, whoever waits for it.
 const MAKING: Duration = Duration::from_secs(600);

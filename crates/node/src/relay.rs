@@ -16,12 +16,12 @@ use super::deadline::deadline;
 use super::read::read_index::ReadPoint;
 use super::write::forward;
 use super::write::forward::Replies;
-use crate::long_work::aside_if;
-use crate::panics::Isolated;
-use crate::panics::isolate;
-use crate::proto::peer::v1 as peer;
-use crate::proto::peer::v1::relay_server;
-use crate::proto::v1;
+use quorate_base::long_work::aside_if;
+use quorate_base::panics::Isolated;
+use quorate_base::panics::isolate;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::relay_server;
+use quorate_proto::v1;
 
 /// How long a relayed call may take when it does not say.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);

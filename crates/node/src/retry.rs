@@ -11,8 +11,8 @@ use tokio::time::sleep;
 use super::Error;
 use super::ErrorKind;
 use super::context::Context;
-use crate::raft::Raft;
-use crate::raft::TypeConfig;
+use quorate_engine::raft::Raft;
+use quorate_engine::raft::TypeConfig;
 
 /// The first pause before something is tried again.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(10);

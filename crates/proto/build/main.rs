@@ -1,6 +1,5 @@
 //! Compiles the protobuf definitions with protox, so that no `protoc` has to be installed.
 
-#[path = "proto/codegen/mod.rs"]
 mod codegen;
 
 use std::collections::BTreeMap;
@@ -8,10 +7,11 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::Path;
 use std::path::PathBuf;
-use std::process::Command;
 
 use prost_types::DescriptorProto;
 use prost_types::FileDescriptorSet;
+
+const INCLUDE: &str = "../../proto";
 
 const PROTOS: &[&str] = &[
     "quorate/v1/types.proto",
@@ -49,15 +49,15 @@ const REST: &str = "quorate.rest.v1";
 
 const ENVOY: &str = "envoy.service.ratelimit.v3";
 
+const GRPC_ONLY: &str = "#[cfg(feature = \"grpc\")]";
+
 const FIELD_MASK: &str = ".google.protobuf.FieldMask";
 
 fn main() -> Result<(), Box<dyn Error>> {
-    println!("cargo:rerun-if-changed=proto");
-    check_rocksdb()?;
-    let mut compiler = protox::Compiler::new(["proto"])?;
+    println!("cargo:rerun-if-changed={INCLUDE}");
+    let mut compiler = protox::Compiler::new([INCLUDE])?;
     compiler.include_source_info(true).include_imports(true).open_files(PROTOS)?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
-    order_code(&out)?;
 
     // Reflection shows what clients can call, not how nodes talk to each other.
     let pool = compiler.descriptor_pool();
@@ -82,7 +82,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .register_descriptors(&prost::Message::encode_to_vec(&descriptors))?
         .btree_map(["."])
         .preserve_proto_field_names()
-        .extern_path(FIELD_MASK, "crate::proto::FieldMask")
+        .extern_path(FIELD_MASK, "crate::FieldMask")
         .build(&reachable(&descriptors, ".quorate.v1.ExportRecord").into_iter().collect::<Vec<_>>())?;
     read_numbers_at_once(&out.join("quorate.v1.serde.rs"))?;
 
@@ -92,8 +92,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         // The one well-known type that needs a JSON form.
         .compile_well_known_types(true)
         .generate_default_stubs(true)
-        .codec_path("crate::proto::Codec")
-        .extern_path(FIELD_MASK, "crate::proto::FieldMask")
+        .client_mod_attribute(".", GRPC_ONLY)
+        .server_mod_attribute(".", GRPC_ONLY)
+        .codec_path("crate::Codec")
+        .extern_path(FIELD_MASK, "crate::FieldMask")
         // Sorted: equal messages have equal bytes, on every node.
         .btree_map(".")
         // Large and rare in what comes by the thousand.
@@ -112,50 +114,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     codegen::restore_stream_types(&out)
 }
 
-/// RocksDB that `scripts/rocksdb.sh` has compiled must be the one of `Cargo.lock`: a shell may have been told of it
-/// before that was changed.
-fn check_rocksdb() -> Result<(), Box<dyn Error>> {
-    println!("cargo:rerun-if-env-changed=ROCKSDB_LIB_DIR");
-    println!("cargo:rerun-if-changed=Cargo.lock");
-    let Some(folder) = std::env::var_os("ROCKSDB_LIB_DIR").map(PathBuf::from) else { return Ok(()) };
-    // One that somebody else has made says nothing of itself.
-    let Ok(versions) = std::fs::read_to_string(folder.join("versions")) else { return Ok(()) };
-    let lock = std::fs::read_to_string("Cargo.lock")?;
-    if versions.split("--\n").all(|package| lock.contains(package)) {
-        return Ok(());
-    }
-    let folder = folder.display();
-    Err(format!("Cargo.lock names another RocksDB than {folder}; run: source scripts/env.sh && set_up")
-        .into())
-}
-
-/// Links a release with `src/layout.ld`, if the linker takes it: GNU ld and LLD do, gold and mold do not.
-fn order_code(out: &Path) -> Result<(), Box<dyn Error>> {
-    const SCRIPT: &str = "src/layout.ld";
-    println!("cargo:rerun-if-changed={SCRIPT}");
-    let var = |name| std::env::var(name).unwrap_or_default();
-    if var("PROFILE") != "release" || var("CARGO_CFG_TARGET_OS") != "linux" || !cfg!(feature = "server") {
-        return Ok(());
-    }
-    // A copy, since checkouts may share the build directory.
-    std::fs::copy(SCRIPT, out.join("layout.ld"))?;
-    let argument = format!("-T{}", out.join("layout.ld").display());
-    std::fs::write(out.join("probe.rs"), "fn main() {}")?;
-    let mut probe = Command::new(var("RUSTC"));
-    probe.arg(out.join("probe.rs")).arg("--out-dir").arg(out).args(["--target", &var("TARGET")]);
-    probe.args(var("CARGO_ENCODED_RUSTFLAGS").split_terminator('\x1f'));
-    probe.args(std::env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
-    if probe.arg(format!("-Clink-arg={argument}")).output()?.status.success() {
-        println!("cargo:rustc-link-arg-bins={argument}");
-    }
-    Ok(())
-}
-
 /// What pbjson reads numbers with tries one form after the other, and makes up an error, with its text, for
 /// each that it is not: of an event that takes longer than all else.
 fn read_numbers_at_once(generated: &Path) -> Result<(), Box<dyn Error>> {
     let text = std::fs::read_to_string(generated)?;
-    let (theirs, ours) = ("::pbjson::private::NumberDeserialize<", "crate::proto::Number<");
+    let (theirs, ours) = ("::pbjson::private::NumberDeserialize<", "crate::Number<");
     if !text.contains(theirs) {
         return Err(format!("{} reads numbers in another way", generated.display()).into());
     }

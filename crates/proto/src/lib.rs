@@ -1,27 +1,47 @@
-//! The generated protobuf types. The rules in `ledger` know nothing of them.
+//! The protobuf messages, their JSON form and, with the feature `grpc`, their gRPC stubs.
+//!
+//! It uses no other crate of the workspace. Nearly all of it is generated, so start with the `.proto` files in the
+//! repository's `proto/`, and with `build/codegen` for the code that other crates take from here as macros.
 
-#![allow(missing_docs, clippy::all, clippy::pedantic)]
+#![forbid(unsafe_code)]
+#![allow(clippy::all, clippy::pedantic)]
 
+// Generated code names messages by the same path here as in other crates.
+extern crate self as quorate_proto;
+
+macro_rules! include_package {
+    ($package:literal) => {
+        include!(concat!(env!("OUT_DIR"), "/", $package, ".rs"));
+    };
+}
+
+include!(concat!(env!("OUT_DIR"), "/macros.rs"));
+
+#[cfg(feature = "grpc")]
 mod codec;
 
-/// Names and field numbers of commands and events: see `proto/codegen`.
-#[allow(dead_code)]
-pub(crate) mod tables {
+/// Names and field numbers of commands and events: see `build/codegen`.
+#[doc(hidden)]
+pub mod tables {
     use super::v1;
 
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
 
+#[cfg(feature = "grpc")]
 pub use self::codec::Codec;
+#[cfg(feature = "grpc")]
 pub use self::codec::Decoder;
+#[cfg(feature = "grpc")]
 pub use self::codec::Undecoded;
+#[cfg(feature = "grpc")]
 pub use self::codec::unreadable;
-#[cfg(feature = "server")]
-pub(crate) use self::tables::SERVICES;
+#[doc(hidden)]
+pub use self::tables::SERVICES;
 
 /// The public API and the event stream.
 pub mod v1 {
-    tonic::include_proto!("quorate.v1");
+    include_package!("quorate.v1");
     include!(concat!(env!("OUT_DIR"), "/quorate.v1.serde.rs"));
 
     /// The metadata key that names who asks.
@@ -44,24 +64,21 @@ pub mod v1 {
 }
 
 /// Envoy's rate limit service.
-#[cfg(feature = "server")]
-#[allow(unreachable_pub, dead_code)]
-pub(crate) mod envoy {
-    tonic::include_proto!("envoy.service.ratelimit.v3");
+#[doc(hidden)]
+pub mod envoy {
+    include_package!("envoy.service.ratelimit.v3");
 
-    pub(crate) const PATH: &str = "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit";
+    pub const PATH: &str = "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit";
 }
 
 /// The messages of the routes that only HTTP has.
-#[cfg(feature = "server")]
-pub(crate) mod rest {
-    #[allow(unreachable_pub, dead_code)]
-    pub(crate) mod v1 {
-        tonic::include_proto!("quorate.rest.v1");
+#[doc(hidden)]
+pub mod rest {
+    pub mod v1 {
+        include_package!("quorate.rest.v1");
 
         /// They depend on the public ones.
-        pub(crate) const DESCRIPTORS: &[u8] =
-            include_bytes!(concat!(env!("OUT_DIR"), "/rest_descriptors.bin"));
+        pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rest_descriptors.bin"));
     }
 }
 
@@ -152,14 +169,14 @@ where
 /// What a node keeps on disk.
 pub mod storage {
     pub mod v1 {
-        tonic::include_proto!("quorate.storage.v1");
+        include_package!("quorate.storage.v1");
     }
 }
 
 /// Between nodes.
 pub mod peer {
     pub mod v1 {
-        tonic::include_proto!("quorate.peer.v1");
+        include_package!("quorate.peer.v1");
     }
 }
 

@@ -4,8 +4,12 @@
 //! **state** store makes writes visible at once and durable later, all of them up to one point or
 //! none (`flush`), and can be copied as of one moment (`snapshot`).
 //!
-//! Knows nothing of Raft, protobuf or the ledger: keys and values are bytes. [`rocks`] is the
-//! production implementation, [`simulated`] the one of the deterministic simulation.
+//! It uses only `quorate-base`, and knows nothing of Raft, protobuf or the ledger. Start with the traits in this file.
+//! [`rocks`] implements them for production, and [`simulated`] for the deterministic simulation.
+
+#![forbid(unsafe_code)]
+#![warn(unreachable_pub, clippy::unwrap_used)]
+#![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 pub mod rocks;
 pub mod simulated;
@@ -22,13 +26,13 @@ use bytes::Bytes;
 pub const FORMAT: u32 = 12;
 
 /// The newest storage format that this release opens.
-pub(crate) const NEWEST_FORMAT: u32 = 14;
+pub const NEWEST_FORMAT: u32 = 14;
 
 /// What has one of these numbers is read, too: it lacks only what is written since.
 const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
 
 /// What a message about damaged data says after "this node must be replaced", which takes a quorum.
-pub(crate) const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
+pub const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
     or `quorate backup restore`; see docs/operations.md";
 
 /// What every report of corruption says.
@@ -61,7 +65,8 @@ impl StoreError {
     }
 
     /// Whether stored data is corrupt, as against the system lacking space or descriptors.
-    pub(crate) fn is_corruption(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_corruption(&self) -> bool {
         self.problem.contains(DAMAGED)
     }
 }
@@ -104,7 +109,7 @@ pub enum Space {
 pub(crate) const LOG_SPACES: [Space; 2] = [Space::Meta, Space::Entries];
 
 /// The spaces of a state store. It refuses any other.
-pub(crate) const STATE_SPACES: [Space; 10] = [
+pub const STATE_SPACES: [Space; 10] = [
     Space::Meta,
     Space::Rows,
     Space::Holds,

@@ -11,9 +11,9 @@ use crate::cli::pages::Extent;
 use crate::cli::pages::Page;
 use crate::cli::preview::Preview;
 use crate::cli::preview::show_change;
-use crate::client::Client;
-use crate::client::v1;
-use crate::client::v1::access_changed::Change;
+use quorate_client::Client;
+use quorate_client::v1;
+use quorate_client::v1::access_changed::Change;
 
 #[derive(Debug, Args)]
 pub struct GrantArgs {

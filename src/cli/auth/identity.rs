@@ -8,7 +8,7 @@ use crate::cli::failure::REFUSED;
 use crate::cli::output::fields;
 use crate::cli::output::table;
 use crate::cli::times::utc_and_distance;
-use crate::client::v1;
+use quorate_client::v1;
 
 #[derive(Debug, Args)]
 pub struct CanIArgs {

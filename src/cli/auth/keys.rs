@@ -6,8 +6,6 @@ use clap::Args;
 use clap::Subcommand;
 use serde_json::json;
 
-use crate::auth::recovery;
-use crate::auth::token;
 use crate::cli::Context;
 use crate::cli::failure::Failure;
 use crate::cli::now_ms;
@@ -20,9 +18,11 @@ use crate::cli::preview::show_change;
 use crate::cli::times::Moment;
 use crate::cli::times::span;
 use crate::cli::times::utc;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_config::auth::recovery;
+use quorate_config::auth::token;
 
 #[derive(Debug, Args)]
 pub struct InitArgs {

@@ -13,8 +13,8 @@ use crate::cli::arguments;
 use crate::cli::preview::Preview;
 use crate::cli::preview::show_change;
 use crate::cli::times;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 const PUT_HELP: &str = "\
 Examples:

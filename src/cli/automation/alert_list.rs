@@ -17,8 +17,8 @@ use crate::cli::pages::Extent;
 use crate::cli::pages::Page;
 use crate::cli::read::ReadArgs;
 use crate::cli::times::utc;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 #[derive(Debug, Args)]
 pub struct ListArgs {

@@ -11,14 +11,14 @@ use crate::cli::Failure;
 use crate::cli::arguments;
 use crate::cli::document;
 use crate::cli::times;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::Read;
-use crate::client::v1;
-use crate::client::v1::limit::Limit;
-use crate::client::v1::rejection::Reason;
-use crate::values::quantity::Quantity;
-use crate::values::quantity::Target;
+use quorate_base::values::quantity::Quantity;
+use quorate_base::values::quantity::Target;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::Read;
+use quorate_client::v1;
+use quorate_client::v1::limit::Limit;
+use quorate_client::v1::rejection::Reason;
 
 /// The names of the fields are those of the message, so that a node's error finds its flag.
 #[derive(Debug, Default, Clone, PartialEq, Args)]

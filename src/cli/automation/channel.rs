@@ -21,9 +21,9 @@ use crate::cli::preview::Told;
 use crate::cli::preview::show_change;
 use crate::cli::read::ReadArgs;
 use crate::cli::times;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

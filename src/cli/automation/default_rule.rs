@@ -10,11 +10,11 @@ use crate::cli::Failure;
 use crate::cli::preview::Preview;
 use crate::cli::preview::Told;
 use crate::cli::preview::was_unchanged;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
-use crate::client::v1::batch_result::Result as Answer;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
+use quorate_client::v1::batch_result::Result as Answer;
 
 const NAME: &str = "default";
 

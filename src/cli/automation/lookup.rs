@@ -8,11 +8,11 @@ use crate::cli::arguments;
 use crate::cli::pages::Extent;
 use crate::cli::pages::Listing;
 use crate::cli::pages::Page;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
-use crate::client::v1::rejection::PreconditionFailed;
-use crate::client::v1::rejection::Reason;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
+use quorate_client::v1::rejection::PreconditionFailed;
+use quorate_client::v1::rejection::Reason;
 
 /// The most scopes that an error names.
 const MOST_NAMED: usize = 8;

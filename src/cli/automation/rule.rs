@@ -18,8 +18,8 @@ use crate::cli::policy::policy_text;
 use crate::cli::preview::Preview;
 use crate::cli::preview::show_change;
 use crate::cli::read::ReadArgs;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 /// The cap of `--auto-create` without a number.
 pub(super) const DEFAULT_CAP: &str = "1000";

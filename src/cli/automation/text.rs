@@ -3,8 +3,8 @@
 use crate::cli::event_text::quota;
 use crate::cli::times::span_text;
 use crate::cli::times::utc;
-use crate::client::v1;
-use crate::client::v1::event::Body;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
 
 /// Whether an event only records progress, and so is no change to show in a preview.
 pub(in crate::cli) fn is_bookkeeping(event: &v1::Event) -> bool {

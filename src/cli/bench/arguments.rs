@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::super::times::span;
-use crate::bench::Skew;
-use crate::client::Read;
+use quorate_bench::Skew;
+use quorate_client::Read;
 
 /// Zipf without an exponent: what caches see, by common belief.
 const EXPONENT: f64 = 0.99;

@@ -3,17 +3,17 @@
 use clap::Args;
 
 use super::Common;
-use crate::auth::token;
-use crate::bench::BenchError;
-use crate::bench::CLUSTER_NAME;
-use crate::bench::Lifecycle;
-use crate::bench::Options;
-use crate::bench::Security;
-use crate::bench::Work;
 use crate::cli::Failure;
 use crate::cli::now_ms;
-use crate::client::Credentials;
-use crate::tls::authority;
+use quorate_bench::BenchError;
+use quorate_bench::CLUSTER_NAME;
+use quorate_bench::Lifecycle;
+use quorate_bench::Options;
+use quorate_bench::Security;
+use quorate_bench::Work;
+use quorate_client::Credentials;
+use quorate_config::auth::token;
+use quorate_config::tls::authority;
 
 const READS_PER_SECOND: u32 = 200;
 const CERTIFICATE_DAYS: u32 = 365;
@@ -91,7 +91,8 @@ fn security(count: u64) -> Result<Security, rcgen::Error> {
     }
     let token = token::generate();
     let token_hash = token::hash_text(&token);
-    let ca_certificate = Some(ca.certificate.into_bytes());
-    let credentials = Credentials { token: Some(token), ca_certificate, ..Credentials::default() };
+    let mut credentials = Credentials::default();
+    credentials.token = Some(token);
+    credentials.ca_certificate = Some(ca.certificate.into_bytes());
     Ok(Security { credentials, token_hash, nodes })
 }

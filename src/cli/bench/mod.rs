@@ -1,7 +1,7 @@
 //! The verb that measures a cluster.
 //!
 //! Knows how a measurement is asked for, and how it is shown. What is measured, and how, is
-//! [`crate::bench`].
+//! [`quorate_bench`].
 
 mod arguments;
 mod lifecycle;
@@ -25,21 +25,21 @@ use super::Failure;
 use super::Global;
 use super::Output;
 use super::times::timeout;
-use crate::bench;
-use crate::bench::BenchError;
-use crate::bench::HttpCall;
-use crate::bench::Observer;
-use crate::bench::Options;
-use crate::bench::Place;
-use crate::bench::Plan;
-use crate::bench::Report;
-use crate::bench::Shape;
-use crate::bench::Skew;
-use crate::bench::Target;
-use crate::bench::Work;
-use crate::client::ClientOptions;
-use crate::client::Credentials;
-use crate::client::Read;
+use quorate_bench as bench;
+use quorate_bench::BenchError;
+use quorate_bench::HttpCall;
+use quorate_bench::Observer;
+use quorate_bench::Options;
+use quorate_bench::Place;
+use quorate_bench::Plan;
+use quorate_bench::Report;
+use quorate_bench::Shape;
+use quorate_bench::Skew;
+use quorate_bench::Target;
+use quorate_bench::Work;
+use quorate_client::ClientOptions;
+use quorate_client::Credentials;
+use quorate_client::Read;
 
 const HELP: &str = "\
 With --spawn 3 it starts three nodes of this program on this machine, with the configuration that

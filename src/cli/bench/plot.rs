@@ -5,9 +5,9 @@ use std::path::Path;
 use plotters::prelude::*;
 
 use super::super::Failure;
-use crate::bench::BenchError;
-use crate::bench::Interval;
-use crate::bench::Report;
+use quorate_bench::BenchError;
+use quorate_bench::Interval;
+use quorate_bench::Report;
 
 const SIZE: (u32, u32) = (960, 640);
 const MARGIN: u32 = 12;

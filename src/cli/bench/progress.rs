@@ -4,7 +4,7 @@ use indicatif::ProgressBar;
 use indicatif::ProgressDrawTarget;
 use indicatif::ProgressStyle;
 
-use crate::bench::Observer;
+use quorate_bench::Observer;
 
 /// A line that is drawn over and over, and gone at the end.
 pub(super) struct Bar(ProgressBar);

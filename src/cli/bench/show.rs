@@ -11,10 +11,10 @@ use super::super::Output;
 use super::super::output::fields;
 use super::super::output::or_dash;
 use super::super::output::table;
-use crate::bench::Figure;
-use crate::bench::NodeUse;
-use crate::bench::Report;
-use crate::bench::Usage;
+use quorate_bench::Figure;
+use quorate_bench::NodeUse;
+use quorate_bench::Report;
+use quorate_bench::Usage;
 
 /// The quantiles that are shown, as they are called.
 const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999)];
@@ -243,8 +243,8 @@ fn thousands(number: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::Interval;
-    use crate::bench::Outcomes;
+    use quorate_bench::Interval;
+    use quorate_bench::Outcomes;
 
     fn report() -> Report {
         let mut latency = Histogram::new_with_bounds(1, 3_600_000_000_000, 3).expect("valid bounds");

@@ -14,10 +14,10 @@ use super::tree::Documents;
 use super::tree::Node;
 use crate::cli::Failure;
 use crate::cli::output::descriptor;
-use crate::client::v1;
-use crate::codec::fields::Writer;
-use crate::text_file;
-use crate::text_file::Decoder;
+use quorate_base::text_file;
+use quorate_base::text_file::Decoder;
+use quorate_client::v1;
+use quorate_codec::fields::Writer;
 
 /// How many bytes one command may take on any server.
 pub(in crate::cli) const COMMAND_BYTES: usize = 4 << 20;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde_json::Map;
 use serde_json::Value;
 
-use crate::describe::escape::is_unprintable;
+use quorate_describe::escape::is_unprintable;
 
 /// Words that some reader takes for a boolean, null or a number, in some letter case.
 const RESERVED: [&str; 12] =

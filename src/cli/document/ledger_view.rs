@@ -11,9 +11,9 @@ use super::plan_files::LoadedPlan;
 use super::plan_files::Rows;
 use super::plan_files::note;
 use super::problem::excerpt;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::v1;
 
 const PAGE: u32 = 1_000;
 

@@ -14,13 +14,13 @@ use super::tree::Documents;
 use super::tree::Key;
 use super::tree::Node;
 use super::tree::Value;
-use crate::client::v1;
-use crate::text_file::closest;
-use crate::values::kubernetes;
-use crate::values::kubernetes::BYTES;
-use crate::values::kubernetes::unit;
-use crate::values::quantity::Quantity;
-use crate::values::quantity::Target;
+use quorate_base::text_file::closest;
+use quorate_base::values::kubernetes;
+use quorate_base::values::kubernetes::BYTES;
+use quorate_base::values::kubernetes::unit;
+use quorate_base::values::quantity::Quantity;
+use quorate_base::values::quantity::Target;
+use quorate_client::v1;
 
 const KIND: &str = "ResourceQuota";
 

@@ -15,8 +15,8 @@ use super::source_map::SourceMap;
 use super::source_map::first_step;
 use crate::cli::Failure;
 use crate::cli::output::descriptor;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
 
 /// The number of `PlannedScope.quotas`.
 const QUOTAS: u32 = 7;

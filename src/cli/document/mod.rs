@@ -70,11 +70,11 @@ pub(super) use self::write::yaml;
 use super::Failure;
 use super::output::Described;
 use super::output::descriptor;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
-use crate::codec::fields::Writer;
-use crate::text_file;
-use crate::text_file::Decoder;
+use quorate_base::text_file;
+use quorate_base::text_file::Decoder;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
+use quorate_codec::fields::Writer;
 
 #[derive(Debug, Args)]
 pub(super) struct DocumentArgs {

@@ -33,11 +33,11 @@ use super::tree::Node;
 use super::tree::Value;
 use crate::cli::Failure;
 use crate::cli::output::descriptor;
-use crate::client::Client;
-use crate::client::v1;
-use crate::codec::sha256::sha256;
-use crate::describe::escape;
-use crate::text_file;
+use quorate_base::text_file;
+use quorate_client::Client;
+use quorate_client::v1;
+use quorate_codec::sha256::sha256;
+use quorate_describe::escape;
 
 /// Further notes of one file are only counted.
 const MOST_NOTES: usize = 10;

@@ -24,9 +24,9 @@ use super::tree::Value;
 use super::words;
 use crate::cli::arguments;
 use crate::cli::times;
-use crate::client::v1;
-use crate::codec::fields::Writer;
-use crate::text_file::closest;
+use quorate_base::text_file::closest;
+use quorate_client::v1;
+use quorate_codec::fields::Writer;
 
 const NOTHING: &str = "has nothing behind it: write what it shall be, or leave it out";
 const TWICE: &str = "is said twice";

@@ -8,7 +8,7 @@ use super::problem::Problem;
 use super::problem::excerpt;
 use super::tree::Node;
 use crate::cli::arguments;
-use crate::text_file::closest;
+use quorate_base::text_file::closest;
 
 /// The first three are required; the others are fields of a policy.
 const COLUMNS: [&str; 28] = [

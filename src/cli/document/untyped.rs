@@ -13,7 +13,7 @@ use super::tree::Documents;
 use super::tree::Node;
 use super::tree::Value;
 use super::unreadable;
-use crate::text_file;
+use quorate_base::text_file;
 
 /// The first document, with every scalar as text.
 pub(in crate::cli) fn untyped(file: &Path) -> Result<Json, Failure> {

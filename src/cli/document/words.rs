@@ -8,9 +8,9 @@ use prost_reflect::MessageDescriptor;
 use super::problem::excerpt;
 use crate::cli::arguments;
 use crate::cli::policy::limit_text;
-use crate::client::v1;
-use crate::proto::FieldMask;
-use crate::values::quantity::Quantity;
+use quorate_base::values::quantity::Quantity;
+use quorate_client::v1;
+use quorate_proto::FieldMask;
 
 /// The end of the name of a field with milliseconds.
 const MS: &str = "_ms";

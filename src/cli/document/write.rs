@@ -19,7 +19,7 @@ use super::words;
 use crate::cli::output::Described;
 use crate::cli::output::dynamic;
 use crate::cli::times;
-use crate::client::v1;
+use quorate_client::v1;
 
 /// A plan with more scopes has each on one line of JSON: indented, it could outgrow the limit on files.
 const MOST_INDENTED: usize = 8_192;

@@ -24,15 +24,15 @@ use super::output::fields;
 use super::output::table;
 use super::times::span;
 use super::times::utc;
-use crate::describe::span_text;
+use quorate_describe::span_text;
 
-use crate::insight::anomalies;
-use crate::insight::forecast;
-use crate::insight::series;
-use crate::insight::series::Series;
-use crate::insight::statistics::rounded;
-use crate::insight::table as csv;
-use crate::text_file;
+use quorate_base::text_file;
+use quorate_insight::anomalies;
+use quorate_insight::forecast;
+use quorate_insight::series;
+use quorate_insight::series::Series;
+use quorate_insight::statistics::rounded;
+use quorate_insight::table as csv;
 
 const MOST_MIB: usize = 64;
 

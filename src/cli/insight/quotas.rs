@@ -13,8 +13,8 @@ use crate::cli::output::text_or_dash;
 use crate::cli::read::ReadArgs;
 use crate::cli::times::Bound;
 use crate::cli::times::utc;
-use crate::client::v1;
-use crate::insight::statistics::rounded;
+use quorate_client::v1;
+use quorate_insight::statistics::rounded;
 
 #[derive(Debug, Args)]
 pub(super) struct Target {

@@ -17,7 +17,7 @@ use crate::cli::output::one_line;
 use crate::cli::plan::without_defaults;
 use crate::cli::read::ReadArgs;
 use crate::cli::times::Bound;
-use crate::client::v1;
+use quorate_client::v1;
 
 #[derive(Debug, Args)]
 pub struct RecommendArgs {

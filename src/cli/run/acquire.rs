@@ -17,15 +17,15 @@ use super::report;
 use super::signals::Signals;
 use crate::cli::Failure;
 use crate::cli::now_ms;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::Watcher;
-use crate::client::v1;
-use crate::client::v1::event::Body;
-use crate::client::v1::rejection::Reason;
-use crate::client::v1::watch_request::Start;
-use crate::client::v1::watch_response::Item;
-use crate::describe::sentence;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::Watcher;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::v1::watch_request::Start;
+use quorate_client::v1::watch_response::Item;
+use quorate_describe::sentence;
 
 /// Between two checks, however busy the quota is.
 const MIN_PAUSE: Duration = Duration::from_millis(100);

@@ -9,14 +9,14 @@ use tokio::time::timeout_at;
 use super::Timing;
 use super::reason;
 use super::report;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::Watcher;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
-use crate::client::v1::watch_request::Start;
-use crate::client::v1::watch_response::Item;
-use crate::describe::over_text;
+use quorate_client::Client;
+use quorate_client::ClientError;
+use quorate_client::Watcher;
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::v1::watch_request::Start;
+use quorate_client::v1::watch_response::Item;
+use quorate_describe::over_text;
 
 /// Between renewals that fail.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);

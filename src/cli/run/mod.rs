@@ -22,10 +22,10 @@ use super::Failure;
 use super::arguments;
 use super::failure::DENIED;
 use super::times::span;
-use crate::client::ClientError;
-use crate::client::ClientOptions;
-use crate::client::v1;
-use crate::describe::escape;
+use quorate_client::ClientError;
+use quorate_client::ClientOptions;
+use quorate_client::v1;
+use quorate_describe::escape;
 
 // Just below the codes of a shell, where few commands have their own.
 const NO_ROOM: u8 = 123;

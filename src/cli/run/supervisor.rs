@@ -24,7 +24,7 @@ use super::signals::Signals;
 use super::system_failure;
 use crate::cli::Context;
 use crate::cli::Failure;
-use crate::client::ClientError;
+use quorate_client::ClientError;
 
 enum End {
     Exited(u8),

@@ -23,8 +23,7 @@ use futures_util::StreamExt as _;
 
 static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
     let mut pool = DescriptorPool::decode(v1::DESCRIPTORS).unwrap();
-    let rest = include_bytes!(concat!(env!("OUT_DIR"), "/rest_descriptors.bin"));
-    pool.decode_file_descriptor_set(&rest[..]).unwrap();
+    pool.decode_file_descriptor_set(quorate::proto::rest::v1::DESCRIPTORS).unwrap();
     pool
 });
 

@@ -5,14 +5,14 @@ use super::TOP;
 use super::report::Check;
 use super::report::Finding;
 use super::report::Findings;
-use crate::ledger::Path;
-use crate::ledger::State;
-use crate::ledger::access::ANONYMOUS;
-use crate::ledger::access::Principal;
-use crate::proto::v1;
-use crate::proto::v1::access_changed::Change;
-use crate::proto::v1::batch_command::Command;
-use crate::proto::v1::event::Body;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_ledger::access::ANONYMOUS;
+use quorate_ledger::access::Principal;
+use quorate_proto::v1;
+use quorate_proto::v1::access_changed::Change;
+use quorate_proto::v1::batch_command::Command;
+use quorate_proto::v1::event::Body;
 
 /// Takes in an event of the window. `state` is that before its log entry, if it can be rebuilt.
 pub(super) fn take(query: &Query, event: &v1::Event, state: Option<&State>, findings: &mut Findings) {

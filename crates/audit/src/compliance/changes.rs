@@ -9,11 +9,11 @@ use super::report::Author;
 use super::report::Check;
 use super::report::Finding;
 use super::report::Findings;
-use crate::describe::utc;
-use crate::ledger::Revision;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
-use crate::proto::v1::scheduled::Plan;
+use quorate_describe::utc;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
+use quorate_proto::v1::scheduled::Plan;
 
 /// More events than a rule writes at one scope: it sets at most 64 quotas, and deletes those of the template before.
 const LOOK_AHEAD: usize = 1_024;

@@ -6,11 +6,11 @@ use super::report::Check;
 use super::report::Finding;
 use super::report::Findings;
 use super::report::Window;
-use crate::describe::utc;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
+use quorate_describe::utc;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
 
 pub(super) struct Coverage<'a> {
     query: &'a Query,

@@ -5,14 +5,15 @@ use std::fmt;
 use super::report::CheckResult;
 use super::report::Finding;
 use super::report::Report;
-use crate::describe::escape;
-use crate::describe::span_text;
-use crate::describe::utc;
+use quorate_describe::escape;
+use quorate_describe::span_text;
+use quorate_describe::utc;
 
 const STYLE: &str = include_str!("report.css");
 
 impl Report {
-    pub(crate) fn html(&self) -> String {
+    #[doc(hidden)]
+    pub fn html(&self) -> String {
         Page(self).to_string()
     }
 }

@@ -26,15 +26,15 @@ use unicode_normalization::UnicodeNormalization as _;
 use self::changes::Changes;
 use self::coverage::Coverage;
 use self::report::Findings;
-pub(crate) use self::report::Report;
+pub use self::report::Report;
 use self::report::SignedCheckpoint;
 use self::timeline::Timeline;
 use super::AuditError;
 use super::verify;
-use crate::describe::utc;
-use crate::ledger::LogTime;
-use crate::ledger::Path;
-use crate::proof::signed_note::NoteVerifier;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_describe::utc;
+use quorate_ledger::LogTime;
+use quorate_ledger::Path;
 
 /// The scope above all trees.
 const TOP: &str = "/";
@@ -43,7 +43,7 @@ const DISCLAIMER: &str = "This report states facts from the ledger's events. It 
 
 /// The subject of a report.
 #[derive(Debug, Clone)]
-pub(crate) struct Query {
+pub struct Query {
     /// `None` for all trees.
     root: Option<Path>,
     /// Inclusive.
@@ -55,7 +55,7 @@ pub(crate) struct Query {
 }
 
 impl Query {
-    pub(crate) fn new(
+    pub fn new(
         scope: &str,
         from: Option<LogTime>,
         until: Option<LogTime>,
@@ -108,7 +108,7 @@ fn is_within(path: &str, above: &str) -> bool {
 
 /// The reason why there is no report. Deterministic, unless the export could not be read.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ReportError {
+pub enum ReportError {
     #[error(transparent)]
     Audit(#[from] AuditError),
     #[error("not found: there was no scope {0} at any time in the window")]
@@ -116,11 +116,7 @@ pub(crate) enum ReportError {
 }
 
 /// Verifies an export as [`verify::verify`] does, and reports on it.
-pub(crate) fn compute(
-    export: impl BufRead,
-    keys: &[NoteVerifier],
-    query: &Query,
-) -> Result<Report, ReportError> {
+pub fn compute(export: impl BufRead, keys: &[NoteVerifier], query: &Query) -> Result<Report, ReportError> {
     let mut findings = Findings::new(query.max_findings);
     let mut coverage = Coverage::new(query);
     let mut changes = Changes::new(query);

@@ -5,8 +5,8 @@ use std::io;
 use super::report::CheckResult;
 use super::report::Finding;
 use super::report::Report;
-use crate::describe::escape;
-use crate::describe::utc;
+use quorate_describe::escape;
+use quorate_describe::utc;
 
 const COLUMNS: [&str; 16] = [
     "record",
@@ -29,7 +29,7 @@ const COLUMNS: [&str; 16] = [
 
 impl Report {
     /// The query and the checkpoint: all that is needed to make the report again.
-    pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
+    pub fn facts(&self) -> Vec<(&'static str, String)> {
         let checkpoint = &self.checkpoint;
         vec![
             ("scope", self.scope.clone()),
@@ -45,11 +45,13 @@ impl Report {
         ]
     }
 
-    pub(crate) fn json(&self) -> io::Result<String> {
+    #[doc(hidden)]
+    pub fn json(&self) -> io::Result<String> {
         Ok(format!("{}\n", escape::line(&serde_json::to_string(self)?)))
     }
 
-    pub(crate) fn csv(&self) -> io::Result<String> {
+    #[doc(hidden)]
+    pub fn csv(&self) -> io::Result<String> {
         let mut writer = csv::Writer::from_writer(Vec::new());
         let mut row = |cells: &[&str]| {
             writer.write_record((0..COLUMNS.len()).map(|at| cell(cells.get(at).copied().unwrap_or(""))))
@@ -91,7 +93,7 @@ impl Report {
 }
 
 impl CheckResult {
-    pub(crate) fn revisions_text(&self) -> String {
+    pub fn revisions_text(&self) -> String {
         self.from_revision
             .zip(self.to_revision)
             .map_or_else(|| "none".to_owned(), |(from, to)| format!("{from} to {to}"))

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::describe::span_text;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::proto::v1;
+use quorate_describe::span_text;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Check {
@@ -221,12 +221,12 @@ impl Findings {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct CheckResult {
+pub struct CheckResult {
     pub(super) id: &'static str,
-    pub(crate) title: &'static str,
+    pub title: &'static str,
     pub(super) criterion: &'static str,
-    pub(crate) verdict: &'static str,
-    pub(crate) summary: String,
+    pub verdict: &'static str,
+    pub summary: String,
     pub(super) missing_evidence: Option<&'static str>,
     /// The events that the verdict rests on.
     pub(super) from_revision: Option<Revision>,
@@ -261,13 +261,15 @@ pub(super) struct SignedCheckpoint {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
+pub struct Report {
     pub(super) scope: String,
     pub(super) window: Window,
     pub(super) checkpoint: SignedCheckpoint,
     /// The limits of the evidence.
-    pub(crate) notes: Vec<String>,
-    pub(crate) checks: Vec<CheckResult>,
+    pub notes: Vec<String>,
+    #[doc(hidden)]
+    pub checks: Vec<CheckResult>,
     pub(super) max_findings: usize,
-    pub(crate) disclaimer: &'static str,
+    #[doc(hidden)]
+    pub disclaimer: &'static str,
 }

@@ -14,17 +14,17 @@ use super::conditions::Subject;
 use super::report::Author;
 use super::report::Finding;
 use super::report::Findings;
-use crate::audit::AuditError;
-use crate::codec;
-use crate::ledger::Body;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::access::AccessChange;
-use crate::proto::v1;
+use crate::AuditError;
+use quorate_codec as codec;
+use quorate_ledger::Body;
+use quorate_ledger::Event;
+use quorate_ledger::LogTime;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Revision;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_ledger::access::AccessChange;
+use quorate_proto::v1;
 
 /// A condition that still holds.
 struct Interval {

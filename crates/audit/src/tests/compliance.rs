@@ -7,11 +7,11 @@ use super::Ledger;
 use super::NOW;
 use super::exported;
 use super::written;
-use crate::audit::compliance::Query;
-use crate::audit::compliance::ReportError;
-use crate::audit::compliance::compute;
-use crate::audit::export::Form;
-use crate::proto::v1;
+use crate::compliance::Query;
+use crate::compliance::ReportError;
+use crate::compliance::compute;
+use crate::export::Form;
+use quorate_proto::v1;
 
 fn create(path: &str) -> Value {
     json!({"create_scope": {"path": path}})

@@ -24,7 +24,7 @@ use tokio::time::sleep;
 
 use self::coalesce::Coalescing;
 
-pub(crate) type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
+pub type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// What a stream of bytes in both directions can do.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -42,19 +42,24 @@ pub struct Connection {
     _place: Option<OwnedSemaphorePermit>,
     /// Until the preface has come, with what has come of it.
     silence: Option<(Pin<Box<Sleep>>, usize)>,
-    pub(crate) origin: Origin,
+    #[doc(hidden)]
+    pub origin: Origin,
 }
 
 /// What is known of the other end of a connection that was accepted.
 #[derive(Debug, Clone, Default)]
 pub struct Origin {
-    pub(crate) address: Option<IpAddr>,
+    #[doc(hidden)]
+    pub address: Option<IpAddr>,
     /// The common name of a verified client certificate.
-    pub(crate) subject: Option<Arc<str>>,
+    #[doc(hidden)]
+    pub subject: Option<Arc<str>>,
     /// The node that a verified certificate is bound to.
-    pub(crate) node_id: Option<u64>,
+    #[doc(hidden)]
+    pub node_id: Option<u64>,
     /// It is plaintext on a port that requires TLS, and is accepted only to be told so.
-    pub(crate) lacks_tls: bool,
+    #[doc(hidden)]
+    pub lacks_tls: bool,
 }
 
 impl Connection {

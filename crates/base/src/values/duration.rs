@@ -8,7 +8,7 @@ const FORM: &str = "write a duration like 500ms, 10s, 1h30m, 1.5h, 30d, 2w or PT
 const NANOS_PER_MS: i128 = 1_000_000;
 
 /// Milliseconds, which may be none.
-pub(crate) fn parse(text: &str) -> Result<u64, String> {
+pub fn parse(text: &str) -> Result<u64, String> {
     let wrong = |problem: &str| format!("{problem}: {FORM}");
     let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
     let number = &text[..text.len() - unit.len()];

@@ -7,12 +7,11 @@ use super::quantity::Quantity;
 use super::quantity::Target;
 use super::unit::ratio;
 
-pub(crate) const BYTES: &str = "B";
+pub const BYTES: &str = "B";
 const OBJECTS: &str = "object";
 
 /// Annotations of a pod, in bits per second.
-pub(crate) const BANDWIDTHS: [&str; 2] =
-    ["kubernetes.io/ingress-bandwidth", "kubernetes.io/egress-bandwidth"];
+pub const BANDWIDTHS: [&str; 2] = ["kubernetes.io/ingress-bandwidth", "kubernetes.io/egress-bandwidth"];
 
 /// The built-in resources that stand for those of Kubernetes.
 const BUILT_IN: [(&str, &str); 6] = [
@@ -25,14 +24,14 @@ const BUILT_IN: [(&str, &str); 6] = [
 ];
 
 /// The resources that may stand for a name, in order of precedence.
-pub(crate) fn resources(name: &str) -> impl Iterator<Item = &str> {
+pub fn resources(name: &str) -> impl Iterator<Item = &str> {
     let extended = name.strip_prefix("requests.").filter(|name| name.contains('/'));
     let built_in = BUILT_IN.iter().find(|(known, _)| *known == name).map(|(_, resource)| *resource);
     [Some(name), extended, built_in].into_iter().flatten()
 }
 
 /// The unit of a resource's quantities in Kubernetes, and their decimals.
-pub(crate) fn unit(name: &str) -> (&'static str, u32) {
+pub fn unit(name: &str) -> (&'static str, u32) {
     let last = name.rsplit('/').next().unwrap_or(name);
     match last.strip_prefix("requests.").or_else(|| last.strip_prefix("limits.")) {
         Some("cpu") => ("vCPU", 3),
@@ -43,7 +42,7 @@ pub(crate) fn unit(name: &str) -> (&'static str, u32) {
 }
 
 /// A quantity from 0 to 2^63 - 1. Its suffix is a plain factor, whatever is counted.
-pub(crate) fn quantity(text: &str) -> Option<Decimal> {
+pub fn quantity(text: &str) -> Option<Decimal> {
     let target =
         Target { resource: "", unit: if text.ends_with('i') { BYTES } else { OBJECTS }, decimals: 18 };
     let plain = Quantity::parse(text).ok()?.convert(target).ok()?;
@@ -52,7 +51,7 @@ pub(crate) fn quantity(text: &str) -> Option<Decimal> {
 }
 
 /// An amount of `name` in the unit of a resource, rounded up. `None` if the unit does not suit it.
-pub(crate) fn convert(name: &str, amount: Decimal, target: Target<'_>) -> Option<Decimal> {
+pub fn convert(name: &str, amount: Decimal, target: Target<'_>) -> Option<Decimal> {
     let suffix = match unit(name).0 {
         BYTES => BYTES,
         _ if BANDWIDTHS.contains(&name) && target.unit != OBJECTS => "bit/s",

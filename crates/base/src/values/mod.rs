@@ -11,9 +11,9 @@
 //!
 //! Knows nothing of flags, messages or the ledger. An error states the cause; the caller names the field.
 
-pub(crate) mod duration;
-pub(crate) mod kubernetes;
-pub(crate) mod quantity;
-pub(crate) mod quota_id;
-pub(crate) mod time;
+pub mod duration;
+pub mod kubernetes;
+pub mod quantity;
+pub mod quota_id;
+pub mod time;
 mod unit;

@@ -4,7 +4,7 @@ use super::unit;
 use super::unit::Ratio;
 
 /// Longer than any amount that can be counted.
-pub(crate) const MAX_TEXT: usize = 64;
+pub const MAX_TEXT: usize = 64;
 
 /// The most digits, before or after the point, of an amount that can be counted.
 const MAX_DIGITS: u32 = 29;
@@ -17,14 +17,14 @@ const TOO_MANY_DIGITS: &str = "has more digits than can be counted exactly";
 
 /// An amount as it was written. An error continues a sentence that begins with the text: `"x" is not a number`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Quantity<'a> {
+pub struct Quantity<'a> {
     number: Number,
     suffix: &'a str,
 }
 
 /// What a quantity is converted into.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Target<'a> {
+pub struct Target<'a> {
     pub resource: &'a str,
     pub unit: &'a str,
     pub decimals: u32,
@@ -39,7 +39,7 @@ struct Number {
 }
 
 /// Whether a text is a decimal as the protocol has always had them: `16`, `-2.5`. It needs no conversion.
-pub(crate) fn is_plain(text: &str) -> bool {
+pub fn is_plain(text: &str) -> bool {
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let text = text.strip_prefix('-').unwrap_or(text);
     text.split_once('.').map_or_else(|| digits(text), |(whole, fraction)| digits(whole) && digits(fraction))
@@ -47,7 +47,7 @@ pub(crate) fn is_plain(text: &str) -> bool {
 
 impl<'a> Quantity<'a> {
     /// Checks the syntax. Whether the suffix suits a resource is for [`Quantity::convert`] to say.
-    pub(crate) fn parse(text: &'a str) -> Result<Self, String> {
+    pub fn parse(text: &'a str) -> Result<Self, String> {
         if text.len() > MAX_TEXT {
             return Err(format!("is longer than the {MAX_TEXT} characters that are allowed"));
         }
@@ -75,17 +75,17 @@ impl<'a> Quantity<'a> {
     }
 
     /// Whether its meaning depends on the resource.
-    pub(crate) fn has_suffix(&self) -> bool {
+    pub fn has_suffix(&self) -> bool {
         !self.suffix.is_empty()
     }
 
     /// The number without its suffix, as a plain decimal.
-    pub(crate) fn number(&self) -> Result<String, String> {
+    pub fn number(&self) -> Result<String, String> {
         self.number.plain()
     }
 
     /// As a plain decimal in the unit of a resource.
-    pub(crate) fn convert(&self, target: Target<'_>) -> Result<String, String> {
+    pub fn convert(&self, target: Target<'_>) -> Result<String, String> {
         let Target { resource, unit, decimals } = target;
         let ratio = unit::ratio(self.suffix, unit)
             .map_err(|problem| format!("does not suit {resource}, which is counted in {unit}: {problem}"))?;

@@ -3,12 +3,12 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
-pub(crate) fn of(scope: &str, resource: &str) -> String {
+pub fn of(scope: &str, resource: &str) -> String {
     BASE64_URL_SAFE_NO_PAD.encode([scope, ":", resource].concat())
 }
 
 /// The scope and the resource of an id, or of `scope:resource` as it is: Base64 has no colon.
-pub(crate) fn parse(id: &str) -> Option<(String, String)> {
+pub fn parse(id: &str) -> Option<(String, String)> {
     let name = match id.contains(':') {
         true => id.to_owned(),
         false => String::from_utf8(BASE64_URL_SAFE_NO_PAD.decode(id).ok()?).ok()?,

@@ -8,7 +8,7 @@ use jiff::fmt::temporal::Pieces;
 ///
 /// A date alone is its first moment in UTC. Digits below a millisecond are dropped, and a leap second counts as the
 /// second before it: log time has neither.
-pub(crate) fn parse(text: &str) -> Result<u64, String> {
+pub fn parse(text: &str) -> Result<u64, String> {
     let text = to_the_millisecond(text);
     let pieces = Pieces::parse(&text).map_err(|error| format!("it is no date or time ({error})"))?;
     let offset_seconds = match (pieces.to_numeric_offset(), pieces.time(), pieces.time_zone_annotation()) {

@@ -6,19 +6,19 @@ use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::bench::draw::Draw;
-use crate::bench::draw::Random;
-use crate::bench::realistic::Realistic;
-use crate::bench::tree::Tree;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
-use crate::client::v1::batch_result::Result as Answer;
+use crate::draw::Draw;
+use crate::draw::Random;
+use crate::realistic::Realistic;
+use crate::tree::Tree;
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
+use quorate_client::v1::batch_result::Result as Answer;
 
 /// Values of the label `queue`.
 const QUEUES: usize = 16;
 
 #[derive(Debug)]
-pub(crate) struct Cycle {
+pub struct Cycle {
     tree: Arc<Tree>,
     draw: Draw,
     random: Random,
@@ -55,7 +55,7 @@ impl Cycle {
     }
 
     /// A reserve, a commit and a release in turn, without a request id. A step that has no hold yet is skipped.
-    pub(in crate::bench) fn command(&mut self) -> v1::BatchCommand {
+    pub(crate) fn command(&mut self) -> v1::BatchCommand {
         loop {
             self.turn = (self.turn + 1) % 3;
             let command = match self.turn {
@@ -98,7 +98,7 @@ impl Cycle {
     }
 
     /// Queues a hold for its next step. One whose command failed is given up.
-    pub(in crate::bench) fn answered(&mut self, result: &v1::BatchResult) {
+    pub(crate) fn answered(&mut self, result: &v1::BatchResult) {
         match &result.result {
             Some(Answer::Reserve(response)) => self.reserved.push_back(response.hold_id),
             Some(Answer::Commit(_)) => self.committed.push_back(result.tag),

@@ -12,18 +12,18 @@ use tokio::time::Instant;
 use super::Cycle;
 use super::Lifecycle;
 use super::fill;
-use crate::bench::BenchError;
-use crate::bench::Figure;
-use crate::bench::Observer;
-use crate::bench::Options;
-use crate::bench::Plan;
-use crate::bench::Report;
-use crate::bench::Usage;
-use crate::bench::draw::Draw;
-use crate::bench::load;
-use crate::bench::spawn::Cluster;
-use crate::bench::spawn::PATIENCE;
-use crate::bench::tree::Tree;
+use crate::BenchError;
+use crate::Figure;
+use crate::Observer;
+use crate::Options;
+use crate::Plan;
+use crate::Report;
+use crate::Usage;
+use crate::draw::Draw;
+use crate::load;
+use crate::spawn::Cluster;
+use crate::spawn::PATIENCE;
+use crate::tree::Tree;
 
 /// Longer than the allocator keeps freed pages.
 const QUIET_SECONDS: u64 = 6;
@@ -35,7 +35,7 @@ const IDLE_CPU: Duration = Duration::from_millis(50);
 const ENOUGH_HOLDS: usize = 200_000;
 
 /// Adds its figures to the report.
-pub(in crate::bench) async fn measure(
+pub(crate) async fn measure(
     plan: &Plan,
     options: &Options,
     lifecycle: Lifecycle,

@@ -26,10 +26,10 @@ use super::draw::Draw;
 use super::load;
 use super::site::Site;
 use super::tree::Tree;
-use crate::client::Client;
-use crate::client::Read;
-use crate::client::new_request_id;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::Read;
+use quorate_client::new_request_id;
+use quorate_client::v1;
 
 /// Holds that are reserved per call before the measurement.
 const FILL_CHUNK: usize = 4_096;
@@ -42,15 +42,15 @@ const READERS: usize = 1_024;
 
 /// Turns the reservations of [`Work::Batch`] or [`Work::Stream`] into lifecycles.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Lifecycle {
+pub struct Lifecycle {
     /// Committed holds that stay live, of all clients together.
-    pub(crate) holds: usize,
+    pub holds: usize,
     /// Gives every reservation an idempotency key.
-    pub(crate) has_keys: bool,
+    pub has_keys: bool,
     /// Linearizable reads beside the load; 0 for none.
-    pub(crate) reads_per_second: u32,
+    pub reads_per_second: u32,
     /// Measures the memory of a live hold afterwards.
-    pub(crate) measures_memory: bool,
+    pub measures_memory: bool,
 }
 
 /// Reads run beside writes, which have the progress bar.

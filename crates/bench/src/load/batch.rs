@@ -12,19 +12,19 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Asker;
-use crate::bench::draw::Draw;
-use crate::bench::draw::Random;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::bench::realistic::JOB_LENGTH;
-use crate::bench::realistic::Realistic;
-use crate::bench::tree::Tree;
-use crate::client::ClientError;
-use crate::client::new_request_id;
-use crate::client::number_commands;
-use crate::client::numbered_request_id;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
+use crate::draw::Draw;
+use crate::draw::Random;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use crate::realistic::JOB_LENGTH;
+use crate::realistic::Realistic;
+use crate::tree::Tree;
+use quorate_client::ClientError;
+use quorate_client::new_request_id;
+use quorate_client::number_commands;
+use quorate_client::numbered_request_id;
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
 
 /// How many commands are made ahead at least…
 const COMMANDS_AHEAD: usize = 65_536;
@@ -155,8 +155,8 @@ impl Asker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::Shape;
-    use crate::bench::Skew;
+    use crate::Shape;
+    use crate::Skew;
 
     #[test]
     fn batches_reach_most_leaves_of_a_large_tree() {

@@ -8,24 +8,24 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 
 use super::Asker;
-use crate::bench::BenchError;
-use crate::bench::Figure;
-use crate::bench::Observer;
-use crate::bench::Options;
-use crate::bench::Plan;
-use crate::bench::Report;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::bench::site::Site;
-use crate::bench::tree::Tree;
-use crate::client::channel_settings;
-use crate::proto::Codec;
-use crate::proto::envoy::Code;
-use crate::proto::envoy::Descriptor;
-use crate::proto::envoy::Entry;
-use crate::proto::envoy::PATH;
-use crate::proto::envoy::RateLimitRequest;
-use crate::proto::envoy::RateLimitResponse;
+use crate::BenchError;
+use crate::Figure;
+use crate::Observer;
+use crate::Options;
+use crate::Plan;
+use crate::Report;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use crate::site::Site;
+use crate::tree::Tree;
+use quorate_client::channel_settings;
+use quorate_proto::Codec;
+use quorate_proto::envoy::Code;
+use quorate_proto::envoy::Descriptor;
+use quorate_proto::envoy::Entry;
+use quorate_proto::envoy::PATH;
+use quorate_proto::envoy::RateLimitRequest;
+use quorate_proto::envoy::RateLimitResponse;
 
 const DOMAIN: &str = "bench";
 
@@ -33,7 +33,7 @@ const DOMAIN: &str = "bench";
 const BUDGET: &str = "api_calls";
 
 /// The configuration of the nodes: a descriptor has one entry per level of the tree.
-pub(in crate::bench) fn rule(depth: usize) -> String {
+pub(crate) fn rule(depth: usize) -> String {
     let keys: Vec<String> = (0..depth).map(|level| level.to_string()).collect();
     let scope = keys.join("}/{");
     format!(
@@ -41,7 +41,7 @@ pub(in crate::bench) fn rule(depth: usize) -> String {
     )
 }
 
-pub(in crate::bench) async fn compare(
+pub(crate) async fn compare(
     plan: &Plan,
     options: &Options,
     site: &Site,

@@ -15,12 +15,12 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::Asker;
-use crate::bench::HttpCall;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::bench::tree::RESOURCE;
-use crate::client::Read;
-use crate::values::quota_id;
+use crate::HttpCall;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use crate::tree::RESOURCE;
+use quorate_base::values::quota_id;
+use quorate_client::Read;
 
 /// Between two attempts to connect.
 const PAUSE: Duration = Duration::from_millis(50);

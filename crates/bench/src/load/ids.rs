@@ -3,8 +3,8 @@
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::client::new_request_id;
-use crate::client::numbered_request_id;
+use quorate_client::new_request_id;
+use quorate_client::numbered_request_id;
 
 /// How many ids follow from one that is made: a new one asks the system for chance and time.
 const RUN: u64 = 1_024;

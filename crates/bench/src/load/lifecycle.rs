@@ -3,9 +3,9 @@
 use tokio::sync::OwnedMutexGuard;
 
 use super::Asker;
-use crate::bench::lifecycle::Cycle;
-use crate::client::new_request_id;
-use crate::client::v1;
+use crate::lifecycle::Cycle;
+use quorate_client::new_request_id;
+use quorate_client::v1;
 
 impl Asker {
     pub(super) async fn lifecycle(self, mut cycle: OwnedMutexGuard<Cycle>, size: usize) {

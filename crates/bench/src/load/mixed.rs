@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use tokio::time::Instant;
 
 use super::Asker;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::client::ClientError;
-use crate::client::v1;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use quorate_client::ClientError;
+use quorate_client::v1;
 
 /// How many holds each client has under way before it goes on with the oldest.
 const UNDER_WAY: usize = 8;

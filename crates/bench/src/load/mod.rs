@@ -40,8 +40,8 @@ use super::meter::Meter;
 use super::realistic::Realistic;
 use super::site::Site;
 use super::tree::Tree;
-use crate::client::Client;
-use crate::client::v1;
+use quorate_client::Client;
+use quorate_client::v1;
 
 /// How often it is told how far it has come.
 const TOLD: Duration = Duration::from_millis(250);

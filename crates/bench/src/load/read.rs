@@ -1,10 +1,10 @@
 //! Reads of the quota of a leaf.
 
 use super::Asker;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::bench::tree::RESOURCE;
-use crate::client::Read;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use crate::tree::RESOURCE;
+use quorate_client::Read;
 
 impl Asker {
     pub(super) async fn read(mut self, read: Read) {

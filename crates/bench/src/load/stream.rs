@@ -8,13 +8,13 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Asker;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::client::ClientError;
-use crate::client::Submission;
-use crate::client::number_commands;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use quorate_client::ClientError;
+use quorate_client::Submission;
+use quorate_client::number_commands;
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
 
 /// How long a client waits that has lost its stream.
 const PAUSE: Duration = Duration::from_millis(50);

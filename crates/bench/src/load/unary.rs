@@ -1,8 +1,8 @@
 //! One reservation per call.
 
 use super::Asker;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
 
 impl Asker {
     pub(super) async fn unary(mut self) {

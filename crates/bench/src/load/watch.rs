@@ -12,17 +12,17 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::Asker;
-use crate::bench::BenchError;
-use crate::bench::meter::Meter;
-use crate::bench::meter::Outcome;
-use crate::bench::meter::Outcomes;
-use crate::bench::tree::Tree;
-use crate::client::Client;
-use crate::client::Watcher;
-use crate::client::v1;
-use crate::client::v1::event::Body;
-use crate::client::v1::watch_request::Start;
-use crate::client::v1::watch_response::Item;
+use crate::BenchError;
+use crate::meter::Meter;
+use crate::meter::Outcome;
+use crate::meter::Outcomes;
+use crate::tree::Tree;
+use quorate_client::Client;
+use quorate_client::Watcher;
+use quorate_client::v1;
+use quorate_client::v1::event::Body;
+use quorate_client::v1::watch_request::Start;
+use quorate_client::v1::watch_response::Item;
 
 /// How long a watch is silent at most: so long is waited at the end, too.
 const BOOKMARK_MS: u32 = 200;

@@ -10,9 +10,9 @@ use tonic_types::ErrorDetails;
 use tonic_types::StatusExt as _;
 
 use super::*;
-use crate::client::ClientOptions;
-use crate::client::new_request_id;
-use crate::client::retry::Repeat;
+use crate::ClientOptions;
+use crate::new_request_id;
+use crate::retry::Repeat;
 
 const COOLDOWN: Duration = Duration::from_secs(60);
 

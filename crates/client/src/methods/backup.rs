@@ -7,12 +7,12 @@ use tokio::time::timeout;
 use tonic::Streaming;
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
-use crate::client::retry::words;
-use crate::proto::v1::BackupChunk;
-use crate::proto::v1::CreateBackupRequest;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
+use crate::retry::words;
+use quorate_proto::v1::BackupChunk;
+use quorate_proto::v1::CreateBackupRequest;
 
 /// A node may be silent for so long between two chunks, or for the client's timeout if that is longer.
 const SILENCE: Duration = Duration::from_secs(60);

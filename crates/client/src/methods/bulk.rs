@@ -11,14 +11,14 @@ use uuid::Uuid;
 use super::call;
 use super::encoded;
 use super::version;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::identity::number_commands;
-use crate::client::rejection_of;
-use crate::client::retry::Repeat;
-use crate::client::retry::was_not_reached;
-use crate::client::retry::words;
-use crate::proto::v1::*;
+use crate::Client;
+use crate::ClientError;
+use crate::identity::number_commands;
+use crate::rejection_of;
+use crate::retry::Repeat;
+use crate::retry::was_not_reached;
+use crate::retry::words;
+use quorate_proto::v1::*;
 
 impl Client {
     /// Many commands in one call: all or nothing when the message is `atomic`, each on its own

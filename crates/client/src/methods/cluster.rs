@@ -1,10 +1,10 @@
 //! The nodes and who they are to each other. These calls have no request_id.
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
-use crate::proto::v1::*;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
+use quorate_proto::v1::*;
 
 impl Client {
     /// Forms the cluster from the members in the configuration of the node asked.

@@ -13,9 +13,9 @@ use tonic::codec::Codec;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 
-use crate::client::DECODE_LIMIT_BYTES;
-use crate::proto::Decoder;
-use crate::proto::Undecoded;
+use crate::DECODE_LIMIT_BYTES;
+use quorate_proto::Decoder;
+use quorate_proto::Undecoded;
 
 /// Sends an encoded message, as the stubs send theirs.
 pub(super) async fn unary<A: Message + Default + Send + 'static>(

@@ -5,8 +5,8 @@ use uuid::Uuid;
 use super::call;
 use super::command;
 use super::command_or_question;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
 
-include!(concat!(env!("OUT_DIR"), "/client_methods.rs"));
+quorate_proto::client_methods!();

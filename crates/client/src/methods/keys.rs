@@ -1,10 +1,10 @@
 //! Reads by idempotency key.
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
-use crate::client::v1;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
+use crate::v1;
 
 impl Client {
     /// The hold that was reserved with an idempotency key: live, or closed within the key's window.

@@ -5,10 +5,10 @@ use uuid::Uuid;
 use super::call;
 use super::command;
 use super::command_or_question;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
-use crate::proto::v1::*;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
+use quorate_proto::v1::*;
 
 impl Client {
     /// Lets a hold live for `ttl_ms` from log time now.

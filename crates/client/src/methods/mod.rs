@@ -28,15 +28,15 @@ pub use self::bulk::Submission;
 pub use self::plans::Rollout;
 pub use self::watch::Watcher;
 use super::DECODE_LIMIT_BYTES;
-use crate::proto::v1::auth_client::AuthClient;
-use crate::proto::v1::automation_client::AutomationClient;
-use crate::proto::v1::cluster_client::ClusterClient;
-use crate::proto::v1::events_client::EventsClient;
-use crate::proto::v1::insight_client::InsightClient;
-use crate::proto::v1::ledger_client::LedgerClient;
-use crate::proto::v1::query_client::QueryClient;
-use crate::proto::v1::quotas_client::QuotasClient;
-use crate::proto::v1::what_if_client::WhatIfClient;
+use quorate_proto::v1::auth_client::AuthClient;
+use quorate_proto::v1::automation_client::AutomationClient;
+use quorate_proto::v1::cluster_client::ClusterClient;
+use quorate_proto::v1::events_client::EventsClient;
+use quorate_proto::v1::insight_client::InsightClient;
+use quorate_proto::v1::ledger_client::LedgerClient;
+use quorate_proto::v1::query_client::QueryClient;
+use quorate_proto::v1::quotas_client::QuotasClient;
+use quorate_proto::v1::what_if_client::WhatIfClient;
 
 fn ledger(channel: Channel) -> LedgerClient<Channel> {
     LedgerClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)

@@ -12,15 +12,15 @@ use tonic::Status;
 use uuid::Uuid;
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::Read;
-use crate::client::numbered_request_id;
-use crate::client::rejection_of;
-use crate::client::retry::Repeat;
-use crate::client::retry::words;
-use crate::client::v1;
-use crate::client::v1::rejection::Reason;
+use crate::Client;
+use crate::ClientError;
+use crate::Read;
+use crate::numbered_request_id;
+use crate::rejection_of;
+use crate::retry::Repeat;
+use crate::retry::words;
+use crate::v1;
+use crate::v1::rejection::Reason;
 
 /// Most items of one command, and most changes.
 const MAX_ITEMS: usize = 8_192;

@@ -5,10 +5,10 @@
 //! page may be empty and still have a token for the next.
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
-use crate::proto::v1::*;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
+use quorate_proto::v1::*;
 
 /// What the tree, the catalogue and the templates are.
 impl Client {

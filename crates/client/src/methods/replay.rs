@@ -1,11 +1,11 @@
 //! What-if, which needs all the time of a call in one try.
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::Read;
-use crate::client::retry::Repeat;
-use crate::client::v1;
+use crate::Client;
+use crate::ClientError;
+use crate::Read;
+use crate::retry::Repeat;
+use crate::v1;
 
 impl Client {
     /// Who would have been denied or admitted if a plan had held throughout a window. The replay is truncated when

@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use tonic::Status;
 
 use super::call;
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::retry::Repeat;
-use crate::client::v1;
-use crate::client::v1::batch_command::Command;
-use crate::client::v1::rejection::PreconditionFailed;
-use crate::client::v1::rejection::Reason;
+use crate::Client;
+use crate::ClientError;
+use crate::retry::Repeat;
+use crate::v1;
+use crate::v1::batch_command::Command;
+use crate::v1::rejection::PreconditionFailed;
+use crate::v1::rejection::Reason;
 
 /// The first cluster version whose members all know these fields.
 const SINCE: u32 = 13;

@@ -7,18 +7,18 @@ use tokio::time::timeout;
 use tonic::Status;
 use tonic::Streaming;
 
-use crate::client::Client;
-use crate::client::ClientError;
-use crate::client::rejection_of;
-use crate::client::retry::FIRST_PAUSE;
-use crate::client::retry::LONGEST_PAUSE;
-use crate::client::retry::may_go_better_elsewhere;
-use crate::client::retry::words;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::proto::v1::watch_request::Start;
-use crate::proto::v1::watch_response::Item;
-use crate::proto::v1::*;
+use crate::Client;
+use crate::ClientError;
+use crate::rejection_of;
+use crate::retry::FIRST_PAUSE;
+use crate::retry::LONGEST_PAUSE;
+use crate::retry::may_go_better_elsewhere;
+use crate::retry::words;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_proto::v1::watch_request::Start;
+use quorate_proto::v1::watch_response::Item;
+use quorate_proto::v1::*;
 
 /// What a node takes for the longest silence when it is not told, in milliseconds.
 const DEFAULT_BOOKMARK_MS: u32 = 5_000;

@@ -5,20 +5,20 @@ use super::named;
 use super::number_of;
 use super::optional_name;
 use super::required;
-use crate::codec::command::name;
-use crate::codec::command::path;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::automation::Alert;
-use crate::ledger::automation::AlertKind;
-use crate::ledger::automation::ConditionKey;
-use crate::ledger::automation::Named;
-use crate::ledger::automation::Notice;
-use crate::ledger::automation::Notification;
-use crate::ledger::automation::Severity;
-use crate::proto::v1;
+use crate::command::name;
+use crate::command::path;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::automation::Alert;
+use quorate_ledger::automation::AlertKind;
+use quorate_ledger::automation::ConditionKey;
+use quorate_ledger::automation::Named;
+use quorate_ledger::automation::Notice;
+use quorate_ledger::automation::Notification;
+use quorate_ledger::automation::Severity;
+use quorate_proto::v1;
 
 const KINDS: [AlertKind; 6] = [
     AlertKind::Utilization,
@@ -53,7 +53,7 @@ fn channels(texts: &[String]) -> Result<Vec<Name>, Malformed> {
     texts.iter().enumerate().map(|(at, text)| name(&format!("channels[{at}]"), text)).collect()
 }
 
-pub(crate) fn encode_alert(named: &Named, alert: &Alert) -> v1::Alert {
+pub fn encode_alert(named: &Named, alert: &Alert) -> v1::Alert {
     v1::Alert { scope: named.scope.to_string(), ..encode_definition(&named.name, alert) }
 }
 
@@ -96,7 +96,7 @@ pub(super) fn decode_notice(message: v1::AlertNotice) -> Result<Notice, Malforme
     })
 }
 
-pub(crate) fn encode_notice(notice: &Notice) -> v1::AlertNotice {
+pub fn encode_notice(notice: &Notice) -> v1::AlertNotice {
     v1::AlertNotice {
         incident_id: notice.incident,
         alert_scope: notice.alert.scope.to_string(),
@@ -118,7 +118,7 @@ pub(crate) fn encode_notice(notice: &Notice) -> v1::AlertNotice {
     }
 }
 
-pub(crate) fn encode_notification(notification: &Notification) -> v1::Notification {
+pub fn encode_notification(notification: &Notification) -> v1::Notification {
     let Notification { revision, time, resolved, ref notice } = *notification;
     v1::Notification { revision, log_time_ms: time, resolved, notice: Some(encode_notice(notice)) }
 }

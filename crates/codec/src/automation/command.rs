@@ -7,18 +7,18 @@ use super::encode_rule;
 use super::named;
 use super::required;
 use super::texts;
-use crate::codec::command::Message;
-use crate::codec::command::name;
-use crate::codec::command::path;
-use crate::codec::command::within;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::automation::AutomationChange as Change;
-use crate::ledger::quota::MAX_DURATION_MS;
-use crate::ledger::rejection::QuotaName;
-use crate::proto::v1;
+use crate::command::Message;
+use crate::command::name;
+use crate::command::path;
+use crate::command::within;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::automation::AutomationChange as Change;
+use quorate_ledger::quota::MAX_DURATION_MS;
+use quorate_ledger::rejection::QuotaName;
+use quorate_proto::v1;
 
-pub(in crate::codec) fn decode_command(message: Message) -> Result<Command, Malformed> {
+pub(crate) fn decode_command(message: Message) -> Result<Command, Malformed> {
     Ok(Command::Automation(Box::new(match message {
         Message::PutRule(put) => {
             let (named, rule) =
@@ -55,7 +55,7 @@ pub(in crate::codec) fn decode_command(message: Message) -> Result<Command, Malf
     })))
 }
 
-pub(in crate::codec) fn encode_command(change: &Change) -> Message {
+pub(crate) fn encode_command(change: &Change) -> Message {
     match change {
         Change::PutRule(named, rule) => Message::PutRule(Box::new(v1::PutRuleRequest {
             rule: Some(encode_rule(named, rule)),

@@ -12,20 +12,20 @@ use super::named;
 use super::optional_name;
 use super::rule::decode_source;
 use super::texts;
-use crate::codec::command::name;
-use crate::codec::command::path;
-use crate::codec::number;
-use crate::ledger::Body;
-use crate::ledger::Malformed;
-use crate::ledger::automation::AutomationEvent as Event;
-use crate::ledger::automation::LimitScaled;
-use crate::ledger::automation::RuleApplied;
-use crate::ledger::automation::ScanAdvanced;
-use crate::ledger::rejection::QuotaName;
-use crate::proto::v1;
-use crate::proto::v1::event::Body as Message;
+use crate::command::name;
+use crate::command::path;
+use crate::number;
+use quorate_ledger::Body;
+use quorate_ledger::Malformed;
+use quorate_ledger::automation::AutomationEvent as Event;
+use quorate_ledger::automation::LimitScaled;
+use quorate_ledger::automation::RuleApplied;
+use quorate_ledger::automation::ScanAdvanced;
+use quorate_ledger::rejection::QuotaName;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body as Message;
 
-pub(in crate::codec) fn decode_event(message: Message) -> Result<Body, Malformed> {
+pub(crate) fn decode_event(message: Message) -> Result<Body, Malformed> {
     Ok(Body::Automation(Box::new(match message {
         Message::RulePut(rule) => decode_rule(&rule).map(|(named, rule)| Event::RulePut(named, rule))?,
         Message::RuleDeleted(body) => Event::RuleDeleted(named(&body.scope, &body.name)?),
@@ -82,7 +82,7 @@ fn decode_applied(body: &v1::RuleApplied) -> Result<RuleApplied, Malformed> {
     })
 }
 
-pub(in crate::codec) fn encode_event(event: &Event) -> Message {
+pub(crate) fn encode_event(event: &Event) -> Message {
     match event {
         Event::RulePut(named, rule) => Message::RulePut(encode_rule(named, rule)),
         Event::RuleDeleted(named) => {

@@ -6,9 +6,9 @@ mod event;
 mod row;
 mod rule;
 
-pub(crate) use self::alert::encode_alert;
-pub(crate) use self::alert::encode_notice;
-pub(crate) use self::alert::encode_notification;
+pub use self::alert::encode_alert;
+pub use self::alert::encode_notice;
+pub use self::alert::encode_notification;
 pub(super) use self::command::decode_command;
 pub(super) use self::command::encode_command;
 pub(super) use self::event::decode_event;
@@ -18,13 +18,13 @@ pub(super) use self::row::encode_entry;
 pub(super) use self::rule::decode_autoscale;
 pub(super) use self::rule::decode_rule;
 pub(super) use self::rule::encode_autoscale;
-pub(crate) use self::rule::encode_rule;
-pub(crate) use self::rule::encode_source;
+pub use self::rule::encode_rule;
+pub use self::rule::encode_source;
 use super::command::name;
 use super::command::path;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::automation::Named;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::automation::Named;
 
 fn named(scope: &str, text: &str) -> Result<Named, Malformed> {
     Ok(Named { scope: path("scope", scope)?, name: name("name", text)? })

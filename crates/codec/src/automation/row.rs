@@ -11,26 +11,26 @@ use super::encode_source;
 use super::optional_name;
 use super::required;
 use super::rule;
-use crate::codec::command::name;
-use crate::codec::number;
-use crate::ledger::Malformed;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::automation::Assignment;
-use crate::ledger::automation::Condition;
-use crate::ledger::automation::Cursor;
-use crate::ledger::automation::DenialWindow;
-use crate::ledger::automation::Direction;
-use crate::ledger::automation::Entry;
-use crate::ledger::automation::Monitor;
-use crate::ledger::automation::Notification;
-use crate::ledger::automation::Placed;
-use crate::ledger::automation::Scaler;
-use crate::ledger::automation::Scan;
-use crate::proto::storage::v1 as storage;
-use crate::proto::storage::v1::automation_row::Entry as Message;
+use crate::command::name;
+use crate::number;
+use quorate_ledger::Malformed;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::automation::Assignment;
+use quorate_ledger::automation::Condition;
+use quorate_ledger::automation::Cursor;
+use quorate_ledger::automation::DenialWindow;
+use quorate_ledger::automation::Direction;
+use quorate_ledger::automation::Entry;
+use quorate_ledger::automation::Monitor;
+use quorate_ledger::automation::Notification;
+use quorate_ledger::automation::Placed;
+use quorate_ledger::automation::Scaler;
+use quorate_ledger::automation::Scan;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::automation_row::Entry as Message;
 
-pub(in crate::codec) fn encode_entry(entry: &Entry) -> storage::AutomationRow {
+pub(crate) fn encode_entry(entry: &Entry) -> storage::AutomationRow {
     let row = |id, ScopeId(scope_id), resource_id, entry| storage::AutomationRow {
         id,
         scope_id,
@@ -96,7 +96,7 @@ pub(in crate::codec) fn encode_entry(entry: &Entry) -> storage::AutomationRow {
     }
 }
 
-pub(in crate::codec) fn decode_entry(row: storage::AutomationRow) -> Result<Entry, Malformed> {
+pub(crate) fn decode_entry(row: storage::AutomationRow) -> Result<Entry, Malformed> {
     let (id, scope, resource) = (row.id, ScopeId(row.scope_id), ResourceId(row.resource_id));
     Ok(match required("entry", row.entry)? {
         Message::Rule(row) => Entry::Rule(Placed {

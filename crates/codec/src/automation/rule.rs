@@ -6,25 +6,23 @@ use super::choice;
 use super::named;
 use super::number_of;
 use super::required;
-use crate::codec::command::name;
-use crate::codec::command::tree;
-use crate::codec::number;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::automation::AssignmentRule;
-use crate::ledger::automation::Autoscale;
-use crate::ledger::automation::Named;
-use crate::ledger::automation::Pattern;
-use crate::ledger::automation::Selector;
-use crate::ledger::automation::Source;
-use crate::ledger::automation::Step;
-use crate::proto::v1;
+use crate::command::name;
+use crate::command::tree;
+use crate::number;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::automation::AssignmentRule;
+use quorate_ledger::automation::Autoscale;
+use quorate_ledger::automation::Named;
+use quorate_ledger::automation::Pattern;
+use quorate_ledger::automation::Selector;
+use quorate_ledger::automation::Source;
+use quorate_ledger::automation::Step;
+use quorate_proto::v1;
 
 const SOURCES: [Source; 4] = [Source::Rule, Source::Clamped, Source::Blocked, Source::Manual];
 
-pub(in crate::codec) fn decode_rule(
-    message: &v1::AssignmentRule,
-) -> Result<(Named, AssignmentRule), Malformed> {
+pub(crate) fn decode_rule(message: &v1::AssignmentRule) -> Result<(Named, AssignmentRule), Malformed> {
     Ok((named(&message.scope, &message.name)?, decode_definition(message)?))
 }
 
@@ -48,7 +46,7 @@ pub(super) fn decode_definition(message: &v1::AssignmentRule) -> Result<Assignme
     Ok(rule)
 }
 
-pub(crate) fn encode_rule(named: &Named, rule: &AssignmentRule) -> v1::AssignmentRule {
+pub fn encode_rule(named: &Named, rule: &AssignmentRule) -> v1::AssignmentRule {
     v1::AssignmentRule { scope: named.scope.to_string(), ..encode_definition(&named.name, rule) }
 }
 
@@ -69,7 +67,7 @@ pub(super) fn decode_source(number: i32) -> Result<Source, Malformed> {
     required("source", choice("source", &SOURCES, number)?)
 }
 
-pub(crate) fn encode_source(source: Source) -> i32 {
+pub fn encode_source(source: Source) -> i32 {
     number_of(&SOURCES, &source)
 }
 
@@ -77,7 +75,7 @@ fn or<T: Default + PartialEq>(said: T, default: T) -> T {
     if said == T::default() { default } else { said }
 }
 
-pub(in crate::codec) fn decode_autoscale(
+pub(crate) fn decode_autoscale(
     policy: &str,
     message: &v1::Autoscale,
 ) -> Result<Box<Autoscale<Decimal>>, Malformed> {
@@ -105,7 +103,7 @@ pub(in crate::codec) fn decode_autoscale(
     Ok(Box::new(autoscale))
 }
 
-pub(in crate::codec) fn encode_autoscale(autoscale: &Autoscale<Decimal>) -> v1::Autoscale {
+pub(crate) fn encode_autoscale(autoscale: &Autoscale<Decimal>) -> v1::Autoscale {
     let Autoscale { min, max, up_percent, down_percent, for_ms, step, cooldown_ms, shadow } = *autoscale;
     let step = match step {
         Step::Amount(amount) => number::write(amount),

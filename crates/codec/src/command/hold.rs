@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use super::encode_labels;
 use super::labels;
-use crate::codec::number;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::command::Commit;
-use crate::ledger::command::HoldAmount;
-use crate::ledger::command::Line;
-use crate::ledger::command::Mode;
-use crate::ledger::command::Release;
-use crate::ledger::command::Renew;
-use crate::ledger::command::Reserve;
-use crate::ledger::command::ReserveBooked;
-use crate::ledger::command::Resize;
-use crate::ledger::hold::Tags;
-use crate::proto::v1;
+use crate::number;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::command::Commit;
+use quorate_ledger::command::HoldAmount;
+use quorate_ledger::command::Line;
+use quorate_ledger::command::Mode;
+use quorate_ledger::command::Release;
+use quorate_ledger::command::Renew;
+use quorate_ledger::command::Reserve;
+use quorate_ledger::command::ReserveBooked;
+use quorate_ledger::command::Resize;
+use quorate_ledger::hold::Tags;
+use quorate_proto::v1;
 
 /// Most holders that a denial names per blocking quota.
 const MAX_HOLDERS: u32 = 10;

@@ -9,19 +9,19 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::hold;
-use crate::codec::fields::Fields;
-use crate::codec::fields::Writer;
-use crate::codec::hold::write_tags;
-use crate::ledger::Command;
-use crate::ledger::Labels;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::command::Line;
-use crate::ledger::command::MAX_LINES;
-use crate::ledger::command::Mode;
-use crate::ledger::command::Reserve;
-use crate::ledger::hold::Tags;
-use crate::ledger::labels::MAX_LABELS;
+use crate::fields::Fields;
+use crate::fields::Writer;
+use crate::hold::write_tags;
+use quorate_ledger::Command;
+use quorate_ledger::Labels;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::command::Line;
+use quorate_ledger::command::MAX_LINES;
+use quorate_ledger::command::Mode;
+use quorate_ledger::command::Reserve;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::labels::MAX_LABELS;
 
 const WHAT: &str = "a reservation";
 
@@ -29,7 +29,7 @@ const WHAT: &str = "a reservation";
 pub(super) const RESERVE: u32 = 16;
 
 /// The fields of the `BatchCommand` with a reservation, canonical.
-pub(in crate::codec) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
+pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
     bytes.message(RESERVE, |message| {
         for Line { scope, resource, amount, minimum, if_sequence } in reserve.lines() {
             message.message(2, |message| {
@@ -55,7 +55,7 @@ pub(in crate::codec) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Re
 
 /// A reservation from the bytes of a `BatchCommand`. `None` when it is something else, is unusual, or is
 /// wrong. `resource` is that of the line before: it mostly is the same.
-pub(in crate::codec) fn read_plain_reserve(command: &[u8], resource: &mut Option<Name>) -> Option<Command> {
+pub(crate) fn read_plain_reserve(command: &[u8], resource: &mut Option<Name>) -> Option<Command> {
     let mut fields = Fields::new(WHAT, command);
     let Ok(Some(RESERVE)) = fields.next() else { return None };
     let message = fields.bytes().ok()?;
@@ -138,15 +138,15 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
-    use crate::codec::batch;
-    use crate::codec::command::Message;
-    use crate::codec::command::decode;
-    use crate::codec::command::encode;
-    use crate::codec::command::encode_logged;
-    use crate::ledger::RequestId;
-    use crate::ledger::Stamp;
-    use crate::ledger::text::MAX_BYTES;
-    use crate::proto::v1;
+    use crate::batch;
+    use crate::command::Message;
+    use crate::command::decode;
+    use crate::command::encode;
+    use crate::command::encode_logged;
+    use quorate_ledger::RequestId;
+    use quorate_ledger::Stamp;
+    use quorate_ledger::text::MAX_BYTES;
+    use quorate_proto::v1;
 
     fn encoded(reserve: v1::ReserveRequest) -> Vec<u8> {
         v1::BatchCommand { tag: 0, command: Some(Message::Reserve(reserve)) }.encode_to_vec()

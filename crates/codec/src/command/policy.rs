@@ -3,21 +3,21 @@
 use super::name;
 use super::path;
 use super::time;
-use crate::codec::mask;
-use crate::codec::number;
-use crate::codec::policy;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::command::AdjustQuota;
-use crate::ledger::command::CancelSchedule;
-use crate::ledger::command::DeleteQuota;
-use crate::ledger::command::LockQuota;
-use crate::ledger::command::OverrideQuota;
-use crate::ledger::command::SetQuota;
-use crate::ledger::command::TransferQuota;
-use crate::ledger::command::UnlockQuota;
-use crate::ledger::quota::PolicyField;
-use crate::proto::v1;
+use crate::mask;
+use crate::number;
+use crate::policy;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::command::AdjustQuota;
+use quorate_ledger::command::CancelSchedule;
+use quorate_ledger::command::DeleteQuota;
+use quorate_ledger::command::LockQuota;
+use quorate_ledger::command::OverrideQuota;
+use quorate_ledger::command::SetQuota;
+use quorate_ledger::command::TransferQuota;
+use quorate_ledger::command::UnlockQuota;
+use quorate_ledger::quota::PolicyField;
+use quorate_proto::v1;
 
 pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Command, Malformed> {
     let scope = path("scope", &message.scope)?;

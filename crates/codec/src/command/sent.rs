@@ -9,17 +9,17 @@ use prost::Message as _;
 
 use super::plain::RESERVE;
 use super::plain::read_reserve_request;
-use crate::codec::batch::Canonical;
-use crate::codec::batch::Prepared;
-use crate::codec::batch::Unhashed;
-use crate::codec::familiar::Familiar;
-use crate::codec::fields::Fields;
-use crate::ledger::Command;
-use crate::ledger::Name;
-use crate::ledger::RequestId;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::warm::TOGETHER;
-use crate::proto::v1;
+use crate::batch::Canonical;
+use crate::batch::Prepared;
+use crate::batch::Unhashed;
+use crate::familiar::Familiar;
+use crate::fields::Fields;
+use quorate_ledger::Command;
+use quorate_ledger::Name;
+use quorate_ledger::RequestId;
+use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::warm::TOGETHER;
+use quorate_proto::v1;
 
 const WHAT: &str = "a batch";
 
@@ -207,9 +207,9 @@ pub fn independent_commands(batch: &[u8]) -> Option<Vec<Range<usize>>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::command;
-    use crate::codec::command::Message;
-    use crate::ledger::Request;
+    use crate::command;
+    use crate::command::Message;
+    use quorate_ledger::Request;
 
     fn reservation(tag: u64) -> v1::BatchCommand {
         let line = |scope: &str| v1::Line {

@@ -2,16 +2,16 @@
 
 use super::name;
 use super::path;
-use crate::codec::plan;
-use crate::codec::policy;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::command::ApplyTemplate;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::command::Plan;
-use crate::ledger::command::PutTemplate;
-use crate::ledger::command::TemplateQuota;
-use crate::proto::v1;
+use crate::plan;
+use crate::policy;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::command::ApplyTemplate;
+use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::command::Plan;
+use quorate_ledger::command::PutTemplate;
+use quorate_ledger::command::TemplateQuota;
+use quorate_proto::v1;
 
 pub(super) fn put_template(message: v1::PutTemplateRequest) -> Result<Command, Malformed> {
     let v1::PutTemplateRequest { name, description, quotas, if_version, .. } = message;
@@ -49,7 +49,7 @@ pub(super) fn encode_apply_plan(plan: &Plan) -> v1::ApplyPlanRequest {
     v1::ApplyPlanRequest { plan: Some(plan::encode(plan)), ..Default::default() }
 }
 
-pub(in crate::codec) fn planned_template(message: v1::PlannedTemplate) -> Result<PutTemplate, Malformed> {
+pub(crate) fn planned_template(message: v1::PlannedTemplate) -> Result<PutTemplate, Malformed> {
     let quotas = message.quotas.iter().enumerate().map(|(position, quota)| {
         Ok(TemplateQuota {
             resource: name(&format!("quotas[{position}].resource"), &quota.resource)?,
@@ -60,7 +60,7 @@ pub(in crate::codec) fn planned_template(message: v1::PlannedTemplate) -> Result
     PutTemplate::new(name("name", &message.name)?, message.description, quotas, message.if_version)
 }
 
-pub(in crate::codec) fn encode_planned_template(template: &PutTemplate) -> v1::PlannedTemplate {
+pub(crate) fn encode_planned_template(template: &PutTemplate) -> v1::PlannedTemplate {
     let quotas = template.quotas.iter().map(|quota| v1::ResourcePolicy {
         resource: quota.resource.to_string(),
         policy: Some(policy::encode_new(&quota.policy)),

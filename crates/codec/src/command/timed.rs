@@ -6,21 +6,21 @@ use super::labels;
 use super::name;
 use super::path;
 use super::time;
-use crate::codec::hold::encode_tags;
-use crate::codec::number;
-use crate::codec::timing;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::command::Consume;
-use crate::ledger::command::CountDenials;
-use crate::ledger::command::CreateBooking;
-use crate::ledger::command::Refund;
-use crate::ledger::command::Repeat;
-use crate::ledger::command::ResetQuota;
-use crate::ledger::command::SetPrice;
-use crate::ledger::hold::Tags;
-use crate::ledger::rejection::QuotaName;
-use crate::proto::v1;
+use crate::hold::encode_tags;
+use crate::number;
+use crate::timing;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::command::Consume;
+use quorate_ledger::command::CountDenials;
+use quorate_ledger::command::CreateBooking;
+use quorate_ledger::command::Refund;
+use quorate_ledger::command::Repeat;
+use quorate_ledger::command::ResetQuota;
+use quorate_ledger::command::SetPrice;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::rejection::QuotaName;
+use quorate_proto::v1;
 
 const INHERIT: &str = "inherit";
 
@@ -144,9 +144,7 @@ pub(super) fn count_denials(message: &v1::CountDenialsRequest) -> Result<Command
     CountDenials::new(decode_counts(&message.counts)?).map(Command::CountDenials)
 }
 
-pub(in crate::codec) fn decode_counts(
-    counts: &[v1::CountedDenials],
-) -> Result<Vec<(QuotaName, u64)>, Malformed> {
+pub(crate) fn decode_counts(counts: &[v1::CountedDenials]) -> Result<Vec<(QuotaName, u64)>, Malformed> {
     let count = |counted: &v1::CountedDenials| {
         Ok((
             QuotaName {
@@ -159,7 +157,7 @@ pub(in crate::codec) fn decode_counts(
     counts.iter().map(count).collect()
 }
 
-pub(in crate::codec) fn encode_counts(counts: &[(QuotaName, u64)]) -> Vec<v1::CountedDenials> {
+pub(crate) fn encode_counts(counts: &[(QuotaName, u64)]) -> Vec<v1::CountedDenials> {
     let counted = |(quota, count): &(QuotaName, u64)| v1::CountedDenials {
         scope: quota.scope.to_string(),
         resource: quota.resource.to_string(),

@@ -4,18 +4,18 @@ use super::encode_labels;
 use super::labels;
 use super::name;
 use super::path;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Resource;
-use crate::ledger::ResourceKind;
-use crate::ledger::command::CreateScope;
-use crate::ledger::command::DeleteScope;
-use crate::ledger::command::MoveScope;
-use crate::ledger::command::UpdateScope;
-use crate::ledger::tree::ChildPolicy;
-use crate::ledger::tree::Schema;
-use crate::proto::v1;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Resource;
+use quorate_ledger::ResourceKind;
+use quorate_ledger::command::CreateScope;
+use quorate_ledger::command::DeleteScope;
+use quorate_ledger::command::MoveScope;
+use quorate_ledger::command::UpdateScope;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::tree::Schema;
+use quorate_proto::v1;
 
 pub(super) fn create_scope(message: v1::CreateScopeRequest) -> Result<Command, Malformed> {
     CreateScope::new(
@@ -109,7 +109,7 @@ pub fn encode_resource(resource: &Resource) -> v1::Resource {
     }
 }
 
-pub(in crate::codec) fn decode_resource(message: &v1::Resource) -> Result<Resource, Malformed> {
+pub(crate) fn decode_resource(message: &v1::Resource) -> Result<Resource, Malformed> {
     let kind = match v1::ResourceKind::try_from(message.kind) {
         Ok(v1::ResourceKind::Capacity) => ResourceKind::Capacity,
         Ok(v1::ResourceKind::Budget) => ResourceKind::Budget,
@@ -121,19 +121,19 @@ pub(in crate::codec) fn decode_resource(message: &v1::Resource) -> Result<Resour
 }
 
 /// Reads what a level is called; "" says nothing.
-pub(in crate::codec) fn kind(field: &str, text: &str) -> Result<Option<Name>, Malformed> {
+pub(crate) fn kind(field: &str, text: &str) -> Result<Option<Name>, Malformed> {
     if text.is_empty() {
         return Ok(None);
     }
     Name::parse_kind(text).map(Some).map_err(|error| Malformed::new(field, error))
 }
 
-pub(in crate::codec) fn encode_kind(kind: Option<&Name>) -> String {
+pub(crate) fn encode_kind(kind: Option<&Name>) -> String {
     kind.map(ToString::to_string).unwrap_or_default()
 }
 
 /// Reads the levels of a tree; "" says nothing.
-pub(in crate::codec) fn schema(field: &str, text: &str) -> Result<Option<Schema>, Malformed> {
+pub(crate) fn schema(field: &str, text: &str) -> Result<Option<Schema>, Malformed> {
     if text.is_empty() {
         return Ok(None);
     }
@@ -141,12 +141,12 @@ pub(in crate::codec) fn schema(field: &str, text: &str) -> Result<Option<Schema>
     Schema::parse(text).map(Some).map_err(|error| Malformed::new(field, error.problem))
 }
 
-pub(in crate::codec) fn encode_schema(schema: Option<&Schema>) -> String {
+pub(crate) fn encode_schema(schema: Option<&Schema>) -> String {
     schema.map(ToString::to_string).unwrap_or_default()
 }
 
 /// Reads how limits nest; UNSPECIFIED says nothing.
-pub(in crate::codec) fn child_policy(field: &str, message: i32) -> Result<Option<ChildPolicy>, Malformed> {
+pub(crate) fn child_policy(field: &str, message: i32) -> Result<Option<ChildPolicy>, Malformed> {
     match v1::ChildPolicy::try_from(message) {
         Ok(v1::ChildPolicy::Unspecified) => Ok(None),
         Ok(_) => Ok(decode_child_policy(message)),
@@ -154,12 +154,12 @@ pub(in crate::codec) fn child_policy(field: &str, message: i32) -> Result<Option
     }
 }
 
-pub(in crate::codec) fn encode_said_child_policy(policy: Option<ChildPolicy>) -> v1::ChildPolicy {
+pub(crate) fn encode_said_child_policy(policy: Option<ChildPolicy>) -> v1::ChildPolicy {
     policy.map_or(v1::ChildPolicy::Unspecified, encode_child_policy)
 }
 
 /// The message of how limits nest.
-pub(in crate::codec) fn encode_child_policy(policy: ChildPolicy) -> v1::ChildPolicy {
+pub(crate) fn encode_child_policy(policy: ChildPolicy) -> v1::ChildPolicy {
     match policy {
         ChildPolicy::EachWithinParent => v1::ChildPolicy::EachWithinParent,
         ChildPolicy::SumWithinParent => v1::ChildPolicy::SumWithinParent,
@@ -168,7 +168,7 @@ pub(in crate::codec) fn encode_child_policy(policy: ChildPolicy) -> v1::ChildPol
 }
 
 /// How limits nest, from its message; `None` when nothing is said.
-pub(in crate::codec) fn decode_child_policy(message: i32) -> Option<ChildPolicy> {
+pub(crate) fn decode_child_policy(message: i32) -> Option<ChildPolicy> {
     match v1::ChildPolicy::try_from(message).ok()? {
         v1::ChildPolicy::Unspecified => None,
         v1::ChildPolicy::EachWithinParent => Some(ChildPolicy::EachWithinParent),

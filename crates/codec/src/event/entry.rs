@@ -11,17 +11,17 @@ use super::WHAT;
 use super::array;
 use super::stored::Happened;
 use super::stored::Stored;
-use crate::codec::batch::fingerprint_of;
-use crate::codec::batch::fingerprint_of_encoded;
-use crate::codec::command;
-use crate::codec::command::Logged;
-use crate::ledger::Request;
-use crate::ledger::RequestId;
-use crate::ledger::Revision;
-use crate::ledger::access::Identity;
-use crate::ledger::apply::RefusedClock;
-use crate::ledger::apply::Stamp;
-use crate::proto::v1;
+use crate::batch::fingerprint_of;
+use crate::batch::fingerprint_of_encoded;
+use crate::command;
+use crate::command::Logged;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::Revision;
+use quorate_ledger::access::Identity;
+use quorate_ledger::apply::RefusedClock;
+use quorate_ledger::apply::Stamp;
+use quorate_proto::v1;
 
 /// An event in full, with the request that it answers alone. Finding that out takes most of the
 /// time of reading a log entry back, and can be done for each event by itself.

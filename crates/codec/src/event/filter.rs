@@ -3,12 +3,12 @@
 use super::kinds::Kind;
 use super::names;
 use super::names::Named;
-use crate::codec::command;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
+use crate::command;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
 
 /// The kinds of events: the names of their bodies.
 pub const KINDS: [&str; Body::FIELD_NAMES.len()] = Body::FIELD_NAMES;
@@ -151,8 +151,8 @@ mod tests {
     use prost_reflect::DescriptorPool;
 
     use super::*;
-    use crate::proto::v1::batch_command::Command;
-    use crate::proto::v1::rejection::Reason;
+    use quorate_proto::v1::batch_command::Command;
+    use quorate_proto::v1::rejection::Reason;
 
     fn filter(message: v1::EventFilter) -> Filter {
         Filter::decode(Some(message)).expect("a filter")

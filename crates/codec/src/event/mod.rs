@@ -43,26 +43,26 @@ use super::rejection;
 use super::required;
 use super::settings;
 use super::sum::Sum;
-use crate::ledger::Amount;
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Event;
-use crate::ledger::RequestId;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::access::Identity;
-use crate::ledger::epoch::EpochCause;
-use crate::ledger::event::Annotated;
-use crate::ledger::event::Part;
-use crate::ledger::event::Touched;
-use crate::ledger::key::KeyedCause;
-use crate::ledger::quota::Clocks;
-use crate::ledger::version::UpgradeCluster;
-use crate::proto::v1;
-use crate::proto::v1::event::Body as Message;
 pub use entry::Recorded;
 pub use entry::decode_entry;
-pub(crate) use names::names_scope;
+pub use names::names_scope;
+use quorate_ledger::Amount;
+use quorate_ledger::Body;
+use quorate_ledger::Cause;
+use quorate_ledger::Event;
+use quorate_ledger::RequestId;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::access::Identity;
+use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::event::Annotated;
+use quorate_ledger::event::Part;
+use quorate_ledger::event::Touched;
+use quorate_ledger::key::KeyedCause;
+use quorate_ledger::quota::Clocks;
+use quorate_ledger::version::UpgradeCluster;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body as Message;
 pub(super) use tree::decode_rules;
 pub(super) use tree::decode_template;
 pub(super) use tree::decode_versions;
@@ -73,7 +73,7 @@ pub(super) use tree::encode_versions;
 pub(super) use write::Unwritten;
 #[cfg(test)]
 pub(super) use write::write;
-pub(crate) use write::write_alone;
+pub use write::write_alone;
 pub use write::write_entry;
 
 const WHAT: &str = "an event";
@@ -166,7 +166,7 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
                 key.own(identity.principal);
             }
             let key_fingerprint = array(&message.key_fingerprint, WHAT, "key_fingerprint")?;
-            Cause::Keyed(Arc::new(KeyedCause { id, fingerprint, actor, key, key_fingerprint }))
+            Cause::Keyed(Arc::new(KeyedCause::from_fields(id, fingerprint, actor, key, key_fingerprint)))
         }
     };
     let annotated = Annotated {
@@ -367,7 +367,7 @@ fn encode_epoch_cause(cause: EpochCause) -> v1::EpochCause {
     }
 }
 
-pub(crate) fn decode_epoch_cause(cause: i32) -> Result<EpochCause, Corrupt> {
+pub fn decode_epoch_cause(cause: i32) -> Result<EpochCause, Corrupt> {
     match v1::EpochCause::try_from(cause) {
         Ok(v1::EpochCause::Restore) => Ok(EpochCause::Restore),
         Ok(v1::EpochCause::Recovery) => Ok(EpochCause::Recovery),

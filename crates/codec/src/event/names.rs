@@ -4,7 +4,7 @@
 //! Numbers of scopes and resources are left out: what has a number in a body is touched by the event
 //! or was asked for, and stands there by name.
 
-use crate::proto::v1;
+use quorate_proto::v1;
 
 /// One thing that an event names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(super) fn any<'a>(event: &'a v1::Event, mut is_it: impl FnMut(Named<'a>) -> 
 }
 
 /// Whether an event names a scope for which `is_it` holds.
-pub(crate) fn names_scope(event: &v1::Event, is_it: impl Fn(&str) -> bool) -> bool {
+pub fn names_scope(event: &v1::Event, is_it: impl Fn(&str) -> bool) -> bool {
     any(event, |named| matches!(named, Named::Scope(path) if is_it(path)))
 }
 
@@ -31,4 +31,4 @@ trait Names {
     fn any<'a>(&'a self, is_it: Look<'a, '_>) -> bool;
 }
 
-include!(concat!(env!("OUT_DIR"), "/names.rs"));
+quorate_proto::event_names!();

@@ -6,17 +6,17 @@ use super::WHAT;
 use super::decode_amount;
 use super::decode_optional;
 use super::encode_optional;
-use crate::codec::Corrupt;
-use crate::codec::policy;
-use crate::codec::rejection;
-use crate::codec::required;
-use crate::ledger::Body;
-use crate::ledger::Policy;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::event::TransferSide;
-use crate::ledger::quota::ClockKind;
-use crate::proto::v1;
+use crate::Corrupt;
+use crate::policy;
+use crate::rejection;
+use crate::required;
+use quorate_ledger::Body;
+use quorate_ledger::Policy;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::event::TransferSide;
+use quorate_ledger::quota::ClockKind;
+use quorate_proto::v1;
 
 pub(super) fn encode(body: &Body) -> Message {
     match body {

@@ -16,14 +16,14 @@ use super::write::CREDENTIAL;
 use super::write::GROUPS;
 use super::write::KEY;
 use super::write::PRINCIPAL;
-use crate::codec::Corrupt;
-use crate::codec::fields::Fields;
-use crate::ledger::HoldId;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::event::Part;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
+use crate::Corrupt;
+use crate::fields::Fields;
+use quorate_ledger::HoldId;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_ledger::event::Part;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
 
 /// An event in its bytes.
 #[derive(Debug, Clone)]
@@ -319,4 +319,4 @@ impl<'a> Touched<'a> {
 }
 
 #[cfg(test)]
-pub(in crate::codec) mod tests;
+pub(crate) mod tests;

@@ -7,30 +7,30 @@ use super::Message;
 use super::WHAT;
 use super::hold::decode_overruns;
 use super::hold::encode_overruns;
-use crate::codec::Corrupt;
-use crate::codec::command::Labelled;
-use crate::codec::command::decode_child_policy;
-use crate::codec::command::decode_resource;
-use crate::codec::command::encode_child_policy;
-use crate::codec::command::encode_labels;
-use crate::codec::command::encode_resource;
-use crate::codec::command::labels;
-use crate::codec::command::name;
-use crate::codec::command::path;
-use crate::codec::policy;
-use crate::codec::required;
-use crate::ledger::Body;
-use crate::ledger::Labels;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::amount::MAX_DECIMALS;
-use crate::ledger::resource::Raised;
-use crate::ledger::template::Template;
-use crate::ledger::tree::Schema;
-use crate::ledger::tree::TreeRules;
-use crate::proto::v1;
+use crate::Corrupt;
+use crate::command::Labelled;
+use crate::command::decode_child_policy;
+use crate::command::decode_resource;
+use crate::command::encode_child_policy;
+use crate::command::encode_labels;
+use crate::command::encode_resource;
+use crate::command::labels;
+use crate::command::name;
+use crate::command::path;
+use crate::policy;
+use crate::required;
+use quorate_ledger::Body;
+use quorate_ledger::Labels;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::amount::MAX_DECIMALS;
+use quorate_ledger::resource::Raised;
+use quorate_ledger::template::Template;
+use quorate_ledger::tree::Schema;
+use quorate_ledger::tree::TreeRules;
+use quorate_proto::v1;
 
 pub(super) fn encode(body: &Body) -> Message {
     match body {
@@ -144,7 +144,7 @@ pub(super) fn decode_raised(message: &v1::ResourceUpdated, known: Decimals<'_>) 
 }
 
 /// The message of what holds for a tree.
-pub(in crate::codec) fn encode_rules(rules: &TreeRules) -> v1::TreeRules {
+pub(crate) fn encode_rules(rules: &TreeRules) -> v1::TreeRules {
     v1::TreeRules {
         schema: rules.schema.to_string(),
         child_policy: encode_child_policy(rules.child_policy).into(),
@@ -152,7 +152,7 @@ pub(in crate::codec) fn encode_rules(rules: &TreeRules) -> v1::TreeRules {
 }
 
 /// What holds for a tree from its message.
-pub(in crate::codec) fn decode_rules(message: &v1::TreeRules) -> Result<TreeRules, Corrupt> {
+pub(crate) fn decode_rules(message: &v1::TreeRules) -> Result<TreeRules, Corrupt> {
     Ok(TreeRules {
         schema: Schema::parse(&message.schema).map_err(Corrupt::from_malformed(WHAT))?,
         child_policy: required(decode_child_policy(message.child_policy), WHAT, "child_policy")?,
@@ -160,7 +160,7 @@ pub(in crate::codec) fn decode_rules(message: &v1::TreeRules) -> Result<TreeRule
 }
 
 /// The message of a template, with its resources by their numbers.
-pub(in crate::codec) fn encode_template(template: &Template) -> v1::TemplatePut {
+pub(crate) fn encode_template(template: &Template) -> v1::TemplatePut {
     let quotas = template.quotas.iter().map(|(resource, policy)| v1::TemplatePolicy {
         resource_id: resource.0,
         policy: Some(policy::encode(policy)),
@@ -174,10 +174,7 @@ pub(in crate::codec) fn encode_template(template: &Template) -> v1::TemplatePut 
 }
 
 /// A template from its message.
-pub(in crate::codec) fn decode_template(
-    message: v1::TemplatePut,
-    decimals: Decimals<'_>,
-) -> Result<Template, Corrupt> {
+pub(crate) fn decode_template(message: v1::TemplatePut, decimals: Decimals<'_>) -> Result<Template, Corrupt> {
     let quotas = message.quotas.into_iter().map(|quota| {
         let resource = ResourceId(quota.resource_id);
         let policy = required(quota.policy, WHAT, "policy")?;
@@ -192,7 +189,7 @@ pub(in crate::codec) fn decode_template(
 }
 
 /// The message of the versions that quotas had.
-pub(in crate::codec) fn encode_versions(quotas: &[(ResourceId, u64)]) -> Vec<v1::QuotaVersion> {
+pub(crate) fn encode_versions(quotas: &[(ResourceId, u64)]) -> Vec<v1::QuotaVersion> {
     let version = |(resource, version): &(ResourceId, u64)| v1::QuotaVersion {
         resource_id: resource.0,
         version: *version,
@@ -201,7 +198,7 @@ pub(in crate::codec) fn encode_versions(quotas: &[(ResourceId, u64)]) -> Vec<v1:
 }
 
 /// The versions that quotas had, from their messages.
-pub(in crate::codec) fn decode_versions(messages: &[v1::QuotaVersion]) -> Vec<(ResourceId, u64)> {
+pub(crate) fn decode_versions(messages: &[v1::QuotaVersion]) -> Vec<(ResourceId, u64)> {
     messages.iter().map(|quota| (ResourceId(quota.resource_id), quota.version)).collect()
 }
 

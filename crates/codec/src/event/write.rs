@@ -11,23 +11,23 @@ use std::slice;
 use super::Position;
 use super::encode_body;
 use super::hold::encode_overruns;
-use crate::codec::block;
-use crate::codec::command;
-use crate::codec::command::Logged;
-use crate::codec::fields::Writer;
-use crate::codec::hold::write_tags;
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Event;
-use crate::ledger::Request;
-use crate::ledger::access::split_signed;
-use crate::ledger::event::EventLine;
-use crate::ledger::event::HoldAfter;
-use crate::ledger::event::Reserved;
-use crate::ledger::event::Touched;
-use crate::ledger::hold::Origin;
-use crate::ledger::quota::Clock;
-use crate::proto::v1;
+use crate::block;
+use crate::command;
+use crate::command::Logged;
+use crate::fields::Writer;
+use crate::hold::write_tags;
+use quorate_ledger::Body;
+use quorate_ledger::Cause;
+use quorate_ledger::Event;
+use quorate_ledger::Request;
+use quorate_ledger::access::split_signed;
+use quorate_ledger::event::EventLine;
+use quorate_ledger::event::HoldAfter;
+use quorate_ledger::event::Reserved;
+use quorate_ledger::event::Touched;
+use quorate_ledger::hold::Origin;
+use quorate_ledger::quota::Clock;
+use quorate_proto::v1;
 
 /// The block of the events that an entry led to. `requests` are those of the entry, in their order, with
 /// the command of each as it stands there; not every one of them led to an event.
@@ -47,7 +47,7 @@ pub fn write_entry(
 }
 
 /// The block of a single event that answers no request.
-pub(crate) fn write_alone(event: &Event, reason: &str, position: Position) -> Vec<u8> {
+pub fn write_alone(event: &Event, reason: &str, position: Position) -> Vec<u8> {
     let mut block = block::begin(1);
     block::add(&mut block, |bytes| write(bytes, event, position, reason, &mut Unwritten::Nothing));
     block
@@ -85,7 +85,7 @@ impl<'a, C: AsRef<[u8]>> Answered<'a, C> {
 }
 
 /// What was asked and is not written yet.
-pub(in crate::codec) enum Unwritten<'a> {
+pub(crate) enum Unwritten<'a> {
     Nothing,
     One(&'a [u8]),
     Whole(v1::BatchRequest),
@@ -123,7 +123,7 @@ impl<'a> Unwritten<'a> {
 /// The fields of an event that stand in more than one place here.
 pub(super) const COMMAND: u32 = 11;
 const BATCH: u32 = 12;
-const CONSUMED: u32 = crate::proto::v1::event::Body::CONSUMED;
+const CONSUMED: u32 = quorate_proto::v1::event::Body::CONSUMED;
 pub(super) const PRINCIPAL: u32 = 13;
 pub(super) const CREDENTIAL: u32 = 14;
 pub(super) const GROUPS: u32 = 15;
@@ -131,7 +131,7 @@ pub(super) const KEY: u32 = 50;
 pub(super) const RESERVED: u32 = 34;
 
 /// Writes the fields of an event.
-pub(in crate::codec) fn write(
+pub(crate) fn write(
     bytes: &mut Writer<'_>,
     event: &Event,
     position: Position,

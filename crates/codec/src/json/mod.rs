@@ -29,7 +29,7 @@ use self::schema::Field;
 use self::schema::Kind;
 use self::schema::Schema;
 use super::fields::Writer;
-use crate::proto::v1;
+use quorate_proto::v1;
 
 /// What an export is made of.
 static RECORD: LazyLock<Schema> = LazyLock::new(|| Schema::of("quorate.v1.ExportRecord"));

@@ -7,7 +7,7 @@ use prost_reflect::DescriptorPool;
 use prost_reflect::FieldDescriptor;
 use prost_reflect::MessageDescriptor;
 
-use crate::proto::v1;
+use quorate_proto::v1;
 
 /// The number of the message that a schema is of.
 pub(super) const ROOT: usize = 0;

@@ -14,8 +14,8 @@ use ct_merkle::InclusionProof;
 use ct_merkle::RootHash;
 use sha2::Sha256;
 
-use crate::codec::sha256::sha256;
-use crate::codec::sha256::sha256_of_each;
+use crate::sha256::sha256;
+use crate::sha256::sha256_of_each;
 
 /// A SHA-256 hash; in Base64 when it is shown, as in checkpoints.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Hash, PartialOrd, Ord)]

@@ -2,5 +2,5 @@
 //!
 //! Knows nothing of where hashes are stored or who asks for a proof.
 
-pub(crate) mod merkle;
-pub(crate) mod signed_note;
+pub mod merkle;
+pub mod signed_note;

@@ -26,9 +26,9 @@ use ed25519_dalek::SigningKey;
 use ed25519_dalek::VerifyingKey;
 
 use super::merkle::Hash;
-use crate::codec::digest::StateDigest;
-use crate::codec::sha256::sha256;
-use crate::ledger::LogTime;
+use crate::digest::StateDigest;
+use crate::sha256::sha256;
+use quorate_ledger::LogTime;
 
 /// The signature type of Ed25519.
 const ED25519: u8 = 1;

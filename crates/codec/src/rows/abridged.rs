@@ -27,22 +27,22 @@ use super::write_hold_numbers;
 use super::write_hold_row;
 use super::write_hold_texts;
 use super::write_request_row;
-use crate::codec::Corrupt;
-use crate::codec::array;
-use crate::codec::fields::Fields;
-use crate::codec::fields::Writer;
-use crate::codec::keys::FORMAT;
-use crate::codec::local;
-use crate::ledger::Amount;
-use crate::ledger::Grant;
-use crate::ledger::Granted;
-use crate::ledger::Hold;
-use crate::ledger::RequestId;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::amount::MAX_DECIMALS;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::request::Decided;
+use crate::Corrupt;
+use crate::array;
+use crate::fields::Fields;
+use crate::fields::Writer;
+use crate::keys::FORMAT;
+use crate::local;
+use quorate_ledger::Amount;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Hold;
+use quorate_ledger::RequestId;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::amount::MAX_DECIMALS;
+use quorate_ledger::hold::HoldLine;
+use quorate_ledger::request::Decided;
 
 /// The fields of `Record` with runs.
 const HOLDS: u32 = 2;
@@ -268,10 +268,10 @@ fn read_requests(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::rows::encode;
-    use crate::ledger::Labels;
-    use crate::ledger::hold::Tags;
-    use crate::ledger::rows::Row;
+    use crate::rows::encode;
+    use quorate_ledger::Labels;
+    use quorate_ledger::hold::Tags;
+    use quorate_ledger::rows::Row;
 
     fn line(resource: u32, decimals: u8, units: i128) -> HoldLine {
         let amount = |units| Amount::zero(decimals).of_units(units).expect("an amount");

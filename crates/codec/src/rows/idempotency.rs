@@ -1,17 +1,17 @@
 //! Rows of idempotency keys.
 
 use super::WHAT;
-use crate::codec::Corrupt;
-use crate::codec::array;
-use crate::codec::required;
-use crate::codec::verdict;
-use crate::ledger::HoldId;
-use crate::ledger::key::HoldKey;
-use crate::ledger::key::Key;
-use crate::ledger::key::KeyOutcome;
-use crate::ledger::key::KeySlot;
-use crate::ledger::rows::Row;
-use crate::proto::storage::v1 as storage;
+use crate::Corrupt;
+use crate::array;
+use crate::required;
+use crate::verdict;
+use quorate_ledger::HoldId;
+use quorate_ledger::key::HoldKey;
+use quorate_ledger::key::Key;
+use quorate_ledger::key::KeyOutcome;
+use quorate_ledger::key::KeySlot;
+use quorate_ledger::rows::Row;
+use quorate_proto::storage::v1 as storage;
 
 pub(super) fn encode_key(slot: KeySlot, outcome: &KeyOutcome) -> storage::KeyRow {
     storage::KeyRow {
@@ -25,13 +25,13 @@ pub(super) fn encode_key(slot: KeySlot, outcome: &KeyOutcome) -> storage::KeyRow
 }
 
 pub(super) fn decode_key(row: storage::KeyRow) -> Result<Row, Corrupt> {
-    let outcome = KeyOutcome {
-        hash: array(&row.key_hash, WHAT, "key_hash")?,
-        fingerprint: array(&row.fingerprint, WHAT, "fingerprint")?,
-        revision: row.revision,
-        verdict: verdict::decode(required(row.verdict, WHAT, "verdict")?)?,
-        made_hold: row.made_hold,
-    };
+    let outcome = KeyOutcome::from_fields(
+        array(&row.key_hash, WHAT, "key_hash")?,
+        array(&row.fingerprint, WHAT, "fingerprint")?,
+        row.revision,
+        verdict::decode(required(row.verdict, WHAT, "verdict")?)?,
+        row.made_hold,
+    );
     Ok(Row::Key(KeySlot(row.slot), outcome))
 }
 
@@ -49,11 +49,11 @@ pub(super) fn encode_hold_key(hold_id: HoldId, named: &HoldKey) -> storage::Hold
 pub(super) fn decode_hold_key(row: storage::HoldKeyRow) -> Result<Row, Corrupt> {
     let verdict = verdict::decode(required(row.verdict, WHAT, "verdict")?)?;
     let hash = array(&row.key_hash, WHAT, "key_hash")?;
-    let named = HoldKey {
-        key: Key::new("key", &row.key, hash).map_err(Corrupt::from_malformed(WHAT))?,
-        fingerprint: array(&row.fingerprint, WHAT, "fingerprint")?,
-        revision: row.revision,
-        grant: verdict.map_err(|_| Corrupt::new(WHAT, "the reservation of a live hold was rejected"))?,
-    };
+    let named = HoldKey::from_fields(
+        Key::new("key", &row.key, hash).map_err(Corrupt::from_malformed(WHAT))?,
+        array(&row.fingerprint, WHAT, "fingerprint")?,
+        row.revision,
+        verdict.map_err(|_| Corrupt::new(WHAT, "the reservation of a live hold was rejected"))?,
+    );
     Ok(Row::HoldKey(row.hold_id, named))
 }

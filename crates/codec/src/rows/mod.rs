@@ -41,33 +41,32 @@ use super::required;
 use super::settings;
 use super::timing;
 use super::verdict;
-use crate::ledger::Hold;
-use crate::ledger::Name;
-use crate::ledger::Quota;
-use crate::ledger::RequestId;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::access::Permissions;
-use crate::ledger::epoch::Epoch;
-use crate::ledger::floors::Floors;
-use crate::ledger::hold::Closing;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::meter::Meter;
-use crate::ledger::quota::Clocks;
-use crate::ledger::quota::Live;
-use crate::ledger::request::Decided;
-use crate::ledger::rows::Count;
-use crate::ledger::rows::PathHistory;
-use crate::ledger::rows::Row;
-use crate::ledger::rows::RowKey;
-use crate::ledger::rows::TemplateId;
-use crate::ledger::scope::Account;
-use crate::ledger::state::Globals;
-use crate::ledger::template;
-use crate::ledger::transfer::Transfer;
-use crate::proto::storage::v1 as storage;
-use crate::proto::storage::v1::row::Row as Message;
+use quorate_ledger::Hold;
+use quorate_ledger::Name;
+use quorate_ledger::Quota;
+use quorate_ledger::RequestId;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_ledger::access::Permissions;
+use quorate_ledger::epoch::Epoch;
+use quorate_ledger::hold::Closing;
+use quorate_ledger::hold::HoldLine;
+use quorate_ledger::meter::Meter;
+use quorate_ledger::quota::Clocks;
+use quorate_ledger::quota::Live;
+use quorate_ledger::request::Decided;
+use quorate_ledger::rows::Count;
+use quorate_ledger::rows::PathHistory;
+use quorate_ledger::rows::Row;
+use quorate_ledger::rows::RowKey;
+use quorate_ledger::rows::TemplateId;
+use quorate_ledger::scope::Account;
+use quorate_ledger::state::Globals;
+use quorate_ledger::template;
+use quorate_ledger::transfer::Transfer;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::row::Row as Message;
 
 const WHAT: &str = "rows of the state";
 const EMPTY: &str = "a record has none";
@@ -290,24 +289,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             request_floor: RequestId::floor_from_bytes(array(&row.request_floor, WHAT, "request_floor")?),
             compacted_at: row.compacted_at,
         },
-        Message::Globals(row) => Row::Globals(Globals {
-            version: row.cluster_version,
-            roles: row.auth_enabled.then(|| row.roles.iter().map(decode_role).collect()).transpose()?,
-            settings: settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?,
-            deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
-            recent_minutes: row.recent_minutes,
-            request_floors: row.request_floors.iter().map(decode_request_floor).collect::<Result<_, _>>()?,
-            floors: Floors {
-                unknown: row.unknown_floor,
-                version: row.version_floor,
-                sequence: row.sequence_floor,
-            },
-            epochs: row
-                .epochs
-                .iter()
-                .map(|row| Epoch { id: row.epoch_id, first: row.first_revision })
-                .collect(),
-        }),
+        Message::Globals(row) => Row::Globals(decode_globals(row)?),
         Message::Resource(row) => Row::Resource(
             ResourceId(row.resource_id),
             decode_resource(&required(row.resource, WHAT, "resource")?)
@@ -345,15 +327,12 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Automation(row) => {
             Row::Automation(Box::new(automation::decode_entry(row).map_err(Corrupt::from_malformed(WHAT))?))
         }
-        Message::PathHistory(row) => Row::PathHistory(
-            row.scope_id.map(ScopeId),
-            PathHistory {
-                arrived: row.arrived_revision,
-                is_vacated: row.vacated,
-                version: row.version_floor,
-                sequence: row.sequence_floor,
-            },
-        ),
+        Message::PathHistory(row) => {
+            let mut history = PathHistory::default();
+            (history.arrived, history.is_vacated) = (row.arrived_revision, row.vacated);
+            (history.version, history.sequence) = (row.version_floor, row.sequence_floor);
+            Row::PathHistory(row.scope_id.map(ScopeId), history)
+        }
         Message::ClosedHold(row) => {
             let closing =
                 Closing { hold: row.hold_id, state: hold::decode_state(row.state)?, revision: row.revision };
@@ -379,6 +358,22 @@ fn decode_role((role, bits): (&String, &u32)) -> Result<(Name, Permissions), Cor
     let permissions = Permissions::from_bits(*bits)
         .ok_or_else(|| Corrupt::new(WHAT, "a role has an unknown permission"))?;
     Ok((name("role", role).map_err(Corrupt::from_malformed(WHAT))?, permissions))
+}
+
+fn decode_globals(row: storage::GlobalsRow) -> Result<Globals, Corrupt> {
+    let mut globals = Globals::default();
+    globals.version = row.cluster_version;
+    globals.roles = row.auth_enabled.then(|| row.roles.iter().map(decode_role).collect()).transpose()?;
+    globals.settings = settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?;
+    globals.request_floors = row.request_floors.iter().map(decode_request_floor).collect::<Result<_, _>>()?;
+    globals.deleted_resources = row.deleted_resource_ids.into_iter().map(ResourceId).collect();
+    globals.floors.unknown = row.unknown_floor;
+    globals.floors.version = row.version_floor;
+    globals.floors.sequence = row.sequence_floor;
+    globals.recent_minutes = row.recent_minutes;
+    globals.epochs =
+        row.epochs.iter().map(|row| Epoch { id: row.epoch_id, first: row.first_revision }).collect();
+    Ok(globals)
 }
 
 fn decode_scope(row: storage::ScopeRow) -> Result<Row, Corrupt> {

@@ -1,25 +1,25 @@
 //! Samples of what has to do with periods, rates, prices and bookings.
 
 use super::*;
-use crate::ledger::billing::Billing;
-use crate::ledger::billing::BillingLine;
-use crate::ledger::billing::Charged;
-use crate::ledger::billing::CostKey;
-use crate::ledger::billing::Costing;
-use crate::ledger::booking::BookedLine;
-use crate::ledger::booking::Booking;
-use crate::ledger::booking::BookingEnd;
-use crate::ledger::calendar::Anchor;
-use crate::ledger::calendar::Every;
-use crate::ledger::calendar::Window;
-use crate::ledger::calendar::Zone;
-use crate::ledger::meter::Bucket;
-use crate::ledger::meter::Meter;
-use crate::ledger::meter::PeriodUse;
-use crate::ledger::price::PriceKey;
-use crate::ledger::price::PriceStep;
-use crate::ledger::timing::Rate;
-use crate::ledger::timing::Timing;
+use quorate_ledger::billing::Billing;
+use quorate_ledger::billing::BillingLine;
+use quorate_ledger::billing::Charged;
+use quorate_ledger::billing::CostKey;
+use quorate_ledger::billing::Costing;
+use quorate_ledger::booking::BookedLine;
+use quorate_ledger::booking::Booking;
+use quorate_ledger::booking::BookingEnd;
+use quorate_ledger::calendar::Anchor;
+use quorate_ledger::calendar::Every;
+use quorate_ledger::calendar::Window;
+use quorate_ledger::calendar::Zone;
+use quorate_ledger::meter::Bucket;
+use quorate_ledger::meter::Meter;
+use quorate_ledger::meter::PeriodUse;
+use quorate_ledger::price::PriceKey;
+use quorate_ledger::price::PriceStep;
+use quorate_ledger::timing::Rate;
+use quorate_ledger::timing::Timing;
 
 const SCOPE: ScopeId = ScopeId(3);
 const RESOURCE: ResourceId = ResourceId(4);
@@ -208,12 +208,9 @@ pub(super) fn bodies() -> Vec<Body> {
 }
 
 pub(super) fn rows() -> Vec<Row> {
-    let meter = Meter {
-        period: Some(PeriodUse { start: 20, end: 30, used: amount("1"), rolled_over: amount("0.5") }),
-        bucket: Bucket { deficit: 1 << 100, at: 25 },
-        denials: 12,
-        exhausted: true,
-    };
+    let mut meter = Meter::default();
+    meter.period = Some(PeriodUse { start: 20, end: 30, used: amount("1"), rolled_over: amount("0.5") });
+    (meter.bucket, meter.denials, meter.exhausted) = (Bucket { deficit: 1 << 100, at: 25 }, 12, true);
     let quota = Some(Quota::restore_metered(policy(), None, Live::default(), meter));
     let (used, held) = (amount("1.25"), amount("0"));
     let steps = vec![PriceStep { from: 0, amount: Some(number("0")) }, PriceStep { from: 9, amount: None }];

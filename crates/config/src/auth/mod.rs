@@ -6,6 +6,6 @@
 //! | `recovery` | a token for whoever can write to a node's disk |
 //! | `oidc` | the tokens of an OpenID Connect provider |
 
-pub(crate) mod oidc;
-pub(crate) mod recovery;
-pub(crate) mod token;
+pub mod oidc;
+pub mod recovery;
+pub mod token;

@@ -15,8 +15,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::config::OidcSettings;
-use crate::config::is_secure_url;
+use crate::OidcSettings;
+use crate::is_secure_url;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -31,14 +31,14 @@ const LEEWAY_SECONDS: u64 = 30;
 
 /// What a verified token says.
 #[derive(Debug)]
-pub(crate) struct Claims {
-    pub(crate) subject: String,
-    pub(crate) groups: Vec<String>,
-    pub(crate) expires_ms: u64,
+pub struct Claims {
+    pub subject: String,
+    pub groups: Vec<String>,
+    pub expires_ms: u64,
 }
 
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     /// Reads after "the token", and quotes nothing of it.
     Invalid(String),
     /// This node cannot tell.
@@ -68,8 +68,8 @@ struct Cached {
     problem: Option<String>,
 }
 
-pub(crate) struct Provider {
-    pub(crate) settings: OidcSettings,
+pub struct Provider {
+    pub settings: OidcSettings,
     http: reqwest::Client,
     cached: Mutex<Cached>,
     /// When the last refresh ended. One at a time.
@@ -81,7 +81,7 @@ fn invalid(problem: &str) -> Refusal {
 }
 
 impl Provider {
-    pub(crate) fn new(settings: OidcSettings) -> Result<Arc<Self>, String> {
+    pub fn new(settings: OidcSettings) -> Result<Arc<Self>, String> {
         // An error means that it is installed already.
         drop(Arc::unwrap_or_clone(crate::tls::provider()).install_default());
         let mut http =
@@ -116,12 +116,12 @@ impl Provider {
     }
 
     /// Why the keys may be out of date.
-    pub(crate) fn problem(&self) -> Option<String> {
+    pub fn problem(&self) -> Option<String> {
         self.cached().problem.clone()
     }
 
     /// For ever, so that a key which the provider has withdrawn stops working.
-    pub(crate) async fn keep_current(self: Arc<Self>) {
+    pub async fn keep_current(self: Arc<Self>) {
         loop {
             self.refresh().await;
             tokio::time::sleep(if self.problem().is_some() { 5 * LEAST_INTERVAL } else { REFRESH_INTERVAL })
@@ -172,7 +172,7 @@ impl Provider {
         Ok(Known { discovery, keys: keys.collect() })
     }
 
-    pub(crate) async fn verify(&self, token: &str) -> Result<Claims, Refusal> {
+    pub async fn verify(&self, token: &str) -> Result<Claims, Refusal> {
         let header = jsonwebtoken::decode_header(token)
             .map_err(|_| invalid("is neither that of an API key nor a JWT"))?;
         if !self
@@ -245,7 +245,7 @@ impl Provider {
     }
 
     /// Where a browser signs in; `None` until the provider has been reached.
-    pub(crate) async fn authorization_endpoint(&self) -> Option<String> {
+    pub async fn authorization_endpoint(&self) -> Option<String> {
         if self.known().is_none() {
             self.refresh().await;
         }
@@ -253,12 +253,7 @@ impl Provider {
     }
 
     /// Redeems an authorization code for an ID token. The node does it, so that the provider needs no CORS.
-    pub(crate) async fn exchange(
-        &self,
-        code: &str,
-        verifier: &str,
-        redirect_uri: &str,
-    ) -> Result<String, String> {
+    pub async fn exchange(&self, code: &str, verifier: &str, redirect_uri: &str) -> Result<String, String> {
         #[derive(Deserialize)]
         struct Tokens {
             id_token: String,

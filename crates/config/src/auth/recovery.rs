@@ -5,16 +5,16 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use super::token;
-use crate::codec::access;
-use crate::ledger::access::TokenHash;
+use quorate_codec::access;
+use quorate_ledger::access::TokenHash;
 use std::io::Write as _;
 
 pub(crate) const FILE: &str = "recovery-token";
 
-pub(crate) const LIFETIME_MS: u64 = 15 * 60_000;
+pub const LIFETIME_MS: u64 = 15 * 60_000;
 
 /// The file has the hash only, and the node may run as another user than whoever writes it.
-pub(crate) fn write(data_dir: &Path, token: &str, now_ms: u64) -> io::Result<()> {
+pub fn write(data_dir: &Path, token: &str, now_ms: u64) -> io::Result<()> {
     let path = data_dir.join(FILE);
     // Root must not follow a symbolic link that the node's user has put there.
     std::fs::remove_file(&path)
@@ -25,7 +25,7 @@ pub(crate) fn write(data_dir: &Path, token: &str, now_ms: u64) -> io::Result<()>
 }
 
 /// Until when the token with this hash is accepted, if it is that of the file.
-pub(crate) fn expiry(data_dir: &Path, hash: &TokenHash) -> Option<u64> {
+pub fn expiry(data_dir: &Path, hash: &TokenHash) -> Option<u64> {
     let text = std::fs::read_to_string(data_dir.join(FILE)).ok()?;
     let (known, until) = text.trim().split_once(' ')?;
     until.parse().ok().filter(|_| access::hash("", known).is_ok_and(|known| known == *hash))

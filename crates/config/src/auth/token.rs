@@ -3,30 +3,30 @@
 use sha2::Digest;
 use sha2::Sha256;
 
-use crate::codec::access::encode_hash;
-use crate::ledger::access::TokenHash;
+use quorate_codec::access::encode_hash;
+use quorate_ledger::access::TokenHash;
 
 const PREFIX: &str = "qrt_";
 
 /// No provider's token is longer.
 const MAX_BYTES: usize = 16 << 10;
 
-pub(crate) fn generate() -> String {
+pub fn generate() -> String {
     let secret = ring::rand::generate(&ring::rand::SystemRandom::new()).expect("the system has randomness");
     format!("{PREFIX}{}", encode_hash(&secret.expose()))
 }
 
-pub(crate) fn hash(token: &str) -> TokenHash {
+pub fn hash(token: &str) -> TokenHash {
     Sha256::digest(token).into()
 }
 
 /// As the protocol and the configuration have it.
-pub(crate) fn hash_text(token: &str) -> String {
+pub fn hash_text(token: &str) -> String {
     encode_hash(&hash(token))
 }
 
 /// Whether it has the form of an API key's token.
-pub(crate) fn is_ours(token: &str) -> bool {
+pub fn is_ours(token: &str) -> bool {
     token
         .strip_prefix(PREFIX)
         .is_some_and(|rest| rest.len() == 64 && rest.bytes().all(|byte| byte.is_ascii_hexdigit()))

@@ -20,9 +20,9 @@ const AUTHORITY_DAYS: u32 = 3_650;
 const AUTHORITY_OF: &str = "Quorate CA of ";
 
 /// A certificate and its private key, in PEM.
-pub(crate) struct Issued {
-    pub(crate) certificate: String,
-    pub(crate) key: String,
+pub struct Issued {
+    pub certificate: String,
+    pub key: String,
 }
 
 fn parameters(
@@ -39,7 +39,7 @@ fn parameters(
     Ok(parameters)
 }
 
-pub(crate) fn new_authority(cluster: &str, now_ms: u64) -> Result<Issued, rcgen::Error> {
+pub fn new_authority(cluster: &str, now_ms: u64) -> Result<Issued, rcgen::Error> {
     let mut parameters = parameters(format!("{AUTHORITY_OF}{cluster}"), Vec::new(), now_ms, AUTHORITY_DAYS)?;
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -48,13 +48,13 @@ pub(crate) fn new_authority(cluster: &str, now_ms: u64) -> Result<Issued, rcgen:
 }
 
 /// The cluster that [`new_authority`] has made a certificate for.
-pub(crate) fn cluster_of(certificate: &str) -> Option<String> {
+pub fn cluster_of(certificate: &str) -> Option<String> {
     let subject = super::material::subject_of(&CertificateDer::from_pem_slice(certificate.as_bytes()).ok()?)?;
     subject.strip_prefix(AUTHORITY_OF).map(str::to_owned)
 }
 
 /// For a node that clients reach under `hosts`.
-pub(crate) fn issue(
+pub fn issue(
     authority: &Issued,
     (cluster, node_id): (&str, u64),
     hosts: &[String],

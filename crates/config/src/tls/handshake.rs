@@ -13,30 +13,30 @@ use tokio_rustls::TlsConnector;
 use super::Tls;
 use super::material;
 use super::node_name;
-use crate::config::TlsMode;
-use crate::net::Connection;
-use crate::net::Listener;
-use crate::net::Net;
-use crate::net::NetFuture;
-use crate::net::Origin;
+use crate::TlsMode;
+use quorate_base::net::Connection;
+use quorate_base::net::Listener;
+use quorate_base::net::Net;
+use quorate_base::net::NetFuture;
+use quorate_base::net::Origin;
 
 /// The first byte of a TLS connection, and of no HTTP request.
 const HANDSHAKE_RECORD: u8 = 0x16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Port {
+pub enum Port {
     Grpc,
     Http,
     Peer,
 }
 
 impl Tls {
-    pub(crate) fn mode(&self, port: Port) -> TlsMode {
+    pub fn mode(&self, port: Port) -> TlsMode {
         if port == Port::Peer { self.settings.peers } else { self.settings.clients }
     }
 
     /// The caller sets the deadline.
-    pub(crate) async fn accept(&self, port: Port, connection: Connection) -> io::Result<Connection> {
+    pub async fn accept(&self, port: Port, connection: Connection) -> io::Result<Connection> {
         let material = self.material();
         let config = match (port, &material.peers) {
             _ if self.mode(port) == TlsMode::Off => return Ok(connection),
@@ -73,9 +73,9 @@ fn from(origin: Origin, mut connection: Connection) -> Connection {
 }
 
 /// A network on which nodes dial each other with mutual TLS.
-pub(crate) struct PeerNet {
-    pub(crate) net: Arc<dyn Net>,
-    pub(crate) tls: Arc<Tls>,
+pub struct PeerNet {
+    pub net: Arc<dyn Net>,
+    pub tls: Arc<Tls>,
 }
 
 impl Net for PeerNet {

@@ -18,9 +18,9 @@ use x509_parser::prelude::FromDer;
 
 use super::node_in;
 use super::node_name;
-use crate::client::tell::utc;
-use crate::config::TlsMode;
-use crate::config::TlsSettings;
+use crate::TlsMode;
+use crate::TlsSettings;
+use quorate_describe::utc;
 
 const NOTICE_MS: u64 = 30 * 24 * 3_600_000;
 
@@ -98,7 +98,7 @@ impl Files {
     deprecated,
     reason = "ring has no post-quantum key exchange, but aws-lc is a second C library to build"
 )]
-pub(crate) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

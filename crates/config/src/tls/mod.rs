@@ -6,7 +6,7 @@
 //! | `handshake` | accepting and dialling |
 //! | `authority` | a CA of the cluster's own |
 
-pub(crate) mod authority;
+pub mod authority;
 mod handshake;
 mod material;
 
@@ -15,13 +15,13 @@ use std::sync::Mutex;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
-pub(crate) use self::handshake::PeerNet;
-pub(crate) use self::handshake::Port;
+pub use self::handshake::PeerNet;
+pub use self::handshake::Port;
 use self::material::Files;
 use self::material::Material;
-pub(crate) use self::material::provider;
-use crate::config::TlsSettings;
-use crate::proto::v1;
+pub use self::material::provider;
+use crate::TlsSettings;
+use quorate_proto::v1;
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -36,7 +36,7 @@ fn node_in(name: &str, cluster: &str) -> Option<u64> {
 }
 
 /// The certificates of one node, as they are now.
-pub(crate) struct Tls {
+pub struct Tls {
     settings: TlsSettings,
     cluster: String,
     node_id: u64,
@@ -52,7 +52,7 @@ struct Current {
 }
 
 impl Tls {
-    pub(crate) fn load(settings: TlsSettings, cluster: &str, node_id: u64) -> Result<Arc<Self>, String> {
+    pub fn load(settings: TlsSettings, cluster: &str, node_id: u64) -> Result<Arc<Self>, String> {
         let files = Files::read(&settings)?;
         let material = Arc::new(Material::new(&files, &settings, cluster, node_id)?);
         let current = Mutex::new(Current { material, files, problem: None });
@@ -68,7 +68,7 @@ impl Tls {
     }
 
     /// For ever. New connections get what has changed; those that are open go on.
-    pub(crate) async fn keep_current(self: Arc<Self>) {
+    pub async fn keep_current(self: Arc<Self>) {
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
             let problem =
@@ -91,7 +91,7 @@ impl Tls {
     }
 
     /// Adds the first expiry to a status, and what needs an operator.
-    pub(crate) fn report(&self, status: &mut v1::NodeStatus) {
+    pub fn report(&self, status: &mut v1::NodeStatus) {
         let current = self.current();
         let lifetimes = &current.material.lifetimes;
         status.certificate_expires_at_ms =

@@ -17,13 +17,13 @@ use object_store::aws::AmazonS3ConfigKey;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 
-use crate::config::BackupSettings;
-use crate::config::backup::is_endpoint;
-use crate::config::backup::is_label;
-use crate::describe::utc;
-use crate::ledger::LogTime;
+use quorate_config::BackupSettings;
+use quorate_config::backup::is_endpoint;
+use quorate_config::backup::is_label;
+use quorate_describe::utc;
+use quorate_ledger::LogTime;
 
-pub(crate) type DestinationError = Box<dyn Error + Send + Sync>;
+pub type DestinationError = Box<dyn Error + Send + Sync>;
 
 /// S3 takes 10,000 parts, so a backup may have 160 GiB.
 const PART_BYTES: usize = 16 << 20;
@@ -32,7 +32,7 @@ const PARTS_IN_FLIGHT: usize = 2;
 
 const SUFFIX: &str = "Z.backup";
 
-pub(crate) struct Destination {
+pub struct Destination {
     store: Box<dyn ObjectStore>,
     prefix: Path,
     cluster: String,
@@ -40,7 +40,7 @@ pub(crate) struct Destination {
 
 impl Destination {
     /// Makes a folder that is not there. Credentials come from the `AWS_` variables of the environment.
-    pub(crate) fn open(settings: &BackupSettings, cluster: &str) -> Result<Self, DestinationError> {
+    pub fn open(settings: &BackupSettings, cluster: &str) -> Result<Self, DestinationError> {
         let cluster = cluster.to_owned();
         let Some((bucket, prefix)) = settings.bucket() else {
             std::fs::create_dir_all(&settings.destination)?;
@@ -69,7 +69,7 @@ impl Destination {
     }
 
     /// `main-20261226T120000Z.backup`: names sort by time.
-    pub(crate) fn name(&self, due: LogTime) -> String {
+    pub fn name(&self, due: LogTime) -> String {
         let time = utc(due).replace(['-', ':'], "");
         format!("{}-{}{SUFFIX}", self.cluster, time.split('.').next().unwrap_or_default())
     }
@@ -84,12 +84,12 @@ impl Destination {
         Ok(named.collect())
     }
 
-    pub(crate) async fn has(&self, name: &str) -> Result<bool, DestinationError> {
+    pub async fn has(&self, name: &str) -> Result<bool, DestinationError> {
         Ok(self.list().await?.contains_key(name))
     }
 
     /// The backup appears only when it is complete.
-    pub(crate) async fn put(
+    pub async fn put(
         &self,
         name: &str,
         mut chunks: impl Stream<Item = Result<Bytes, DestinationError>> + Unpin,
@@ -116,7 +116,7 @@ impl Destination {
 
     /// Deletes all but the newest `keep` up to `newest`. Later ones were named by a wrong clock: counting them would
     /// have every new backup deleted.
-    pub(crate) async fn prune(&self, newest: &str, keep: usize) -> Result<(), DestinationError> {
+    pub async fn prune(&self, newest: &str, keep: usize) -> Result<(), DestinationError> {
         let backups = self.list().await?;
         for (_, path) in backups.iter().rev().filter(|(name, _)| name.as_str() <= newest).skip(keep) {
             match self.store.delete(path).await {

@@ -10,11 +10,11 @@ use std::io::Read;
 use prost::Message as _;
 
 use super::BackupError;
-use crate::codec::packed;
-use crate::codec::sha256::sha256;
-use crate::proof::merkle::Hash;
-use crate::proto::storage::v1::BackupFrame;
-use crate::proto::storage::v1::backup_frame::Frame;
+use quorate_codec::packed;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::sha256::sha256;
+use quorate_proto::storage::v1::BackupFrame;
+use quorate_proto::storage::v1::backup_frame::Frame;
 
 const MAGIC: &str = "quorate-backup-1\n";
 

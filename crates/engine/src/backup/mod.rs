@@ -12,21 +12,21 @@
 //! Knows nothing of running nodes, or of how a result is shown.
 
 mod contents;
-pub(crate) mod destination;
+pub mod destination;
 mod frame;
-pub(crate) mod recover;
-pub(crate) mod restore;
-pub(crate) mod roll_forward;
+pub mod recover;
+pub mod restore;
+pub mod roll_forward;
 #[cfg(test)]
 mod tests;
-pub(crate) mod verify;
-pub(crate) mod write;
+pub mod verify;
+pub mod write;
 
-use crate::audit::AuditError;
-use crate::codec::Corrupt;
-use crate::config;
 use crate::raft::Member;
-use crate::store::StoreError;
+use quorate_audit::AuditError;
+use quorate_codec::Corrupt;
+use quorate_config as config;
+use quorate_store::StoreError;
 
 /// A configured member, whose key is not known.
 fn member(configured: &config::Member) -> Member {
@@ -36,7 +36,7 @@ fn member(configured: &config::Member) -> Member {
 
 /// Why a backup is not verified or restored, or a node not recovered.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum BackupError {
+pub enum BackupError {
     #[error("the backup does not verify: {0}")]
     Damaged(String),
     #[error("the export does not verify: {0}")]

@@ -12,17 +12,17 @@ use super::roll_forward::Reached;
 use super::roll_forward::RollForward;
 use super::verify;
 use super::verify::Verified;
-use crate::config::Config;
-use crate::proof::signed_note::NoteVerifier;
-use crate::proto::v1;
 use crate::raft::Member;
 use crate::raft::NodeId;
 use crate::raft::bootstrap;
 use crate::raft::bootstrap::Bootstrap;
 use crate::raft::identity::Identity;
-use crate::store::Batch;
-use crate::store::Store as _;
-use crate::store::rocks::RocksStore;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_config::Config;
+use quorate_proto::v1;
+use quorate_store::Batch;
+use quorate_store::Store as _;
+use quorate_store::rocks::RocksStore;
 
 /// Marks a directory until its restore is complete.
 pub(super) const VERB: &str = "quorate backup restore";
@@ -30,14 +30,14 @@ pub(super) const VERB: &str = "quorate backup restore";
 /// What a new file system has in its root.
 const LOST_AND_FOUND: &str = "lost+found";
 
-pub(crate) struct Restored {
+pub struct Restored {
     pub backup: Verified,
     pub reached: Reached,
 }
 
 /// Fills the data directory of `config`, which must be empty or absent, and is so again after an error. `secret` is
 /// what the node will sign with.
-pub(crate) async fn restore(
+pub async fn restore(
     config: &Config,
     file: impl Read,
     keys: &[NoteVerifier],

@@ -4,43 +4,43 @@ use std::io::BufRead;
 
 use super::BackupError;
 use super::verify::Verified;
-use crate::audit::AuditError;
-use crate::audit::replay::Replay;
-use crate::audit::verify::follow;
-use crate::codec::Corrupt;
-use crate::codec::block;
-use crate::codec::event::Position;
-use crate::codec::event::Recorded;
-use crate::codec::keys;
-use crate::codec::packed;
-use crate::describe::utc;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::proof::merkle::Edge;
-use crate::proof::merkle::Hash;
-use crate::proof::signed_note::NoteVerifier;
 use crate::replica::recovery;
-use crate::store::Batch;
-use crate::store::Space;
-use crate::store::StateStore;
+use quorate_audit::AuditError;
+use quorate_audit::replay::Replay;
+use quorate_audit::verify::follow;
+use quorate_codec::Corrupt;
+use quorate_codec::block;
+use quorate_codec::event::Position;
+use quorate_codec::event::Recorded;
+use quorate_codec::keys;
+use quorate_codec::packed;
+use quorate_codec::proof::merkle::Edge;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_describe::utc;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_store::Batch;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 /// The last event to restore.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Target {
+pub enum Target {
     End,
     Revision(Revision),
     /// The last that is not after this log time.
     Time(LogTime),
 }
 
-pub(crate) struct RollForward {
+pub struct RollForward {
     pub export: Box<dyn BufRead>,
     pub target: Target,
 }
 
 /// Where a restored ledger stands.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Reached {
+pub struct Reached {
     pub revision: Revision,
     pub time: LogTime,
     pub epoch: u64,

@@ -9,16 +9,16 @@ use super::verify::verify;
 use super::write::Source;
 use super::write::Witness;
 use super::write::Writer;
-use crate::proof::merkle;
-use crate::proof::merkle::Edge;
-use crate::proof::signed_note::NoteSigner;
-use crate::proto::storage::v1 as storage;
-use crate::proto::storage::v1::backup_frame::Frame;
 use crate::replica::Replica;
 use crate::replica::entry::EntryBody;
 use crate::replica::entry::EntryId;
-use crate::store::Store as _;
-use crate::store::rocks::RocksStore;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Edge;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::backup_frame::Frame;
+use quorate_store::Store as _;
+use quorate_store::rocks::RocksStore;
 
 fn signer(seed: u8) -> Arc<NoteSigner> {
     Arc::new(NoteSigner::new("quorate/main/1".to_owned(), &[seed; 32]))

@@ -7,22 +7,22 @@ use super::contents::Contents;
 use super::contents::SPACES;
 use super::frame;
 use super::frame::FrameReader;
-use crate::ledger::Revision;
-use crate::ledger::version::NEWEST;
-use crate::ledger::version::OLDEST;
-use crate::ledger::version::Version;
-use crate::proof::merkle::Edge;
-use crate::proof::merkle::Hash;
-use crate::proof::signed_note::Checkpoint;
-use crate::proof::signed_note::NoteVerifier;
-use crate::proof::signed_note::SignedNote;
-use crate::proto::storage::v1 as storage;
-use crate::proto::storage::v1::backup_frame::Frame;
-use crate::store::Space;
+use quorate_codec::proof::merkle::Edge;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::signed_note::Checkpoint;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_codec::proof::signed_note::SignedNote;
+use quorate_ledger::Revision;
+use quorate_ledger::version::NEWEST;
+use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::Version;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::backup_frame::Frame;
+use quorate_store::Space;
 
 /// What a backup was found to be.
 #[derive(Debug)]
-pub(crate) struct Verified {
+pub struct Verified {
     pub checkpoint: Checkpoint,
     /// The same as it was signed.
     pub note: String,
@@ -38,7 +38,7 @@ pub(crate) struct Verified {
 }
 
 /// The signature must be by one of `keys`; if there are none, the key in the backup is believed.
-pub(crate) fn verify(file: impl Read, keys: &[NoteVerifier]) -> Result<Verified, BackupError> {
+pub fn verify(file: impl Read, keys: &[NoteVerifier]) -> Result<Verified, BackupError> {
     read(file, keys, |_, _| Ok(()))
 }
 

@@ -7,17 +7,17 @@ use super::contents::Contents;
 use super::contents::SPACES;
 use super::frame;
 use super::frame::FrameWriter;
-use crate::codec::keys;
-use crate::ledger::Revision;
-use crate::proof::merkle::Edge;
-use crate::proof::merkle::Hash;
-use crate::proof::signed_note::NoteSigner;
-use crate::proto::storage::v1 as storage;
-use crate::proto::storage::v1::backup_frame::Frame;
 use crate::replica::freeze::Frozen;
-use crate::store::Read;
-use crate::store::Space;
-use crate::store::StoreError;
+use quorate_codec::keys;
+use quorate_codec::proof::merkle::Edge;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_ledger::Revision;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::backup_frame::Frame;
+use quorate_store::Read;
+use quorate_store::Space;
+use quorate_store::StoreError;
 
 /// A frame ends with the record that reaches this size.
 const PAGE_BYTES: usize = 1 << 20;
@@ -26,23 +26,23 @@ const PAGE_BYTES: usize = 1 << 20;
 const END: &[u8] = &[0xFF; 16];
 
 /// A copy of the store, open for reading.
-pub(crate) struct Source {
+pub struct Source {
     // Closed before the copy is removed: fields are dropped in this order.
     store: Box<dyn Read>,
     frozen: Frozen,
 }
 
 impl Source {
-    pub(crate) fn open(frozen: Frozen) -> Result<Self, StoreError> {
+    pub fn open(frozen: Frozen) -> Result<Self, StoreError> {
         Ok(Self { store: frozen.snapshot.clone()?.open()?, frozen })
     }
 
-    pub(crate) fn revision(&self) -> Revision {
+    pub fn revision(&self) -> Revision {
         self.frozen.revision
     }
 
     /// The events up to here are not in it.
-    pub(crate) fn removed_through(&self) -> Result<Revision, StoreError> {
+    pub fn removed_through(&self) -> Result<Revision, StoreError> {
         let mut first = None;
         self.store.scan(Space::Events, &[], END, &mut |key, _| {
             first = keys::number(key);
@@ -53,7 +53,7 @@ impl Source {
 }
 
 /// What the node says of the backup.
-pub(crate) struct Witness {
+pub struct Witness {
     pub origin: String,
     pub signer: Arc<NoteSigner>,
     /// The tree over the events that were removed.
@@ -63,7 +63,7 @@ pub(crate) struct Witness {
 }
 
 /// Yields the file in pieces. Each step blocks on the disk.
-pub(crate) struct Writer {
+pub struct Writer {
     source: Source,
     witness: Witness,
     frames: FrameWriter,
@@ -76,7 +76,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn new(source: Source, witness: Witness) -> Self {
+    pub fn new(source: Source, witness: Witness) -> Self {
         let (mut frames, mut bytes) = FrameWriter::new();
         let header = storage::BackupHeader {
             cluster_version: source.frozen.version,

@@ -23,10 +23,10 @@ use super::ProjectionError;
 use super::place_among;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::fields::Fields;
-use crate::codec::fields::Writer;
-use crate::codec::local;
+use quorate_codec::Corrupt;
+use quorate_codec::fields::Fields;
+use quorate_codec::fields::Writer;
+use quorate_codec::local;
 
 const WHAT: &str = "the backlog of a projection";
 
@@ -312,10 +312,10 @@ mod tests {
 
     use super::*;
     use crate::projection::usage::ABOUT;
-    use crate::store::Batch;
-    use crate::store::Store as _;
-    use crate::store::simulated::Disk;
-    use crate::store::simulated::SimulatedStore;
+    use quorate_store::Batch;
+    use quorate_store::Store as _;
+    use quorate_store::simulated::Disk;
+    use quorate_store::simulated::SimulatedStore;
 
     impl Tally for Vec<u64> {
         type Note = ();

@@ -15,18 +15,18 @@ use super::Projection;
 use super::ProjectionError;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::event::stored::Happened;
-use crate::codec::local;
-use crate::describe;
-use crate::ledger::LogTime;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
-use crate::proto::v1::rejection::Reason;
-use crate::store::Space;
-use crate::store::StateStore;
+use quorate_codec::Corrupt;
+use quorate_codec::event::stored::Happened;
+use quorate_codec::local;
+use quorate_describe as describe;
+use quorate_ledger::LogTime;
+use quorate_ledger::Path;
+use quorate_ledger::Revision;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_proto::v1::rejection::Reason;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 /// What it is.
 pub const ABOUT: About = About {
@@ -250,7 +250,7 @@ pub fn counts(
 }
 
 /// The same of the hourly counts that `is_shown` passes.
-pub(crate) fn counts_where(
+pub fn counts_where(
     store: &dyn StateStore,
     within: Option<&Path>,
     (from, to): (LogTime, LogTime),

@@ -35,17 +35,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::codec::Corrupt;
-use crate::codec::event::stored::Happened;
-use crate::codec::event::stored::Touched;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::store::Batch;
-use crate::store::Space;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::event::stored::Happened;
+use quorate_codec::event::stored::Touched;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_store::Batch;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 use views::ViewBatch;
 use views::Views;
 
@@ -133,7 +133,7 @@ pub fn all() -> Vec<Box<dyn Projection>> {
     all_keeping(usage::Retention::default())
 }
 
-pub(crate) fn all_keeping(retention: usage::Retention) -> Vec<Box<dyn Projection>> {
+pub fn all_keeping(retention: usage::Retention) -> Vec<Box<dyn Projection>> {
     vec![
         Box::<proofs::Proofs>::default(),
         Box::new(usage::Usage::keeping(retention)),

@@ -13,16 +13,16 @@ use super::Projection;
 use super::ProjectionError;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::ledger::Revision;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::proof::merkle;
-use crate::proof::merkle::Edge;
-use crate::proof::merkle::Hash;
-use crate::proof::merkle::Nodes;
-use crate::store::Space;
-use crate::store::StateStore;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Edge;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::merkle::Nodes;
+use quorate_ledger::Revision;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 /// What it is.
 pub const ABOUT: About = About {

@@ -20,15 +20,15 @@ use super::ProjectionError;
 use super::Written;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::block;
-use crate::codec::event::abridged::Reader;
-use crate::codec::event::stored::Gist;
-use crate::codec::event::stored::Stored;
-use crate::codec::event::stored::Touched;
-use crate::ledger::Revision;
-use crate::panics::isolate;
-use crate::store::Batch;
+use quorate_base::panics::isolate;
+use quorate_codec::Corrupt;
+use quorate_codec::block;
+use quorate_codec::event::abridged::Reader;
+use quorate_codec::event::stored::Gist;
+use quorate_codec::event::stored::Stored;
+use quorate_codec::event::stored::Touched;
+use quorate_ledger::Revision;
+use quorate_store::Batch;
 
 /// A page ends with the block with which it has so many bytes, abridged…
 const PAGE_BYTES: usize = 64 << 10;
@@ -160,7 +160,8 @@ impl Runner {
     }
 
     /// The projections that have panicked, unless they are about to be retried.
-    pub(crate) fn failed(&self) -> Vec<&'static str> {
+    #[doc(hidden)]
+    pub fn failed(&self) -> Vec<&'static str> {
         let failed = self.slots.iter().filter(|slot| slot.has_failed);
         failed.map(|slot| slot.projection.about().name).filter(|name| !self.asked.contains(name)).collect()
     }

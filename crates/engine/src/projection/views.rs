@@ -5,15 +5,15 @@ use prost::Message;
 
 use super::About;
 use super::ProjectionError;
-use crate::codec::Corrupt;
-use crate::codec::fields::Writer;
-use crate::codec::keys::FORMAT;
-use crate::codec::local;
-use crate::ledger::Revision;
-use crate::store::Batch;
-use crate::store::Space;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_codec::Corrupt;
+use quorate_codec::fields::Writer;
+use quorate_codec::keys::FORMAT;
+use quorate_codec::local;
+use quorate_ledger::Revision;
+use quorate_store::Batch;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// How far a projection has come, under its number alone: format byte, version (4 bytes), revision (8).
 const HEADER: &str = "the revision of a projection";

@@ -21,7 +21,7 @@ use super::types::NodeId;
 use super::types::TypeConfig;
 
 /// A random number that tells one process of a member from another.
-pub(crate) type Incarnation = u64;
+pub type Incarnation = u64;
 
 /// Whether this process may send and answer Raft calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub(crate) enum Standing {
 /// An address at which a process was seen to answer with the member's key. It overrides the membership, which may
 /// lag or have no quorum to change it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Route {
+pub struct Route {
     pub address: String,
     pub incarnation: Incarnation,
 }
@@ -56,7 +56,7 @@ enum Hold {
     ForGood,
 }
 
-pub(crate) struct AddressBook {
+pub struct AddressBook {
     me: NodeId,
     engine: OnceLock<(Incarnation, WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>)>,
     entries: Mutex<Entries>,
@@ -81,7 +81,7 @@ impl AddressBook {
     }
 
     /// Follows the membership of this engine. The process waits from now on, until it is admitted.
-    pub(crate) fn attach(&self, raft: &Raft, incarnation: Incarnation) {
+    pub fn attach(&self, raft: &Raft, incarnation: Incarnation) {
         self.engine.get_or_init(|| (incarnation, raft.server_metrics()));
         let mut entries = self.entries();
         (entries.standing, entries.hold) = (Standing::Waiting, Hold::Starting);
@@ -91,12 +91,12 @@ impl AddressBook {
         self.entries.lock().expect("nothing panics while it holds the address book")
     }
 
-    pub(crate) fn incarnation(&self) -> Incarnation {
+    pub fn incarnation(&self) -> Incarnation {
         self.engine.get().map_or(0, |(incarnation, _)| *incarnation)
     }
 
     /// A member as this node's newest membership has it.
-    pub(crate) fn recorded(&self, id: NodeId) -> Option<Member> {
+    pub fn recorded(&self, id: NodeId) -> Option<Member> {
         self.engine.get()?.1.borrow_watched().membership_config.get_node(&id).cloned()
     }
 
@@ -104,7 +104,7 @@ impl AddressBook {
         self.entries().standing.clone()
     }
 
-    pub(crate) fn is_waiting(&self) -> bool {
+    pub fn is_waiting(&self) -> bool {
         self.entries().standing == Standing::Waiting
     }
 
@@ -113,7 +113,7 @@ impl AddressBook {
         !self.is_waiting() && !self.is_held()
     }
 
-    pub(crate) fn is_held(&self) -> bool {
+    pub fn is_held(&self) -> bool {
         match self.entries().hold {
             Hold::None => false,
             Hold::Until(end) => Instant::now() < end,
@@ -122,7 +122,7 @@ impl AddressBook {
     }
 
     /// Sets when the hold that began with [`Self::attach`] ends; `None` ends it now.
-    pub(crate) fn hold_until(&self, end: Option<Instant>) {
+    pub fn hold_until(&self, end: Option<Instant>) {
         let mut entries = self.entries();
         if entries.hold != Hold::ForGood {
             entries.hold = end.map_or(Hold::None, Hold::Until);
@@ -130,25 +130,25 @@ impl AddressBook {
     }
 
     /// This process never acts as the member again.
-    pub(crate) fn retire(&self) {
+    pub fn retire(&self) {
         self.entries().hold = Hold::ForGood;
     }
 
-    pub(crate) fn is_retired(&self) -> bool {
+    pub fn is_retired(&self) -> bool {
         self.entries().hold == Hold::ForGood
     }
 
-    pub(crate) fn moved_to(&self) -> BTreeSet<String> {
+    pub fn moved_to(&self) -> BTreeSet<String> {
         self.entries().moved_to.clone()
     }
 
     /// Whether the address in the membership has ever reached this process.
-    pub(crate) fn was_home(&self) -> bool {
+    pub fn was_home(&self) -> bool {
         self.entries().was_home
     }
 
     /// The addresses at which this process acts as the member.
-    pub(crate) fn own(&self) -> Option<Member> {
+    pub fn own(&self) -> Option<Member> {
         match self.standing() {
             Standing::Waiting => None,
             Standing::Home => self.recorded(self.me),
@@ -156,14 +156,14 @@ impl AddressBook {
         }
     }
 
-    pub(crate) fn admit_at_home(&self) {
+    pub fn admit_at_home(&self) {
         let mut entries = self.entries();
         if entries.standing == Standing::Waiting {
             (entries.standing, entries.was_home) = (Standing::Home, true);
         }
     }
 
-    pub(crate) fn admit_at(&self, member: Member) {
+    pub fn admit_at(&self, member: Member) {
         let mut entries = self.entries();
         entries.moved_to.insert(member.peer_address.clone());
         entries.standing = Standing::Moved(member);
@@ -177,18 +177,18 @@ impl AddressBook {
         }
     }
 
-    pub(crate) fn route(&self, id: NodeId) -> Option<Route> {
+    pub fn route(&self, id: NodeId) -> Option<Route> {
         self.entries().routes.get(&id).cloned()
     }
 
     /// Where to call a node. One without a key is no member, or is being probed: its address is taken as given.
-    pub(crate) fn address_of(&self, id: NodeId, member: &Member) -> String {
+    pub fn address_of(&self, id: NodeId, member: &Member) -> String {
         let route = self.route(id).filter(|_| !member.verifier_key.is_empty());
         route.map_or_else(|| member.peer_address.clone(), |route| route.address)
     }
 
     /// Compare-and-set, so that of two processes that claim a member at once only one is accepted.
-    pub(crate) fn reroute(&self, id: NodeId, expected: Option<&Route>, route: Route) -> bool {
+    pub fn reroute(&self, id: NodeId, expected: Option<&Route>, route: Route) -> bool {
         let mut entries = self.entries();
         let is_current = entries.routes.get(&id) == expected;
         if is_current {
@@ -199,7 +199,7 @@ impl AddressBook {
 
     /// Follows a committed move that this node's log lacks, and so fences whatever runs at the old address. A route
     /// to a third address stays: it may be a later move.
-    pub(crate) fn follow_move(&self, id: NodeId, from: &str, to: &str) {
+    pub fn follow_move(&self, id: NodeId, from: &str, to: &str) {
         let mut entries = self.entries();
         if entries.routes.get(&id).is_none_or(|route| route.address == from) {
             // No process has been seen there yet.
@@ -221,7 +221,7 @@ impl AddressBook {
     }
 
     /// Whether another process has made a Raft call as this member so lately.
-    pub(crate) fn heard_another(&self, id: NodeId, incarnation: Incarnation, within: Duration) -> bool {
+    pub fn heard_another(&self, id: NodeId, incarnation: Incarnation, within: Duration) -> bool {
         self.entries().heard.get(&id).is_some_and(|(by, at)| *by != incarnation && at.elapsed() < within)
     }
 }

@@ -26,26 +26,26 @@ use super::types::LogId;
 use super::types::StoredMembership;
 use super::types::Vote;
 use super::wire;
-use crate::codec::event;
-use crate::codec::event::Position;
-use crate::codec::keys;
-use crate::codec::local;
-use crate::codec::sha256::sha256;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::epoch;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
 use crate::replica::Replica;
 use crate::replica::entry::EntryId;
 use crate::replica::summary::EntrySummary;
-use crate::store::Batch;
-use crate::store::Durability;
-use crate::store::LogStore;
-use crate::store::Opened;
-use crate::store::Space;
-use crate::store::StoreError;
+use quorate_codec::event;
+use quorate_codec::event::Position;
+use quorate_codec::keys;
+use quorate_codec::local;
+use quorate_codec::sha256::sha256;
+use quorate_ledger::Event;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_ledger::epoch;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_store::Batch;
+use quorate_store::Durability;
+use quorate_store::LogStore;
+use quorate_store::Opened;
+use quorate_store::Space;
+use quorate_store::StoreError;
 
 /// What a new cluster begins with.
 pub(crate) struct Bootstrap {
@@ -63,7 +63,7 @@ pub(crate) struct Bootstrap {
 }
 
 /// The verb that has begun to rewrite a data directory and not finished.
-pub(crate) fn unfinished(log: &dyn LogStore) -> Result<Option<String>, StoreError> {
+pub fn unfinished(log: &dyn LogStore) -> Result<Option<String>, StoreError> {
     Ok(log.get(Space::Meta, keys::UNFINISHED)?.map(|verb| String::from_utf8_lossy(&verb).into_owned()))
 }
 

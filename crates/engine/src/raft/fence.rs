@@ -34,18 +34,18 @@ fn parse_caller(text: &str) -> Option<(NodeId, Incarnation, &str)> {
 
 /// Stands behind `Recognize`, which has checked that the call is meant for this node.
 #[derive(Clone)]
-pub(crate) struct Fence {
+pub struct Fence {
     peers: Arc<Peers>,
     is_raft: bool,
 }
 
 impl Fence {
-    pub(crate) fn for_raft(peers: &Arc<Peers>) -> Self {
+    pub fn for_raft(peers: &Arc<Peers>) -> Self {
         Self { peers: Arc::clone(peers), is_raft: true }
     }
 
     /// Refuses nothing: a relayed call neither votes nor acknowledges. It still shows where this process is reached.
-    pub(crate) fn for_relay(peers: &Arc<Peers>) -> Self {
+    pub fn for_relay(peers: &Arc<Peers>) -> Self {
         Self { peers: Arc::clone(peers), is_raft: false }
     }
 }
@@ -79,8 +79,8 @@ impl Interceptor for Fence {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::TcpNet;
     use crate::raft::address_book::Route;
+    use quorate_base::net::TcpNet;
 
     #[test]
     fn after_a_move_the_process_at_the_old_address_is_refused() {

@@ -5,14 +5,14 @@ use serde::Deserialize;
 use serde::Serialize;
 
 use super::types::NodeId;
-use crate::codec::Corrupt;
-use crate::codec::keys;
-use crate::codec::local;
-use crate::store::Batch;
-use crate::store::Durability;
-use crate::store::LogStore;
-use crate::store::Space;
-use crate::store::StoreError;
+use quorate_codec::Corrupt;
+use quorate_codec::keys;
+use quorate_codec::local;
+use quorate_store::Batch;
+use quorate_store::Durability;
+use quorate_store::LogStore;
+use quorate_store::Space;
+use quorate_store::StoreError;
 
 /// The owner of a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -50,8 +50,8 @@ fn epoch_id(epochs: &Epochs) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::epoch::Epoch;
-    use crate::proto::storage::v1::Lineage;
+    use quorate_ledger::epoch::Epoch;
+    use quorate_proto::storage::v1::Lineage;
 
     fn restored(fingerprint: u64, id: Option<u64>) -> Epochs {
         let lineage = Some(Lineage { epoch: 1, fingerprint, ..Lineage::default() });

@@ -6,11 +6,10 @@
 //! a restart a node serves reads only through a read index that it has applied again.
 
 mod acknowledged;
-pub(crate) mod address_book;
-pub(crate) mod bootstrap;
-mod compat;
+pub mod address_book;
+pub mod bootstrap;
 pub mod fault;
-pub(crate) mod fence;
+pub mod fence;
 pub mod identity;
 mod lineage;
 pub mod log_store;
@@ -31,8 +30,6 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-#[doc(hidden)]
-pub use compat::*;
 pub use fault::Faults;
 pub use log_store::Log;
 pub use peers::Peers;
@@ -43,8 +40,8 @@ pub use types::Payload;
 pub use types::Reply;
 pub use types::TypeConfig;
 
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// The consensus engine of this node.
 pub type Raft = openraft::Raft<TypeConfig, StateMachine>;

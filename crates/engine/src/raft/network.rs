@@ -52,10 +52,10 @@ use super::types::SnapshotMeta;
 use super::types::TypeConfig;
 use super::types::Vote;
 use super::wire;
-use crate::codec::sha256::Sha256;
-use crate::proto::peer::v1 as peer;
-use crate::proto::peer::v1::raft_client::RaftClient;
-use crate::store;
+use quorate_codec::sha256::Sha256;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::raft_client::RaftClient;
+use quorate_store as store;
 
 /// How long opening an append stream may take. What comes after is guarded by keepalive.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -26,12 +26,12 @@ use super::fence;
 use super::lineage;
 use super::types::Member;
 use super::types::NodeId;
-use crate::ledger::version::NEWEST;
-use crate::ledger::version::OLDEST;
-use crate::ledger::version::Version;
-use crate::net::Net;
-use crate::net::Origin;
 use crate::replica::version::SharedVersion;
+use quorate_base::net::Net;
+use quorate_base::net::Origin;
+use quorate_ledger::version::NEWEST;
+use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::Version;
 
 /// Largest message between nodes. An append holds at most a few batches, each bounded; this only
 /// stops nonsense.
@@ -86,12 +86,8 @@ impl Peers {
     }
 
     /// The same for a node that knows its cluster version.
-    pub(crate) fn at_version(
-        net: Arc<dyn Net>,
-        cluster: &str,
-        me: NodeId,
-        version: SharedVersion,
-    ) -> Arc<Self> {
+    #[doc(hidden)]
+    pub fn at_version(net: Arc<dyn Net>, cluster: &str, me: NodeId, version: SharedVersion) -> Arc<Self> {
         let book = AddressBook::new(me);
         Arc::new(Self { net, cluster: cluster.to_owned(), me, version, channels: Mutex::default(), book })
     }
@@ -100,18 +96,21 @@ impl Peers {
         self.me
     }
 
-    pub(crate) fn address_book(&self) -> &AddressBook {
+    #[doc(hidden)]
+    pub fn address_book(&self) -> &AddressBook {
         &self.book
     }
 
     /// The next calls to an address make new connections. Calls in flight go on.
-    pub(crate) fn disconnect(&self, address: &str) {
+    #[doc(hidden)]
+    pub fn disconnect(&self, address: &str) {
         let mut channels = self.channels.lock().expect("nothing panics while it holds the connections");
         channels.retain(|(to, ..), _| to != address);
     }
 
     /// The same if the address has a name, which may have led elsewhere when the connections were made.
-    pub(crate) fn resolve_again(&self, address: &str) {
+    #[doc(hidden)]
+    pub fn resolve_again(&self, address: &str) {
         if address.parse::<SocketAddr>().is_err() {
             self.disconnect(address);
         }
@@ -228,7 +227,8 @@ impl Recognize {
         Self { cluster: cluster.into(), me, key: key.into(), faults, version: SharedVersion::default() }
     }
 
-    pub(crate) fn at_version(self, version: SharedVersion) -> Self {
+    #[doc(hidden)]
+    pub fn at_version(self, version: SharedVersion) -> Self {
         Self { version, ..self }
     }
 

@@ -20,17 +20,17 @@ use super::snapshot::SnapshotData;
 use super::types::SnapshotMeta;
 use super::types::Vote;
 use super::wire;
-use crate::codec::Corrupt;
-use crate::codec::sha256::Sha256;
-use crate::long_work::aside;
-use crate::proto::peer::v1 as peer;
-use crate::proto::peer::v1::raft_server;
 use crate::replica::Replica;
-use crate::store::Received;
-use crate::store::SnapshotFile;
-use crate::store::SnapshotReceiver;
-use crate::store::StoreError;
-use crate::store::WITHOUT_QUORUM;
+use quorate_base::long_work::aside;
+use quorate_codec::Corrupt;
+use quorate_codec::sha256::Sha256;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::raft_server;
+use quorate_store::Received;
+use quorate_store::SnapshotFile;
+use quorate_store::SnapshotReceiver;
+use quorate_store::StoreError;
+use quorate_store::WITHOUT_QUORUM;
 
 /// Answers the consensus engines of the other nodes.
 pub struct RaftService {

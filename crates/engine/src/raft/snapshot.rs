@@ -8,12 +8,12 @@ use openraft::Snapshot;
 
 use super::types::SnapshotMeta;
 use super::types::TypeConfig;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::store;
-use crate::store::Received;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_store as store;
+use quorate_store::Received;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// The data of a snapshot: made here, or received from another node.
 #[derive(Clone)]

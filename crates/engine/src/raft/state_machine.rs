@@ -12,8 +12,6 @@ use openraft::storage::EntryResponder;
 use openraft::storage::RaftStateMachine;
 use tokio::task::yield_now;
 
-#[doc(hidden)]
-pub use super::compat::in_state_machine::*;
 use super::snapshot;
 use super::snapshot::Builder;
 use super::snapshot::SnapshotData;
@@ -25,13 +23,6 @@ use super::types::SnapshotMeta;
 use super::types::StoredMembership;
 use super::types::TypeConfig;
 use super::wire;
-use crate::codec::Corrupt;
-use crate::codec::packed;
-use crate::ledger::Outcome;
-use crate::long_work::aside;
-use crate::long_work::aside_if;
-use crate::planted::Bug;
-use crate::planted::planted;
 use crate::replica::Replica;
 use crate::replica::entry::EntryBody;
 use crate::replica::entry::EntryId;
@@ -39,9 +30,16 @@ use crate::replica::entry::LogPosition;
 use crate::replica::recovery;
 use crate::replica::recovery::AppliedState;
 use crate::replica::recovery::RecoveryError;
-use crate::store;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_base::long_work::aside;
+use quorate_base::long_work::aside_if;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::packed;
+use quorate_ledger::Outcome;
+use quorate_store as store;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// So many bytes of an entry take about as long as it takes another thread to take over.
 const LONG_ENTRY: usize = 16 << 10;
@@ -183,7 +181,7 @@ fn encode_position(meta: &SnapshotMeta) -> LogPosition {
     }
 }
 
-pub(super) fn decode_position(position: LogPosition) -> Result<SnapshotMeta, Corrupt> {
+pub fn decode_position(position: LogPosition) -> Result<SnapshotMeta, Corrupt> {
     Ok(SnapshotMeta {
         last_log_id: position.last_applied.map(log_id),
         last_membership: wire::decode_stored_membership(position.membership)?,

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::Serialize;
 
 use super::runtime::Runtime;
-use crate::ledger::Outcome;
+use quorate_ledger::Outcome;
 
 /// The number of a node; never used again after the node is gone.
 pub type NodeId = u64;

@@ -19,10 +19,10 @@ use super::types::Payload;
 use super::types::StoredMembership;
 use super::types::TypeConfig;
 use super::types::Vote;
-use crate::codec::Corrupt;
-use crate::proto::peer::v1 as peer;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
+use quorate_codec::Corrupt;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 type Membership = openraft::Membership<u64, Member>;
 

@@ -1,15 +1,15 @@
 //! From the bytes of a log entry to those of its events: a few requests at a time are read, decided and written down.
 
-use crate::codec::Corrupt;
-use crate::codec::batch::Decoded;
-use crate::codec::batch::Reader;
-use crate::codec::event::Position;
-use crate::codec::event::abridged::AbridgedEntry;
-use crate::ledger::Applying;
-use crate::ledger::Outcome;
-use crate::ledger::Stamp;
-use crate::ledger::State;
-use crate::long_work::aside_if;
+use quorate_base::long_work::aside_if;
+use quorate_codec::Corrupt;
+use quorate_codec::batch::Decoded;
+use quorate_codec::batch::Reader;
+use quorate_codec::event::Position;
+use quorate_codec::event::abridged::AbridgedEntry;
+use quorate_ledger::Applying;
+use quorate_ledger::Outcome;
+use quorate_ledger::Stamp;
+use quorate_ledger::State;
 
 #[cfg(test)]
 thread_local! {

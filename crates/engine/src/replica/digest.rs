@@ -9,16 +9,16 @@ use tokio::time::sleep;
 
 use super::Replica;
 use super::records;
-use crate::codec::Corrupt;
-use crate::codec::counted::Counted;
-use crate::codec::digest::DigestOfRows;
-use crate::codec::digest::StateDigest;
-use crate::codec::keys;
-use crate::codec::rows;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::rows::Row;
+use quorate_codec::Corrupt;
+use quorate_codec::counted::Counted;
+use quorate_codec::digest::DigestOfRows;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::keys;
+use quorate_codec::rows;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::rows::Row;
 
 /// How long to wait for somebody else who writes.
 const BUSY: Duration = Duration::from_millis(1);

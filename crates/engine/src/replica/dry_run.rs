@@ -7,14 +7,14 @@ use std::sync::atomic::Ordering;
 use super::Replica;
 use super::recovery;
 use super::recovery::AppliedState;
-use crate::ledger;
-use crate::ledger::LogTime;
-use crate::ledger::Request;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::long_work::aside;
-use crate::panics::catch;
-use crate::panics::fatal;
+use quorate_base::long_work::aside;
+use quorate_base::panics::catch;
+use quorate_base::panics::fatal;
+use quorate_ledger as ledger;
+use quorate_ledger::LogTime;
+use quorate_ledger::Request;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
 
 impl Replica {
     /// What a request would lead to at a time, or at that of the last entry if that is later: decides
@@ -33,7 +33,8 @@ impl Replica {
     }
 
     /// Decides each reservation as if it were the only one, and returns the revision. Reads and entries wait meanwhile.
-    pub(crate) fn dry_run_each(
+    #[doc(hidden)]
+    pub fn dry_run_each(
         &self,
         time: LogTime,
         actor: &Arc<str>,
@@ -87,20 +88,20 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::batch;
-    use crate::codec::command;
-    use crate::codec::command::Message;
-    use crate::ledger::RequestId;
-    use crate::ledger::Stamp;
-    use crate::panics::Panicked;
-    use crate::panics::tests::bug;
-    use crate::proto::v1;
     use crate::replica::entry::EntryBody;
     use crate::replica::entry::EntryId;
-    use crate::store::Batch;
-    use crate::store::Store as _;
-    use crate::store::simulated::Disk;
-    use crate::store::simulated::SimulatedStore;
+    use quorate_base::panics::Panicked;
+    use quorate_base::panics::planting::bug;
+    use quorate_codec::batch;
+    use quorate_codec::command;
+    use quorate_codec::command::Message;
+    use quorate_ledger::RequestId;
+    use quorate_ledger::Stamp;
+    use quorate_proto::v1;
+    use quorate_store::Batch;
+    use quorate_store::Store as _;
+    use quorate_store::simulated::Disk;
+    use quorate_store::simulated::SimulatedStore;
 
     const NOW: LogTime = 1_800_000_000_000;
 

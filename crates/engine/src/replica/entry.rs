@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 
-use crate::codec::Corrupt;
-use crate::proto::storage::v1 as storage;
+use quorate_codec::Corrupt;
+use quorate_proto::storage::v1 as storage;
 
 /// The id of a log entry. Ids order by term, leader and index, as the engine's do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct EntryId {
+pub struct EntryId {
     pub term: u64,
     pub leader: u64,
     pub index: u64,
@@ -36,7 +36,7 @@ pub(crate) enum EntryBody<'a> {
 
 /// The place in the log that a state or a snapshot stands at.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LogPosition {
+pub struct LogPosition {
     pub last_applied: Option<EntryId>,
     /// Stored for the engine, and never interpreted here.
     pub membership: Option<storage::StoredMembership>,

@@ -14,22 +14,22 @@ use super::Replica;
 use super::entry::EntryId;
 use super::recent_events::Fresh;
 use super::recovery::AppliedState;
-use crate::codec::Corrupt;
-use crate::codec::batch::epoch_clock;
-use crate::codec::event;
-use crate::codec::keys;
-use crate::ledger::Revision;
-use crate::ledger::epoch::Epoch;
-use crate::proto::storage::v1 as storage;
-use crate::store::Batch;
-use crate::store::Space;
+use quorate_codec::Corrupt;
+use quorate_codec::batch::epoch_clock;
+use quorate_codec::event;
+use quorate_codec::keys;
+use quorate_ledger::Revision;
+use quorate_ledger::epoch::Epoch;
+use quorate_proto::storage::v1 as storage;
+use quorate_store::Batch;
+use quorate_store::Space;
 
 /// The epochs that a replica has applied, readable without its lock.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SharedEpochs(Arc<RwLock<Epochs>>);
+pub struct SharedEpochs(Arc<RwLock<Epochs>>);
 
 #[derive(Debug, Default)]
-pub(crate) struct Epochs {
+pub struct Epochs {
     /// Whether any entry was applied. An empty node may join a cluster of any lineage.
     pub has_state: bool,
     pub lineage: Option<storage::Lineage>,
@@ -39,22 +39,22 @@ pub(crate) struct Epochs {
 
 impl Epochs {
     /// The id of the epoch of a revision.
-    pub(crate) fn id_at(&self, revision: Revision) -> u64 {
+    pub fn id_at(&self, revision: Revision) -> u64 {
         self.begun.iter().rfind(|epoch| epoch.first <= revision).map_or(0, |epoch| epoch.id)
     }
 
-    pub(crate) fn hold_offset(&self) -> u64 {
+    pub fn hold_offset(&self) -> u64 {
         self.begun.last().map_or(0, |epoch| epoch.hold_offset())
     }
 
     /// Whether the epoch of the lineage has yet to begin.
-    pub(crate) fn is_pending(&self) -> bool {
+    pub fn is_pending(&self) -> bool {
         self.lineage.as_ref().is_some_and(|lineage| lineage.epoch > self.begun.len() as u64)
     }
 }
 
 impl SharedEpochs {
-    pub(crate) fn get(&self) -> RwLockReadGuard<'_, Epochs> {
+    pub fn get(&self) -> RwLockReadGuard<'_, Epochs> {
         self.0.read().expect(NO_PANIC)
     }
 
@@ -64,7 +64,8 @@ impl SharedEpochs {
 }
 
 impl Replica {
-    pub(crate) fn epochs(&self) -> &SharedEpochs {
+    #[doc(hidden)]
+    pub fn epochs(&self) -> &SharedEpochs {
         &self.version.epochs
     }
 

@@ -6,14 +6,14 @@ use std::ops::Range;
 
 use super::Replica;
 use super::recent_events::Fresh;
-use crate::codec::Corrupt;
-use crate::codec::block;
-use crate::codec::keys;
-use crate::ledger::Revision;
-use crate::proto::v1;
-use crate::store::Space;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_codec::Corrupt;
+use quorate_codec::block;
+use quorate_codec::keys;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// A page of events has at most so many bytes, or one event: a thousand readers that take
 /// nothing more have one each on its way.

@@ -7,17 +7,17 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Replica;
-use crate::ledger::Revision;
-use crate::ledger::version::Version;
-use crate::long_work::aside;
-use crate::panics::fatal;
-use crate::store::Snapshot;
-use crate::store::StoreError;
+use quorate_base::long_work::aside;
+use quorate_base::panics::fatal;
+use quorate_ledger::Revision;
+use quorate_ledger::version::Version;
+use quorate_store::Snapshot;
+use quorate_store::StoreError;
 
 /// How long to wait for those who read stored rows.
 const BUSY: Duration = Duration::from_millis(5);
 
-pub(crate) struct Frozen {
+pub struct Frozen {
     pub revision: Revision,
     pub version: Version,
     /// How many restores and recoveries led to it.
@@ -28,7 +28,8 @@ pub(crate) struct Frozen {
 
 impl Replica {
     /// No entry is applied while the rows that changed are written and the copy is made. Reads go on meanwhile.
-    pub(crate) async fn freeze(&self) -> Result<Frozen, StoreError> {
+    #[doc(hidden)]
+    pub async fn freeze(&self) -> Result<Frozen, StoreError> {
         // So that little is left to write and flush under the lock.
         self.checkpoint()?;
         self.store.flush().await?;

@@ -25,19 +25,19 @@
 //!
 //! Knows nothing of the consensus engine, the network or other nodes.
 
-pub(crate) mod decide;
-pub(crate) mod digest;
+pub mod decide;
+pub mod digest;
 mod dry_run;
 pub(crate) mod entry;
-pub(crate) mod epoch;
-pub(crate) mod events;
+pub mod epoch;
+pub mod events;
 mod fail_stop;
 pub(crate) mod freeze;
-pub(crate) mod keyframe;
-pub(crate) mod point_in_time;
-pub(crate) mod recent_events;
-pub(crate) mod records;
-pub(crate) mod recovery;
+pub mod keyframe;
+pub mod point_in_time;
+pub mod recent_events;
+pub mod records;
+pub mod recovery;
 pub(crate) mod summary;
 pub(crate) mod trial;
 pub(crate) mod version;
@@ -66,32 +66,32 @@ use self::recent_events::Fresh;
 use self::recent_events::FreshEvents;
 use self::recovery::AppliedState;
 use self::version::SharedVersion;
-use crate::codec::batch;
-use crate::codec::batch::Reader;
-use crate::codec::counted;
-use crate::codec::event;
-use crate::codec::familiar::Familiar;
-use crate::codec::keys;
-use crate::codec::local;
-use crate::ledger;
-use crate::ledger::LogTime;
-use crate::ledger::Outcome;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::rows::Changes;
-use crate::ledger::rows::RowKey;
-use crate::long_work::aside;
-use crate::long_work::wait_aside;
-use crate::panics::fatal;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::proto::storage::v1 as storage;
-use crate::store::Batch;
-use crate::store::Received;
-use crate::store::Snapshot;
-use crate::store::Space;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_base::long_work::aside;
+use quorate_base::long_work::wait_aside;
+use quorate_base::panics::fatal;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::batch;
+use quorate_codec::batch::Reader;
+use quorate_codec::counted;
+use quorate_codec::event;
+use quorate_codec::familiar::Familiar;
+use quorate_codec::keys;
+use quorate_codec::local;
+use quorate_ledger as ledger;
+use quorate_ledger::LogTime;
+use quorate_ledger::Outcome;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::rows::Changes;
+use quorate_ledger::rows::RowKey;
+use quorate_proto::storage::v1 as storage;
+use quorate_store::Batch;
+use quorate_store::Received;
+use quorate_store::Snapshot;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// Rows are written at the latest when this many changes have come together: those of some 8,000
 /// reservations. Commands and reads wait while they are written, so it is not many at a time; but an account
@@ -157,7 +157,8 @@ pub struct Replica {
     keyframing: tokio::sync::Mutex<()>,
     /// The clock of this node, which applying must not know of.
     #[cfg(feature = "planted-bugs")]
-    pub local_clock: std::sync::OnceLock<Arc<dyn crate::clock::Clock>>,
+    #[doc(hidden)]
+    pub local_clock: std::sync::OnceLock<Arc<dyn quorate_base::clock::Clock>>,
 }
 
 impl Replica {
@@ -220,7 +221,8 @@ impl Replica {
     }
 
     /// Whether everything is being replaced by a snapshot, or was since a generation.
-    pub(crate) fn is_replaced_since(&self, generation: u64) -> bool {
+    #[doc(hidden)]
+    pub fn is_replaced_since(&self, generation: u64) -> bool {
         !generation.is_multiple_of(2) || self.generation() != generation
     }
 
@@ -367,7 +369,8 @@ impl Replica {
     }
 
     /// Indexes some holds, unless the state is in use: no reader or entry queues behind this.
-    pub(crate) fn try_index_holds(&self, most: usize) -> bool {
+    #[doc(hidden)]
+    pub fn try_index_holds(&self, most: usize) -> bool {
         self.current.try_write().map(|mut current| current.state.index_holds(most)).is_ok()
     }
 

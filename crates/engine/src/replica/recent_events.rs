@@ -9,7 +9,7 @@ use std::sync::PoisonError;
 
 use bytes::Bytes;
 
-use crate::ledger::Revision;
+use quorate_ledger::Revision;
 
 /// Blocks that take so many bytes together are kept, or one that is larger. An entry of 4,096 reservations
 /// makes one of 0.3 to 0.5 MiB, and whoever folds them is some seconds behind on a busy node, while he writes what he made

@@ -3,19 +3,19 @@
 //!
 //! One space after the other, they are in the order of their keys.
 
-use crate::codec::keys;
-use crate::codec::rows;
-use crate::ledger::RequestId;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::key::KeySlot;
-use crate::ledger::rows::RowKey;
-use crate::ledger::warm::TOGETHER;
-use crate::ledger::warm::warm_rows;
-use crate::store::Batch;
-use crate::store::Space;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_codec::keys;
+use quorate_codec::rows;
+use quorate_ledger::RequestId;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::key::KeySlot;
+use quorate_ledger::rows::RowKey;
+use quorate_ledger::warm::TOGETHER;
+use quorate_ledger::warm::warm_rows;
+use quorate_store::Batch;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// The spaces with rows.
 pub const WITH_REQUESTS: &[Space] = &[Space::Rows, Space::Holds, Space::Closed, Space::Requests];
@@ -126,9 +126,9 @@ pub fn scan(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::ResourceId;
-    use crate::ledger::ScopeId;
-    use crate::ledger::rows::TemplateId;
+    use quorate_ledger::ResourceId;
+    use quorate_ledger::ScopeId;
+    use quorate_ledger::rows::TemplateId;
 
     #[test]
     fn one_space_after_the_other_has_all_rows_in_their_order() {

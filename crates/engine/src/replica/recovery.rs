@@ -8,28 +8,28 @@ use super::entry::LogPosition;
 use super::events::visit_from;
 use super::records;
 use super::write_behind::Behind;
-use crate::codec::Corrupt;
-use crate::codec::counted::Counted;
-use crate::codec::event;
-use crate::codec::keys;
-use crate::codec::local;
-use crate::codec::rows;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::Resource;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::loading::Loading;
-use crate::ledger::rows::Row;
-use crate::proto::storage::v1 as storage;
-use crate::store::Space;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use quorate_codec::Corrupt;
+use quorate_codec::counted::Counted;
+use quorate_codec::event;
+use quorate_codec::keys;
+use quorate_codec::local;
+use quorate_codec::rows;
+use quorate_ledger::Event;
+use quorate_ledger::LogTime;
+use quorate_ledger::Resource;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::loading::Loading;
+use quorate_ledger::rows::Row;
+use quorate_proto::storage::v1 as storage;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// What a state store holds.
 #[derive(Debug)]
-pub(crate) struct AppliedState {
+pub struct AppliedState {
     /// The ledger.
     pub state: State,
     /// Rows of it that are to follow.
@@ -56,7 +56,7 @@ pub enum RecoveryError {
 }
 
 /// Loads the rows and folds the events after them.
-pub(crate) fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
+pub fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
     let (mut state, behind, has_outdated_keys) = load_rows(store)?;
     fold_events(store, &mut state)?;
     let Some(bytes) = store.get(Space::Meta, keys::APPLIED)? else {

@@ -3,20 +3,20 @@
 use std::fmt;
 
 use super::entry::EntryId;
-use crate::codec::Corrupt;
-use crate::codec::batch;
-use crate::describe::utc;
-use crate::ledger::LogTime;
-use crate::ledger::Request;
-use crate::ledger::access::Identity;
-use crate::panics;
-use crate::proto::storage::v1 as storage;
+use quorate_base::panics;
+use quorate_codec::Corrupt;
+use quorate_codec::batch;
+use quorate_describe::utc;
+use quorate_ledger::LogTime;
+use quorate_ledger::Request;
+use quorate_ledger::access::Identity;
+use quorate_proto::storage::v1 as storage;
 
 /// An entry may have thousands of commands; its text names this many.
 const COMMANDS_SHOWN: usize = 8;
 
 #[derive(Debug)]
-pub(crate) struct EntrySummary {
+pub struct EntrySummary {
     pub id: EntryId,
     /// `None` for an entry of the consensus engine, and for one that cannot be decoded.
     pub time: Option<LogTime>,
@@ -26,7 +26,7 @@ pub(crate) struct EntrySummary {
 }
 
 #[derive(Debug)]
-pub(crate) struct CommandSummary {
+pub struct CommandSummary {
     pub verb: &'static str,
     pub request_id: String,
     pub actor: String,

@@ -7,14 +7,14 @@ use super::records;
 use super::recovery::AppliedState;
 use super::recovery::RecoveryError;
 use super::summary::attempt;
-use crate::codec::batch;
-use crate::codec::batch::Reader;
-use crate::codec::event::Position;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::Stamp;
-use crate::ledger::epoch::EpochCause;
-use crate::store::Batch;
+use quorate_codec::batch;
+use quorate_codec::batch::Reader;
+use quorate_codec::event::Position;
+use quorate_ledger::Event;
+use quorate_ledger::LogTime;
+use quorate_ledger::Stamp;
+use quorate_ledger::epoch::EpochCause;
+use quorate_store::Batch;
 
 /// Enough for 80 million holds to expire.
 const MAX_TICKS: usize = 10_000;

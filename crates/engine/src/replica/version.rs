@@ -9,18 +9,18 @@ use std::sync::atomic::Ordering;
 use super::Replica;
 use super::epoch::SharedEpochs;
 use super::recovery::AppliedState;
-use crate::ledger::version::NEWEST;
-use crate::ledger::version::OLDEST;
-use crate::ledger::version::Version;
-use crate::store;
-use crate::store::StoreError;
+use quorate_ledger::version::NEWEST;
+use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::Version;
+use quorate_store as store;
+use quorate_store::StoreError;
 
 const _: () =
     assert!(OLDEST == store::FORMAT && NEWEST == store::NEWEST_FORMAT, "a format is a cluster version");
 
 /// What a replica has applied of the cluster version and of epochs, readable without its lock.
 #[derive(Debug, Clone)]
-pub(crate) struct SharedVersion {
+pub struct SharedVersion {
     version: Arc<AtomicU32>,
     pub epochs: SharedEpochs,
     /// `State::access_generation` as it was last seen, and how often it has changed.
@@ -47,7 +47,8 @@ impl SharedVersion {
 
 impl Replica {
     /// Rises whenever somebody's rights may have changed; 0 while authentication has never been on.
-    pub(crate) fn access_generation(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn access_generation(&self) -> u64 {
         self.version.access[1].load(Ordering::Acquire)
     }
 
@@ -60,7 +61,8 @@ impl Replica {
         }
     }
 
-    pub(crate) fn shared_version(&self) -> SharedVersion {
+    #[doc(hidden)]
+    pub fn shared_version(&self) -> SharedVersion {
         self.version.clone()
     }
 

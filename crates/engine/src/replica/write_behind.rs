@@ -8,16 +8,16 @@
 use std::collections::VecDeque;
 
 use super::recovery::RecoveryError;
-use crate::codec::Corrupt;
-use crate::codec::counted::Counted;
-use crate::codec::keys;
-use crate::ledger::Revision;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::rows::Count;
-use crate::ledger::rows::RowKey;
-use crate::store::Space;
-use crate::store::StateStore;
+use quorate_codec::Corrupt;
+use quorate_codec::counted::Counted;
+use quorate_codec::keys;
+use quorate_ledger::Revision;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_ledger::rows::Count;
+use quorate_ledger::rows::RowKey;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 /// One row is written for so many accounts that changed: it takes about as long as what is counted at all of them.
 const CHANGED_PER_ROW: usize = 8;

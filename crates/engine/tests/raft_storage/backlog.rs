@@ -1,16 +1,16 @@
 //! Projections of more scopes than are settled at a time.
 
-use quorate::ledger::Revision;
-use quorate::node::journal;
-use quorate::projection;
-use quorate::projection::history;
-use quorate::projection::history::Subject::Quota;
-use quorate::projection::holders;
-use quorate::projection::runner::Next;
-use quorate::projection::runner::Runner;
-use quorate::projection::usage;
-use quorate::projection::usage::Period;
-use quorate::projection::views::Views;
+use quorate_engine::projection;
+use quorate_engine::projection::history;
+use quorate_engine::projection::history::Subject::Quota;
+use quorate_engine::projection::holders;
+use quorate_engine::projection::runner::Next;
+use quorate_engine::projection::runner::Runner;
+use quorate_engine::projection::usage;
+use quorate_engine::projection::usage::Period;
+use quorate_engine::projection::views::Views;
+use quorate_ledger::Revision;
+use quorate_node::journal;
 
 use crate::layout::digest;
 use crate::past::install;

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use quorate::codec::digest::StateDigest;
-use quorate::codec::keys;
-use quorate::ledger::Command;
-use quorate::ledger::command::DeleteScope;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::command::Release;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::rows::RowKey;
-use quorate::raft::Applied;
-use quorate::raft::types::Entry;
-use quorate::store::Space;
-use quorate::store::StateStore;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::keys;
+use quorate_engine::raft::types::Entry;
+use quorate_engine::replica::Replica as Applied;
+use quorate_ledger::Command;
+use quorate_ledger::command::DeleteScope;
+use quorate_ledger::command::NewPolicy;
+use quorate_ledger::command::Release;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::rows::RowKey;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 use crate::past::install;
 use crate::past::seen;

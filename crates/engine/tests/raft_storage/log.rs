@@ -8,17 +8,17 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use openraft::storage::RaftLogReader as _;
 use openraft::storage::RaftLogStorage as _;
-use quorate::codec::keys;
-use quorate::raft::Log;
-use quorate::raft::types::Entry;
-use quorate::raft::types::Vote;
-use quorate::store::Batch;
-use quorate::store::Done;
-use quorate::store::Durability;
-use quorate::store::LogStore;
-use quorate::store::Read;
-use quorate::store::Space;
-use quorate::store::StoreError;
+use quorate_codec::keys;
+use quorate_engine::raft::Log;
+use quorate_engine::raft::types::Entry;
+use quorate_engine::raft::types::Vote;
+use quorate_store::Batch;
+use quorate_store::Done;
+use quorate_store::Durability;
+use quorate_store::LogStore;
+use quorate_store::Read;
+use quorate_store::Space;
+use quorate_store::StoreError;
 use tokio::sync::oneshot;
 
 use crate::support::*;
@@ -324,7 +324,7 @@ async fn a_damaged_record_is_refused(subject: Subject) {
     for (space, key) in records {
         let store = subject.open().log;
         let good = store.get(space, &key).unwrap().expect("the record is there");
-        let newer_format = [&[quorate::codec::keys::FORMAT + 1], &good[1..]].concat();
+        let newer_format = [&[quorate_codec::keys::FORMAT + 1], &good[1..]].concat();
         for bad in [Vec::new(), good[..good.len() - 1].to_vec(), newer_format] {
             change(&*store, |batch| batch.put(space, key.clone(), bad.clone())).await;
             assert!(Log::open(Arc::clone(&store)).is_err(), "{space:?} {key:?} is {bad:?}");

@@ -8,7 +8,7 @@ mod layout;
 mod leader;
 mod log;
 mod past;
-#[path = "../requests/mod.rs"]
+#[path = "../../../ledger/tests/requests/mod.rs"]
 mod requests;
 mod snapshot;
 mod state;

@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use openraft::storage::RaftSnapshotBuilder as _;
 use openraft::storage::RaftStateMachine as _;
-use quorate::net::TcpNet;
-use quorate::proto::peer::v1 as peer;
-use quorate::proto::peer::v1::raft_client::RaftClient;
-use quorate::proto::peer::v1::raft_server::RaftServer;
-use quorate::raft::Applied;
-use quorate::raft::Log;
-use quorate::raft::Peers;
-use quorate::raft::Settings;
-use quorate::raft::StateMachine;
-use quorate::raft::service::RaftService;
-use quorate::raft::snapshot::SnapshotData;
-use quorate::raft::types::SnapshotMeta;
-use quorate::raft::types::Vote;
-use quorate::raft::wire;
-use quorate::store::Snapshot;
+use quorate_base::net::TcpNet;
+use quorate_engine::raft::Log;
+use quorate_engine::raft::Peers;
+use quorate_engine::raft::Settings;
+use quorate_engine::raft::StateMachine;
+use quorate_engine::raft::service::RaftService;
+use quorate_engine::raft::snapshot::SnapshotData;
+use quorate_engine::raft::types::SnapshotMeta;
+use quorate_engine::raft::types::Vote;
+use quorate_engine::raft::wire;
+use quorate_engine::replica::Replica as Applied;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::raft_client::RaftClient;
+use quorate_proto::peer::v1::raft_server::RaftServer;
+use quorate_store::Snapshot;
 use sha2::Digest as _;
 use sha2::Sha256;
 use tokio::net::TcpListener;
@@ -109,7 +109,7 @@ async fn a_snapshot_that_is_not_what_was_announced_is_refused(subject: Subject) 
 struct Node {
     client: RaftClient<Channel>,
     applied: Arc<Applied>,
-    raft: quorate::raft::Raft,
+    raft: quorate_engine::raft::Raft,
 }
 
 impl Node {
@@ -127,10 +127,11 @@ impl Node {
         let peers = Peers::new(Arc::new(TcpNet), "test", 2);
         let machine = StateMachine(Arc::clone(&applied));
         let log = Log::open(opened.log).unwrap();
-        let (faults, _) = quorate::raft::fault::faults();
-        let raft = quorate::raft::start(2, "test", &settings, peers, faults.clone(), log.clone(), machine)
-            .await
-            .unwrap();
+        let (faults, _) = quorate_engine::raft::fault::faults();
+        let raft =
+            quorate_engine::raft::start(2, "test", &settings, peers, faults.clone(), log.clone(), machine)
+                .await
+                .unwrap();
         let service = RaftServer::new(RaftService::new(raft.clone(), log, Arc::clone(&applied), faults));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();

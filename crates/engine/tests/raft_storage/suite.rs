@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use openraft::StorageError;
 use openraft::testing::log::StoreBuilder;
 use openraft::testing::log::Suite;
-use quorate::raft::Applied;
-use quorate::raft::Log;
-use quorate::raft::StateMachine;
-use quorate::raft::TypeConfig;
-use quorate::store::Opened;
-use quorate::store::Store as _;
-use quorate::store::rocks::RocksStore;
-use quorate::store::simulated::Disk;
-use quorate::store::simulated::SimulatedStore;
+use quorate_engine::raft::Log;
+use quorate_engine::raft::StateMachine;
+use quorate_engine::raft::TypeConfig;
+use quorate_engine::replica::Replica as Applied;
+use quorate_store::Opened;
+use quorate_store::Store as _;
+use quorate_store::rocks::RocksStore;
+use quorate_store::simulated::Disk;
+use quorate_store::simulated::SimulatedStore;
 
 use crate::support::temp_dir;
 

@@ -10,39 +10,39 @@ use openraft::storage::IOFlushed;
 use openraft::storage::RaftLogStorage as _;
 use openraft::storage::RaftStateMachine as _;
 use openraft::type_config::TypeConfigExt as _;
-use quorate::codec::batch;
-use quorate::codec::digest::StateDigest;
-use quorate::ledger::Command;
-use quorate::ledger::Labels;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::command::Commit;
-use quorate::ledger::command::CreateScope;
-use quorate::ledger::command::Line;
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::command::Release;
-use quorate::ledger::command::Reserve;
-use quorate::ledger::command::SetQuota;
-use quorate::raft::Applied;
-use quorate::raft::Log;
-use quorate::raft::Member;
-use quorate::raft::OpenBlock;
-use quorate::raft::Payload;
-use quorate::raft::StateMachine;
-use quorate::raft::TypeConfig;
-use quorate::raft::types::Entry;
-use quorate::raft::types::LogId;
-use quorate::raft::types::StoredMembership;
-use quorate::raft::wire;
-use quorate::store::Batch;
-use quorate::store::Opened;
-use quorate::store::Space;
-use quorate::store::StateStore;
-use quorate::store::Store;
-use quorate::store::rocks::RocksStore;
-use quorate::store::simulated::Disk;
-use quorate::store::simulated::SimulatedStore;
+use quorate_codec::batch;
+use quorate_codec::digest::StateDigest;
+use quorate_engine::raft::Log;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::Payload;
+use quorate_engine::raft::StateMachine;
+use quorate_engine::raft::TypeConfig;
+use quorate_engine::raft::types::Entry;
+use quorate_engine::raft::types::LogId;
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::wire;
+use quorate_engine::replica::Replica as Applied;
+use quorate_engine::replica::events::OpenBlock;
+use quorate_ledger::Command;
+use quorate_ledger::Labels;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::command::Commit;
+use quorate_ledger::command::CreateScope;
+use quorate_ledger::command::Line;
+use quorate_ledger::command::NewLimit;
+use quorate_ledger::command::NewPolicy;
+use quorate_ledger::command::Release;
+use quorate_ledger::command::Reserve;
+use quorate_ledger::command::SetQuota;
+use quorate_store::Batch;
+use quorate_store::Opened;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::Store;
+use quorate_store::rocks::RocksStore;
+use quorate_store::simulated::Disk;
+use quorate_store::simulated::SimulatedStore;
 use tempfile::TempDir;
 
 use crate::requests::request;
@@ -142,7 +142,7 @@ pub async fn append(log: &mut Log, entries: Vec<Entry>) {
 }
 
 /// What can be compared of entries.
-pub fn encoded(entries: &[Entry]) -> Vec<quorate::proto::storage::v1::Entry> {
+pub fn encoded(entries: &[Entry]) -> Vec<quorate_proto::storage::v1::Entry> {
     entries.iter().map(wire::encode_entry).collect()
 }
 
@@ -246,7 +246,7 @@ pub struct Summary {
     pub digest: StateDigest,
     pub last_applied: Option<LogId>,
     pub membership: StoredMembership,
-    pub events: Vec<quorate::proto::v1::Event>,
+    pub events: Vec<quorate_proto::v1::Event>,
 }
 
 pub async fn summary(applied: &Arc<Applied>) -> Summary {

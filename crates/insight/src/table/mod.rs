@@ -9,11 +9,11 @@ mod times;
 
 use self::layout::Layout;
 use self::layout::Row;
-pub(crate) use self::times::DateOrder;
+pub use self::times::DateOrder;
 use super::series::Sample;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Options {
+pub struct Options {
     /// A heading, or a number from 1.
     pub time_column: Option<String>,
     pub value_column: Option<String>,
@@ -22,7 +22,7 @@ pub(crate) struct Options {
 }
 
 #[derive(Debug)]
-pub(crate) struct Table {
+pub struct Table {
     /// Ascending; at least one.
     pub samples: Vec<Sample>,
     /// Of rows that were left out, or that share a time.
@@ -39,7 +39,7 @@ fn problem(row: &Row, cell: &str, problem: &str) -> String {
     format!("line {}: {:?} {problem}", row.line, cell.chars().take(60).collect::<String>())
 }
 
-pub(crate) fn read(text: &str, options: &Options) -> Result<Table, String> {
+pub fn read(text: &str, options: &Options) -> Result<Table, String> {
     let layout = Layout::find(text, options)?;
     let mut warnings = Vec::new();
     let all = cells(&layout, &mut warnings)?;

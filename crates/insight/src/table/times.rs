@@ -4,7 +4,7 @@ use jiff::civil::Date;
 use jiff::civil::Time;
 use jiff::civil::date;
 
-use crate::insight::series::DAY_MS;
+use crate::series::DAY_MS;
 
 const MONTHS: [&str; 12] = [
     "january",
@@ -29,7 +29,7 @@ const LAST_MS: u64 = 253_402_300_799_999;
 
 /// Of a date like 01/02/2024.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DateOrder {
+pub enum DateOrder {
     DayFirst,
     MonthFirst,
 }

@@ -19,25 +19,25 @@ use super::permission::shipped;
 use super::permission_denied;
 use super::refusal;
 use super::rights::lacks;
-use crate::ledger::Body;
-use crate::ledger::Command;
-use crate::ledger::LogTime;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::automation::AssignmentRule;
-use crate::ledger::automation::Named;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::decide;
-use crate::ledger::decide::Context;
-use crate::ledger::decide::Decided;
-use crate::ledger::decide::Decision;
-use crate::ledger::rows::RowKey;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::Body;
+use crate::Command;
+use crate::LogTime;
+use crate::Malformed;
+use crate::Name;
+use crate::Path;
+use crate::Rejection;
+use crate::ScopeId;
+use crate::State;
+use crate::automation::AssignmentRule;
+use crate::automation::Named;
+use crate::command::MAX_BATCH;
+use crate::decide;
+use crate::decide::Context;
+use crate::decide::Decided;
+use crate::decide::Decision;
+use crate::rows::RowKey;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// Each is looked at for every line of a command.
 const MAX_GRANTS: usize = 1_024;
@@ -68,7 +68,6 @@ pub struct Assignment {
 
 /// A change of who may do what.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum AccessChange {
     /// Turns authentication on, with the key of an administrator.
     Init {
@@ -112,8 +111,8 @@ impl AccessChange {
 /// A plan, and after it some grants: all of it or nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanWithGrants {
-    pub(in crate::ledger) plan: Command,
-    pub(in crate::ledger) grants: Vec<Assignment>,
+    pub(crate) plan: Command,
+    pub(crate) grants: Vec<Assignment>,
     rules: Vec<(Named, AssignmentRule)>,
 }
 
@@ -179,7 +178,7 @@ fn unknown_key(name: &PrincipalName) -> Rejection {
 }
 
 impl Permit<'_> {
-    pub(in crate::ledger) fn access(self, change: &AccessChange) -> Allowed {
+    pub(crate) fn access(self, change: &AccessChange) -> Allowed {
         match change {
             AccessChange::Init { .. } | AccessChange::DeleteRole(_) => self.top(Permission::Grants),
             AccessChange::PutRole(name, permissions) => {
@@ -197,7 +196,7 @@ impl Permit<'_> {
         }
     }
 
-    pub(in crate::ledger) fn assign(self, grant: &Assignment) -> Allowed {
+    pub(crate) fn assign(self, grant: &Assignment) -> Allowed {
         self.administer(grant)?;
         // Other tenants' grants to the same principal neither count nor show.
         let all = self
@@ -277,7 +276,7 @@ impl Permit<'_> {
     }
 }
 
-pub(in crate::ledger) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
+pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
     let state = cx.state;
     match (change, state.has_auth()) {
         (AccessChange::Init { .. }, true) => {
@@ -404,7 +403,7 @@ fn keep_an_administrator(cx: Context<'_>, leaving: &PrincipalName) -> Allowed {
 }
 
 impl State {
-    pub(in crate::ledger) fn fold_access(&mut self, change: &AccessChange) {
+    pub(crate) fn fold_access(&mut self, change: &AccessChange) {
         let now = self.time;
         let stored = |state: &Self, role: &Name, scope: &Option<Path>| {
             grant_of(state, role, scope.as_ref()).expect("it was decided")

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use super::Asker;
 use super::PrincipalName;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::rows::RowKey;
+use crate::LogTime;
+use crate::Name;
+use crate::Path;
+use crate::ScopeId;
+use crate::State;
+use crate::rows::RowKey;
 
 /// The SHA-256 of a token.
 pub type TokenHash = [u8; 32];
@@ -34,6 +34,18 @@ pub struct Principal {
     pub grants: BTreeSet<(Option<ScopeId>, Name)>,
 }
 
+impl Principal {
+    #[doc(hidden)]
+    pub fn from_fields(
+        id: PrincipalId,
+        name: PrincipalName,
+        key: Option<ApiKey>,
+        grants: BTreeSet<(Option<ScopeId>, Name)>,
+    ) -> Self {
+        Self { id, name, key, grants }
+    }
+}
+
 /// What is known of an API key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -48,8 +60,20 @@ pub struct ApiKey {
     pub expires_at: Option<LogTime>,
 }
 
+impl ApiKey {
+    #[doc(hidden)]
+    pub fn from_fields(
+        hash: TokenHash,
+        home: Option<ScopeId>,
+        created_at: LogTime,
+        expires_at: Option<LogTime>,
+    ) -> Self {
+        Self { hash, home, created_at, expires_at }
+    }
+}
+
 #[derive(Debug, Clone, Default)]
-pub(in crate::ledger) struct Directory {
+pub(crate) struct Directory {
     principals: BTreeMap<PrincipalId, Principal>,
     by_name: BTreeMap<PrincipalName, PrincipalId>,
     by_hash: BTreeMap<TokenHash, PrincipalId>,
@@ -61,15 +85,15 @@ pub(in crate::ledger) struct Directory {
 }
 
 impl Directory {
-    pub(in crate::ledger) fn get(&self, id: PrincipalId) -> Option<&Principal> {
+    pub(crate) fn get(&self, id: PrincipalId) -> Option<&Principal> {
         self.principals.get(&id)
     }
 
-    pub(in crate::ledger) fn iter(&self) -> impl Iterator<Item = &Principal> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Principal> {
         self.principals.values()
     }
 
-    pub(in crate::ledger) fn set(&mut self, id: PrincipalId, principal: Option<Principal>) {
+    pub(crate) fn set(&mut self, id: PrincipalId, principal: Option<Principal>) {
         self.invalidate();
         if let Some(before) = self.principals.remove(&id) {
             self.by_name.remove(&before.name);
@@ -86,7 +110,7 @@ impl Directory {
         }
     }
 
-    pub(in crate::ledger) fn invalidate(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
         self.generation += 1;
     }
 }
@@ -125,7 +149,7 @@ impl State {
     }
 
     /// Hands the keys of a scope that is being deleted to its parent, whose administrators had them already.
-    pub(in crate::ledger) fn rehome_keys(&mut self, scope: ScopeId) {
+    pub(crate) fn rehome_keys(&mut self, scope: ScopeId) {
         let parent = self.scope(scope).parent;
         let homed = self.directory.by_home.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
         let principals: Vec<Principal> = homed.map(|(_, id)| self.directory.principals[id].clone()).collect();
@@ -142,7 +166,8 @@ impl State {
     }
 
     /// Differs from before whenever somebody's rights may have changed; 0 on an open cluster.
-    pub(crate) fn access_generation(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn access_generation(&self) -> u64 {
         if self.has_auth() { 1 + self.directory.generation } else { 0 }
     }
 }

@@ -9,12 +9,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::TokenHash;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::Request;
-use crate::ledger::text::check_length;
-use crate::ledger::text::check_printable;
-use crate::ledger::text::is_space;
+use crate::Command;
+use crate::Malformed;
+use crate::Request;
+use crate::text::check_length;
+use crate::text::check_printable;
+use crate::text::is_space;
 
 const SEPARATOR: char = '\u{1f}';
 
@@ -134,7 +134,8 @@ impl<'a> Identity<'a> {
     }
 
     /// As [`Identity::sign`], for what was stored: a separator in one part would pass for the next part.
-    pub(crate) fn try_sign(&self, actor: &str) -> Result<Arc<str>, &'static str> {
+    #[doc(hidden)]
+    pub fn try_sign(&self, actor: &str) -> Result<Arc<str>, &'static str> {
         match [actor, self.principal, self.credential].iter().chain(&self.groups).any(|part| is_signed(part))
         {
             true => Err("its actor or its identity has a control character"),
@@ -154,7 +155,7 @@ impl<'a> Identity<'a> {
 
 /// As [`Identity::of`], for bytes: the actor, the principal, the credential, and each group.
 #[inline]
-pub(crate) fn split_signed(signed: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub fn split_signed(signed: &[u8]) -> impl Iterator<Item = &[u8]> {
     signed.split(|byte| *byte == SEPARATOR as u8)
 }
 
@@ -170,13 +171,15 @@ pub(super) fn principal_of(signed: &str) -> Option<&str> {
 
 impl Request {
     /// Whose turn it is in a fair queue: the principal, or on an open cluster the actor.
-    pub(crate) fn queue_name(&self) -> Arc<str> {
+    #[doc(hidden)]
+    pub fn queue_name(&self) -> Arc<str> {
         principal_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), Arc::from)
     }
 
     /// The same with the idempotency keys of its principal; `None` if that changes nothing.
     #[inline]
-    pub(crate) fn with_own_keys(&self) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn with_own_keys(&self) -> Option<Self> {
         if !matches!(self.command, Command::Keyed(_) | Command::ByHoldKey(_) | Command::Batch(_)) {
             return None;
         }

@@ -36,7 +36,7 @@ pub use self::identity::PrincipalName;
 pub use self::identity::SYSTEM;
 pub use self::identity::credential_of;
 
-pub(crate) use self::identity::split_signed;
+pub use self::identity::split_signed;
 pub(super) use self::own_ids::IdSpaces;
 pub(crate) use self::own_ids::Owner;
 pub(super) use self::own_ids::Remembered;

@@ -6,9 +6,9 @@ use sha2::Digest as _;
 use sha2::Sha256;
 
 use super::identity::principal_of;
-use crate::ledger::request::Fingerprint;
-use crate::ledger::request::Request;
-use crate::ledger::request::RequestId;
+use crate::request::Fingerprint;
+use crate::request::Request;
+use crate::request::RequestId;
 
 /// A principal as the table of request ids knows it: 64 bits of the hash of its name.
 pub(crate) type Owner = u64;
@@ -17,7 +17,7 @@ pub(crate) type Owner = u64;
 const NUMBERED: u128 = (1 << 13) - 1;
 
 /// Hashes something together with whose it is.
-pub(in crate::ledger) fn owned(principal: &str, bytes: &[u8; 16]) -> [u8; 16] {
+pub(crate) fn owned(principal: &str, bytes: &[u8; 16]) -> [u8; 16] {
     let hash = Sha256::new().chain_update(bytes).chain_update(principal).finalize();
     *hash.first_chunk().expect("SHA-256 is longer")
 }
@@ -26,13 +26,13 @@ fn last_half(bytes: Fingerprint) -> u64 {
     u64::from_be_bytes(*bytes.last_chunk().expect("it is longer"))
 }
 
-pub(in crate::ledger) fn owner_of(principal: &str) -> Owner {
+pub(crate) fn owner_of(principal: &str) -> Owner {
     last_half(owned(principal, &[0; 16]))
 }
 
 /// How a request is remembered.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::ledger) struct Remembered {
+pub(crate) struct Remembered {
     pub id: RequestId,
     /// That of a principal's request ends with the [`Owner`], so that the row need not name it.
     pub fingerprint: Fingerprint,
@@ -40,14 +40,14 @@ pub(in crate::ledger) struct Remembered {
 
 impl Remembered {
     #[inline]
-    pub(in crate::ledger) fn owner(self) -> Option<Owner> {
+    pub(crate) fn owner(self) -> Option<Owner> {
         self.id.is_owned().then(|| last_half(self.fingerprint))
     }
 }
 
 /// Finds how requests are remembered. Those in a row mostly share their hashes.
 #[derive(Default)]
-pub(in crate::ledger) struct IdSpaces {
+pub(crate) struct IdSpaces {
     last: Option<Last>,
 }
 
@@ -61,7 +61,7 @@ struct Last {
 
 impl IdSpaces {
     #[inline]
-    pub(in crate::ledger) fn own(
+    pub(crate) fn own(
         &mut self,
         id: RequestId,
         mut fingerprint: Fingerprint,
@@ -86,7 +86,8 @@ impl IdSpaces {
 
 impl Request {
     /// The id under which it is remembered.
-    pub(crate) fn own_id(&self) -> RequestId {
+    #[doc(hidden)]
+    pub fn own_id(&self) -> RequestId {
         IdSpaces::default().own(self.id, self.fingerprint, &self.actor).id
     }
 }

@@ -1,8 +1,8 @@
 //! Permissions, and roles as sets of them.
 
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::State;
+use crate::Malformed;
+use crate::Name;
+use crate::State;
 
 macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {

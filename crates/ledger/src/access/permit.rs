@@ -10,60 +10,60 @@ use super::PlanWithGrants;
 use super::Rights;
 use super::permission_denied;
 use super::rights::lacks;
-use crate::ledger::Body;
-use crate::ledger::Command;
-use crate::ledger::HoldId;
-use crate::ledger::LogTime;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::State;
-use crate::ledger::automation::AutomationEvent;
-use crate::ledger::booking;
-use crate::ledger::booking::BookingId;
-use crate::ledger::command::ByHoldKey;
-use crate::ledger::command::Consume;
-use crate::ledger::command::HoldAmount;
-use crate::ledger::command::Mode;
-use crate::ledger::command::MoveScope;
-use crate::ledger::command::Plan;
-use crate::ledger::command::Reserve;
-use crate::ledger::command::Subject;
-use crate::ledger::event::OverrunReason;
-use crate::ledger::settings::Setting;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::Body;
+use crate::Command;
+use crate::HoldId;
+use crate::LogTime;
+use crate::Path;
+use crate::Rejection;
+use crate::State;
+use crate::automation::AutomationEvent;
+use crate::booking;
+use crate::booking::BookingId;
+use crate::command::ByHoldKey;
+use crate::command::Consume;
+use crate::command::HoldAmount;
+use crate::command::Mode;
+use crate::command::MoveScope;
+use crate::command::Plan;
+use crate::command::Reserve;
+use crate::command::Subject;
+use crate::event::OverrunReason;
+use crate::settings::Setting;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
-pub(in crate::ledger) type Allowed = Result<(), Rejection>;
+pub(crate) type Allowed = Result<(), Rejection>;
 
 /// The rights of one principal, applied to commands.
 #[derive(Clone, Copy)]
-pub(in crate::ledger) struct Permit<'a> {
+pub(crate) struct Permit<'a> {
     pub(super) state: &'a State,
     pub(super) rights: &'a Rights,
     now: LogTime,
 }
 
 impl<'a> Permit<'a> {
-    pub(in crate::ledger) fn new(state: &'a State, rights: &'a Rights, now: LogTime) -> Self {
+    pub(crate) fn new(state: &'a State, rights: &'a Rights, now: LogTime) -> Self {
         Self { state, rights, now }
     }
 
     /// Gives the closure of a declaration its type.
     #[inline]
-    pub(in crate::ledger) fn by(self, check: impl FnOnce(Self) -> Allowed) -> Allowed {
+    pub(crate) fn by(self, check: impl FnOnce(Self) -> Allowed) -> Allowed {
         check(self)
     }
 
     /// Before a request is decided.
     #[inline]
-    pub(in crate::ledger) fn request(self, command: &Command) -> Allowed {
+    pub(crate) fn request(self, command: &Command) -> Allowed {
         command.permit(self)?;
         if matches!(command, Command::Reserve(_)) { Ok(()) } else { self.check_scope_limit(command) }
     }
 
     /// After a command is decided: force ends where the grant does.
     #[inline]
-    pub(in crate::ledger) fn decision(self, body: &Body) -> Allowed {
+    pub(crate) fn decision(self, body: &Body) -> Allowed {
         let overruns = match body.plain() {
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),
@@ -79,11 +79,11 @@ impl<'a> Permit<'a> {
         beyond.map_or(Ok(()), |path| Err(lacks(Permission::Force, Some(path))))
     }
 
-    pub(in crate::ledger) fn top(self, permission: Permission) -> Allowed {
+    pub(crate) fn top(self, permission: Permission) -> Allowed {
         self.rights.require(permission, None)
     }
 
-    pub(in crate::ledger) fn any_grant(self) -> Allowed {
+    pub(crate) fn any_grant(self) -> Allowed {
         match self.rights.anywhere().is_empty() {
             true => Err(permission_denied("this principal has no grant")),
             false => Ok(()),
@@ -92,7 +92,7 @@ impl<'a> Permit<'a> {
 
     /// Scopes that it does not see come first, as those that do not exist would.
     #[inline]
-    pub(in crate::ledger) fn at<'p>(
+    pub(crate) fn at<'p>(
         self,
         permission: Permission,
         paths: impl Iterator<Item = &'p Path> + Clone,
@@ -110,12 +110,12 @@ impl<'a> Permit<'a> {
         if unseen.is_empty() { Ok(()) } else { Err(Rejection::UnknownScopes(unseen)) }
     }
 
-    pub(in crate::ledger) fn amounts(self, permission: Permission, lines: &[HoldAmount]) -> Allowed {
+    pub(crate) fn amounts(self, permission: Permission, lines: &[HoldAmount]) -> Allowed {
         self.at(permission, lines.iter().map(|line| &line.scope))
     }
 
     #[inline]
-    pub(in crate::ledger) fn reserve(self, command: &Reserve) -> Allowed {
+    pub(crate) fn reserve(self, command: &Reserve) -> Allowed {
         let scopes = || command.lines().iter().map(|line| &line.scope);
         self.at(
             Permission::Reserve,
@@ -124,13 +124,13 @@ impl<'a> Permit<'a> {
         if command.mode == Mode::Force { self.at(Permission::Force, scopes()) } else { Ok(()) }
     }
 
-    pub(in crate::ledger) fn consume(self, command: &Consume) -> Allowed {
+    pub(crate) fn consume(self, command: &Consume) -> Allowed {
         self.amounts(Permission::Reserve, &command.lines)?;
         if command.force { self.amounts(Permission::Force, &command.lines) } else { Ok(()) }
     }
 
     /// At all lines of the hold; `named` are those in the command.
-    pub(in crate::ledger) fn hold(self, permission: Permission, id: HoldId, named: &[HoldAmount]) -> Allowed {
+    pub(crate) fn hold(self, permission: Permission, id: HoldId, named: &[HoldAmount]) -> Allowed {
         if self.rights.top().has(permission) {
             return Ok(());
         }
@@ -160,7 +160,7 @@ impl<'a> Permit<'a> {
     }
 
     /// A key that names no hold is the principal's own to be told of.
-    pub(in crate::ledger) fn by_hold_key(self, by_key: &ByHoldKey) -> Allowed {
+    pub(crate) fn by_hold_key(self, by_key: &ByHoldKey) -> Allowed {
         match self.state.hold_with_key(by_key.key(), self.now) {
             Ok(hold) => by_key.on(hold).permit(self),
             Err(_) => {
@@ -177,18 +177,18 @@ impl<'a> Permit<'a> {
     }
 
     /// Not one above its subtree: that was made for somebody else, too.
-    pub(in crate::ledger) fn sees_booking(self, id: BookingId) -> Allowed {
+    pub(crate) fn sees_booking(self, id: BookingId) -> Allowed {
         let sees = !self.rights.is_confined() || self.booked(id).any(|path| self.rights.sees(path.as_str()));
         if sees { Ok(()) } else { Err(booking::unknown(id)) }
     }
 
-    pub(in crate::ledger) fn booking(self, permission: Permission, id: BookingId) -> Allowed {
+    pub(crate) fn booking(self, permission: Permission, id: BookingId) -> Allowed {
         self.sees_booking(id)?;
         self.whole(permission, "booking", self.booked(id))
     }
 
     /// Making, moving or deleting a scope changes the one above.
-    pub(in crate::ledger) fn place(self, path: &Path) -> Allowed {
+    pub(crate) fn place(self, path: &Path) -> Allowed {
         match path.parent() {
             Some(parent) if !self.rights.sees(path.as_str()) || self.rights.sees(parent.as_str()) => {
                 self.rights.require(Permission::Scopes, Some(&parent))
@@ -199,12 +199,12 @@ impl<'a> Permit<'a> {
     }
 
     /// Of a scope that is there.
-    pub(in crate::ledger) fn remove(self, path: &Path) -> Allowed {
+    pub(crate) fn remove(self, path: &Path) -> Allowed {
         self.sees(std::iter::once(path))?;
         self.place(path)
     }
 
-    pub(in crate::ledger) fn relocate(self, command: &MoveScope) -> Allowed {
+    pub(crate) fn relocate(self, command: &MoveScope) -> Allowed {
         self.remove(&command.from)?;
         self.place(&command.to)?;
         // Or the mover could give itself more there, and move the subtree back with those grants.
@@ -216,7 +216,7 @@ impl<'a> Permit<'a> {
     }
 
     /// The labels or the quotas of a scope.
-    pub(in crate::ledger) fn change(self, permission: Permission, path: &Path) -> Allowed {
+    pub(crate) fn change(self, permission: Permission, path: &Path) -> Allowed {
         if self.rights.may_change(permission, path.as_str()) {
             return Ok(());
         }
@@ -224,11 +224,11 @@ impl<'a> Permit<'a> {
         Err(lacks(Permission::OwnLimit, Some(path)))
     }
 
-    pub(in crate::ledger) fn quota(self, path: &Path) -> Allowed {
+    pub(crate) fn quota(self, path: &Path) -> Allowed {
         self.change(Permission::Quotas, path)
     }
 
-    pub(in crate::ledger) fn forced(self, command: &Command) -> Allowed {
+    pub(crate) fn forced(self, command: &Command) -> Allowed {
         command.permit(self)?;
         match command.subject() {
             Subject::Hold(id) => self.hold(Permission::Force, id, &[]),
@@ -238,7 +238,7 @@ impl<'a> Permit<'a> {
     }
 
     /// Each change of a plan is checked when it is made: what is so already needs no permission.
-    pub(in crate::ledger) fn plan(self, plan: &Plan) -> Allowed {
+    pub(crate) fn plan(self, plan: &Plan) -> Allowed {
         use Permission::*;
         let changing = Permissions::of(&[Scopes, Quotas, Grants, Resources]);
         self.sees(plan.scopes.iter().map(|scope| &scope.path))?;
@@ -250,7 +250,7 @@ impl<'a> Permit<'a> {
     }
 
     /// The rest is checked when each grant is made: its scope may be one of the plan's.
-    pub(in crate::ledger) fn plan_with_grants(self, command: &PlanWithGrants) -> Allowed {
+    pub(crate) fn plan_with_grants(self, command: &PlanWithGrants) -> Allowed {
         command.plan().permit(self)?;
         self.sees(command.rules().iter().map(|(named, _)| &named.scope))?;
         self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
@@ -292,7 +292,7 @@ impl<'a> Permit<'a> {
         if most.sum::<u64>() < limit { Ok(()) } else { Err(too_many_scopes(&root.path, limit)) }
     }
 
-    pub(in crate::ledger) fn batch(self, commands: &[Command]) -> Allowed {
+    pub(crate) fn batch(self, commands: &[Command]) -> Allowed {
         (0..).zip(commands).try_for_each(|(index, command)| {
             command.permit(self).map_err(|rejection| Rejection::PartFailed {
                 index,

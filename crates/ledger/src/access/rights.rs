@@ -12,12 +12,12 @@ use super::credential_of;
 use super::identity::is_signed;
 use super::permission_denied;
 use super::unauthenticated;
-use crate::ledger::HoldId;
-use crate::ledger::LogTime;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::Revision;
-use crate::ledger::State;
+use crate::HoldId;
+use crate::LogTime;
+use crate::Path;
+use crate::Rejection;
+use crate::Revision;
+use crate::State;
 
 /// The sum of a principal's grants, at one revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -100,17 +100,20 @@ impl Rights {
     }
 
     /// The subtrees that came to their paths after a revision: what was there then is not theirs.
-    pub(crate) fn arrived_after(&self, revision: Revision) -> impl Iterator<Item = &Path> {
+    #[doc(hidden)]
+    pub fn arrived_after(&self, revision: Revision) -> impl Iterator<Item = &Path> {
         self.arrivals.iter().filter(move |(_, arrived)| *arrived > revision).map(|(path, _)| path)
     }
 
     /// The revision since which no other scope has been at the path of one of the subtrees.
-    pub(crate) fn last_arrival(&self) -> Revision {
+    #[doc(hidden)]
+    pub fn last_arrival(&self) -> Revision {
         self.arrivals.iter().map(|(_, arrived)| *arrived).max().unwrap_or(0)
     }
 
     /// Without those subtrees; `None` if there are none.
-    pub(crate) fn as_of(&self, revision: Revision) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn as_of(&self, revision: Revision) -> Option<Self> {
         self.arrived_after(revision).next()?;
         let mut subtrees = self.subtrees.clone();
         subtrees.retain(|(path, _)| self.arrived_after(revision).all(|later| later != path));
@@ -163,30 +166,26 @@ pub(super) fn lacks(permission: Permission, scope: Option<&Path>) -> Rejection {
 
 /// The signed actor of a request, taken apart.
 #[derive(Debug)]
-pub(in crate::ledger) struct Asker {
+pub(crate) struct Asker {
     signed: Arc<str>,
     /// What holds, locks and bookings record.
-    pub(in crate::ledger) actor: Arc<str>,
+    pub(crate) actor: Arc<str>,
     rights: Result<Rights, Rejection>,
 }
 
 impl Asker {
     #[inline]
-    pub(in crate::ledger) fn permit<'a>(
-        &'a self,
-        state: &'a State,
-        now: LogTime,
-    ) -> Result<Permit<'a>, Rejection> {
+    pub(crate) fn permit<'a>(&'a self, state: &'a State, now: LogTime) -> Result<Permit<'a>, Rejection> {
         Ok(Permit::new(state, self.rights.as_ref().map_err(Rejection::clone)?, now))
     }
 
     #[inline]
-    pub(in crate::ledger) fn is_confined(&self) -> bool {
+    pub(crate) fn is_confined(&self) -> bool {
         self.rights.as_ref().is_ok_and(Rights::is_confined)
     }
 
     /// Whoever may check a reservation may make its dry run.
-    pub(in crate::ledger) fn for_dry_run(&self) -> Self {
+    pub(crate) fn for_dry_run(&self) -> Self {
         let rights = self.rights.clone().map(|mut rights| {
             let all = rights.subtrees.iter_mut().map(|(_, permissions)| permissions).chain([&mut rights.top]);
             for permissions in all.filter(|permissions| permissions.has(Permission::Check)) {
@@ -244,7 +243,7 @@ impl State {
 
     /// `None` for an unsigned request to an open cluster, which may do everything.
     #[inline]
-    pub(in crate::ledger) fn asker(&mut self, signed: &Arc<str>, now: LogTime) -> Option<Arc<Asker>> {
+    pub(crate) fn asker(&mut self, signed: &Arc<str>, now: LogTime) -> Option<Arc<Asker>> {
         (self.has_auth() || is_signed(signed)).then(|| self.find_asker(signed, now))
     }
 
@@ -267,7 +266,7 @@ impl State {
 
     /// An actor without its signature.
     #[inline]
-    pub(in crate::ledger) fn plain_actor(&mut self, signed: &Arc<str>) -> Arc<str> {
+    pub(crate) fn plain_actor(&mut self, signed: &Arc<str>) -> Arc<str> {
         if self.has_auth() {
             Arc::clone(&self.find_asker(signed, self.time).actor)
         } else {

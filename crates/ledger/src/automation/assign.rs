@@ -10,26 +10,26 @@ use super::RuleApplied;
 use super::react::Recorder;
 use super::refusal;
 use super::rule::Candidate;
-use crate::ledger::Body;
-use crate::ledger::Command;
-use crate::ledger::Event;
-use crate::ledger::Labels;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Policy;
-use crate::ledger::Rejection;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::command::CreateScope;
-use crate::ledger::command::DeleteQuota;
-use crate::ledger::decide;
-use crate::ledger::decide::Decision;
-use crate::ledger::decide::automatic;
-use crate::ledger::rows::RowKey;
+use crate::Body;
+use crate::Command;
+use crate::Event;
+use crate::Labels;
+use crate::LogTime;
+use crate::Name;
+use crate::Path;
+use crate::Policy;
+use crate::Rejection;
+use crate::ResourceId;
+use crate::Revision;
+use crate::Scope;
+use crate::ScopeId;
+use crate::State;
+use crate::command::CreateScope;
+use crate::command::DeleteQuota;
+use crate::decide;
+use crate::decide::Decision;
+use crate::decide::automatic;
+use crate::rows::RowKey;
 
 /// Who decides a quota of a scope that a rule has matched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +93,7 @@ impl State {
     }
 
     /// The most quotas that assigning a scope would change.
-    pub(in crate::ledger) fn assignment_cost(&self, scope: ScopeId) -> usize {
+    pub(crate) fn assignment_cost(&self, scope: ScopeId) -> usize {
         let wanted =
             self.winning_rule(self.scope(scope)).and_then(|rule| self.template(&rule.value.template));
         wanted.map_or(0, |template| template.quotas.len())
@@ -101,7 +101,7 @@ impl State {
     }
 
     /// Whether applying this template by hand would give quotas back to the scope's rule.
-    pub(in crate::ledger) fn overrides_rule(&self, scope: ScopeId, template: &Name) -> bool {
+    pub(crate) fn overrides_rule(&self, scope: ScopeId, template: &Name) -> bool {
         self.assignment(scope).is_some_and(|assignment| {
             assignment.template() == Some(template)
                 && assignment.quotas.values().any(|source| *source == Source::Manual)
@@ -109,7 +109,7 @@ impl State {
     }
 
     /// Rules act after an atomic batch, so a later part of it could take more than they allow.
-    pub(in crate::ledger) fn check_rules_applied(&self, decision: &Decision) -> Result<(), Rejection> {
+    pub(crate) fn check_rules_applied(&self, decision: &Decision) -> Result<(), Rejection> {
         if self.automation.rules.is_empty() {
             return Ok(());
         }
@@ -260,7 +260,7 @@ impl Recorder<'_> {
 
 /// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
 #[cold]
-pub(in crate::ledger) fn auto_create(
+pub(crate) fn auto_create(
     state: &mut State,
     now: LogTime,
     command: &Command,

@@ -5,14 +5,14 @@ use std::borrow::Cow;
 use rust_decimal::Decimal;
 
 use super::MINUTE_MS;
-use crate::ledger::Amount;
-use crate::ledger::Limit;
-use crate::ledger::Malformed;
-use crate::ledger::Policy;
-use crate::ledger::ResourceId;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::quota::MAX_DURATION_MS;
+use crate::Amount;
+use crate::Limit;
+use crate::Malformed;
+use crate::Policy;
+use crate::ResourceId;
+use crate::Scope;
+use crate::State;
+use crate::quota::MAX_DURATION_MS;
 
 /// Shorter times would let one quota fill the log.
 const MIN_DURATION_MS: u64 = 100;
@@ -55,10 +55,7 @@ impl<A: Copy> Autoscale<A> {
         }
     }
 
-    pub(in crate::ledger) fn try_map<B, E>(
-        &self,
-        convert: impl Fn(&str, A) -> Result<B, E>,
-    ) -> Result<Autoscale<B>, E> {
+    pub(crate) fn try_map<B, E>(&self, convert: impl Fn(&str, A) -> Result<B, E>) -> Result<Autoscale<B>, E> {
         let Self { up_percent, down_percent, for_ms, cooldown_ms, shadow, .. } = *self;
         let (min, max) = (convert("autoscale.min", self.min)?, convert("autoscale.max", self.max)?);
         let step = match self.step {
@@ -68,7 +65,7 @@ impl<A: Copy> Autoscale<A> {
         Ok(Autoscale { min, max, up_percent, down_percent, for_ms, step, cooldown_ms, shadow })
     }
 
-    pub(in crate::ledger) fn amounts(&self) -> [Option<A>; 3] {
+    pub(crate) fn amounts(&self) -> [Option<A>; 3] {
         [
             Some(self.min),
             Some(self.max),
@@ -79,7 +76,8 @@ impl<A: Copy> Autoscale<A> {
 
 impl Autoscale<Decimal> {
     /// Checks what needs neither the resource nor the rest of the policy. `field` is its own name.
-    pub(crate) fn check(&self, field: &str) -> Result<(), Malformed> {
+    #[doc(hidden)]
+    pub fn check(&self, field: &str) -> Result<(), Malformed> {
         let Self { min, max, up_percent: up, down_percent: down, .. } = *self;
         let is_duration = |ms| (MIN_DURATION_MS..=MAX_DURATION_MS).contains(&ms);
         let duration = || format!("must be from {MIN_DURATION_MS} ms to 100 years");
@@ -110,7 +108,7 @@ impl Policy {
     }
 
     /// The policy must make sense with every limit within the bounds.
-    pub(in crate::ledger) fn check_autoscale(&self) -> Result<(), Malformed> {
+    pub(crate) fn check_autoscale(&self) -> Result<(), Malformed> {
         let Some(&Autoscale { min, max, .. }) = self.autoscale() else { return Ok(()) };
         let [least, most] = [min, max].map(|bound| self.effective_of(Limit::Amount(bound)));
         let (field, problem) = match (self.limit, self.terms().soft, self.terms().burst) {
@@ -134,7 +132,7 @@ impl Policy {
 
 impl State {
     /// In a plan or a template, the limit of an autoscaled quota is where it starts: applying it again undoes nothing.
-    pub(in crate::ledger) fn keeping_scaled_limit<'a>(
+    pub(crate) fn keeping_scaled_limit<'a>(
         &self,
         scope: &Scope,
         resource: ResourceId,

@@ -11,22 +11,22 @@ use super::UNKNOWN_ALERT;
 use super::UNKNOWN_RULE;
 use super::notice::Occasion;
 use super::refusal;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::Revision;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::access::Allowed;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Permit;
-use crate::ledger::cost::Cost;
-use crate::ledger::decide::Context;
-use crate::ledger::decide::Decided;
-use crate::ledger::decide::unchanged;
-use crate::ledger::non_growing::Grows;
-use crate::ledger::rejection::QuotaName;
+use crate::Malformed;
+use crate::Name;
+use crate::Path;
+use crate::Rejection;
+use crate::Revision;
+use crate::ScopeId;
+use crate::State;
+use crate::access::Allowed;
+use crate::access::Permission;
+use crate::access::Permit;
+use crate::cost::Cost;
+use crate::decide::Context;
+use crate::decide::Decided;
+use crate::decide::unchanged;
+use crate::non_growing::Grows;
+use crate::rejection::QuotaName;
 
 /// At one scope. They bound the work for a new scope, and for a quota that is touched.
 const MAX_RULES: usize = 1024;
@@ -110,7 +110,7 @@ impl AutomationChange {
         }
     }
 
-    pub(in crate::ledger) fn permit(&self, may: Permit<'_>) -> Allowed {
+    pub(crate) fn permit(&self, may: Permit<'_>) -> Allowed {
         let at = |permission| may.at(permission, self.scope().into_iter());
         match self {
             Self::PutRule(_, rule) if rule.auto_create > 0 => {
@@ -124,13 +124,13 @@ impl AutomationChange {
         }
     }
 
-    pub(in crate::ledger) fn cost(&self) -> Cost<'_> {
+    pub(crate) fn cost(&self) -> Cost<'_> {
         let scans = !matches!(self, Self::TestAlert(_) | Self::ReportFinding { .. });
         self.scope().filter(|_| scans).map_or(Cost::Small, Cost::Subtree)
     }
 
     /// Alerts can be delivered and stopped on a nearly full disk.
-    pub(in crate::ledger) fn grows(&self) -> Grows<'_> {
+    pub(crate) fn grows(&self) -> Grows<'_> {
         match self {
             Self::DeleteAlert(_) | Self::SilenceAlert { .. } | Self::AdvanceChannel { .. } => Grows::Never,
             _ => Grows::Always,
@@ -138,7 +138,7 @@ impl AutomationChange {
     }
 }
 
-pub(in crate::ledger) fn decide(cx: Context<'_>, change: &AutomationChange) -> Decided {
+pub(crate) fn decide(cx: Context<'_>, change: &AutomationChange) -> Decided {
     let state = cx.state;
     let event = match change {
         AutomationChange::PutRule(named, rule) => put_rule(cx, named, rule)?,

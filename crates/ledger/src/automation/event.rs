@@ -8,13 +8,13 @@ use super::ConditionKey;
 use super::Named;
 use super::Notice;
 use super::Source;
-use crate::ledger::Body;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::ledger::decide::Decision;
-use crate::ledger::rejection::QuotaName;
+use crate::Body;
+use crate::LogTime;
+use crate::Name;
+use crate::Path;
+use crate::Revision;
+use crate::decide::Decision;
+use crate::rejection::QuotaName;
 
 /// None of them touches an account: limits change by ordinary events before them.
 #[derive(Debug, Clone, PartialEq, Eq)]

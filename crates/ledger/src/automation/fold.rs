@@ -14,18 +14,18 @@ use super::Placed;
 use super::Scaler;
 use super::Source;
 use super::scan::Purpose;
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Event;
-use crate::ledger::Path;
-use crate::ledger::Policy;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
+use crate::Body;
+use crate::Cause;
+use crate::Event;
+use crate::Path;
+use crate::Policy;
+use crate::ResourceId;
+use crate::ScopeId;
+use crate::State;
 
 impl State {
     /// Folds one of their own events.
-    pub(in crate::ledger) fn fold_automation(&mut self, event: &AutomationEvent) {
+    pub(crate) fn fold_automation(&mut self, event: &AutomationEvent) {
         match event {
             AutomationEvent::RulePut(Named { scope, name }, rule) => {
                 let scope = self.scanned(scope, Purpose::Rules);
@@ -100,7 +100,7 @@ impl State {
 
     /// Takes note of any event, once its accounts are counted.
     #[inline]
-    pub(in crate::ledger) fn note_for_automation(&mut self, event: &Event) {
+    pub(crate) fn note_for_automation(&mut self, event: &Event) {
         if self.automation.is_active()
             || matches!(event.body.plain(), Body::QuotaSet { policy, .. } if policy.autoscale().is_some())
         {

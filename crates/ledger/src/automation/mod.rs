@@ -70,8 +70,8 @@ use super::Rejection;
 use super::ResourceId;
 use super::ScopeId;
 
-pub(crate) const UNKNOWN_RULE: &str = "UNKNOWN_RULE";
-pub(crate) const UNKNOWN_ALERT: &str = "UNKNOWN_ALERT";
+pub const UNKNOWN_RULE: &str = "UNKNOWN_RULE";
+pub const UNKNOWN_ALERT: &str = "UNKNOWN_ALERT";
 
 type QuotaId = (ScopeId, ResourceId);
 

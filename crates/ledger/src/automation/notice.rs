@@ -7,13 +7,13 @@ use super::Named;
 use super::Placed;
 use super::Severity;
 use super::percent_text;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::State;
+use crate::LogTime;
+use crate::Name;
+use crate::Path;
+use crate::ResourceId;
+use crate::Revision;
+use crate::Scope;
+use crate::State;
 
 const MAX_TEMPLATE: usize = 512;
 /// Placeholders can stand for long paths.

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use super::Entry;
 use super::EntryKey;
 use super::Notice;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Revision;
-use crate::ledger::State;
+use crate::LogTime;
+use crate::Name;
+use crate::Revision;
+use crate::State;
 
 /// The most notifications that wait for one channel. Beyond it the oldest is dropped and counted.
 pub const MAX_BACKLOG: usize = 100_000;

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::EntryKey;
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::apply::happened_as;
-use crate::ledger::decide::Context;
-use crate::ledger::decide::Decision;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::Body;
+use crate::Cause;
+use crate::Event;
+use crate::LogTime;
+use crate::ScopeId;
+use crate::State;
+use crate::apply::happened_as;
+use crate::decide::Context;
+use crate::decide::Decision;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// The work of an entry on older scans, and again on those that its requests begin.
 const SCAN_BUDGET: usize = 2048;
@@ -77,14 +77,14 @@ impl<'a> Recorder<'a> {
 }
 
 /// The budgets that one log entry has left.
-pub(in crate::ledger) struct Reactor {
+pub(crate) struct Reactor {
     scan: usize,
     due: usize,
 }
 
 impl Reactor {
     /// Does what is due at the start of an entry.
-    pub(in crate::ledger) fn begin(state: &mut State, now: LogTime, events: &mut Vec<Event>) -> Self {
+    pub(crate) fn begin(state: &mut State, now: LogTime, events: &mut Vec<Event>) -> Self {
         let mut reactor = Self { scan: SCAN_BUDGET, due: DUE_BUDGET };
         if state.automation.is_active() {
             let mut recorder = Recorder::new(state, now, events);
@@ -95,20 +95,14 @@ impl Reactor {
     }
 
     /// Shows what rules would do, and no alerts.
-    pub(in crate::ledger) fn for_preview() -> Self {
+    pub(crate) fn for_preview() -> Self {
         Self { scan: PREVIEW_BUDGET, due: 0 }
     }
 
     /// Follows up a request, whose events are those from `first` on. One without events has no consequences, since
     /// `verify` never sees it.
     #[inline]
-    pub(in crate::ledger) fn follow(
-        &mut self,
-        state: &mut State,
-        now: LogTime,
-        events: &mut Vec<Event>,
-        first: usize,
-    ) {
+    pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>, first: usize) {
         let has_none = || match &events[first..] {
             [only] => is_of_hold(only.body.plain()) && state.automation.due_by(now).is_none(),
             events => events.is_empty(),
@@ -130,7 +124,7 @@ fn is_of_hold(body: &Body) -> bool {
 
 impl Body {
     /// The scope that it makes, moves or relabels.
-    pub(in crate::ledger) fn reshaped(&self) -> Option<ScopeId> {
+    pub(crate) fn reshaped(&self) -> Option<ScopeId> {
         match self.plain() {
             Self::ScopeCreated { scope, .. }
             | Self::ScopeUpdated { scope, .. }

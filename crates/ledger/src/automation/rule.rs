@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use super::Pattern;
 use super::Placed;
 use super::Selector;
-use crate::ledger::Labels;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
+use crate::Labels;
+use crate::Name;
+use crate::Path;
+use crate::Revision;
+use crate::Scope;
+use crate::ScopeId;
+use crate::State;
 
 /// The rule of `scope update --default-template`, which gives way to the others at its scope.
 const DEFAULT: &str = "default";

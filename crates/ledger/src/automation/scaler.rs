@@ -16,20 +16,20 @@ use super::QuotaId;
 use super::Step;
 use super::percent_text;
 use super::react::Recorder;
-use crate::ledger::Amount;
-use crate::ledger::Limit;
-use crate::ledger::LogTime;
-use crate::ledger::Policy;
-use crate::ledger::Quota;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::calendar::span_text;
-use crate::ledger::decide::Context;
-use crate::ledger::decide::automatic;
-use crate::ledger::decide::quota_name;
-use crate::ledger::decide::transfer::most;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::Amount;
+use crate::Limit;
+use crate::LogTime;
+use crate::Policy;
+use crate::Quota;
+use crate::Scope;
+use crate::State;
+use crate::calendar::span_text;
+use crate::decide::Context;
+use crate::decide::automatic;
+use crate::decide::quota_name;
+use crate::decide::transfer::most;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// A longer lull is a change of the load, not a cycle.
 const LONGEST_LULL_MS: u64 = 31 * DAY_MS;
@@ -179,7 +179,8 @@ impl State {
         self.automation.scalers.get(&quota)
     }
 
-    pub(crate) fn scalers(&self) -> impl Iterator<Item = &Scaler> {
+    #[doc(hidden)]
+    pub fn scalers(&self) -> impl Iterator<Item = &Scaler> {
         self.automation.scalers.values()
     }
 

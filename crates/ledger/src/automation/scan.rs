@@ -8,11 +8,11 @@ use super::EntryKey;
 use super::ScanAdvanced;
 use super::react::Recorder;
 use super::rule::relative;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::name::MAX_DEPTH;
+use crate::Revision;
+use crate::Scope;
+use crate::ScopeId;
+use crate::State;
+use crate::name::MAX_DEPTH;
 
 /// Matching this many rules costs about as much as an event.
 const RULES_PER_UNIT: usize = 64;
@@ -54,7 +54,8 @@ impl State {
         self.automation.scans.contains_key(&root)
     }
 
-    pub(crate) fn scan_count(&self) -> usize {
+    #[doc(hidden)]
+    pub fn scan_count(&self) -> usize {
         self.automation.scans.len()
     }
 

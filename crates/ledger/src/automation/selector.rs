@@ -1,9 +1,9 @@
 //! Label selectors as in Kubernetes, and path patterns.
 
-use crate::ledger::Labels;
-use crate::ledger::labels::check_key;
-use crate::ledger::labels::check_text;
-use crate::ledger::text::check_printable;
+use crate::Labels;
+use crate::labels::check_key;
+use crate::labels::check_text;
+use crate::text::check_printable;
 
 const MAX_SELECTOR_BYTES: usize = 1024;
 const MAX_PATTERN_BYTES: usize = 256;

@@ -16,16 +16,16 @@ use super::Notification;
 use super::QuotaId;
 use super::Scaler;
 use super::Scan;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::rows::BadRows;
-use crate::ledger::rows::RowKey;
+use crate::LogTime;
+use crate::Name;
+use crate::Path;
+use crate::ResourceId;
+use crate::Revision;
+use crate::Scope;
+use crate::ScopeId;
+use crate::State;
+use crate::rows::BadRows;
+use crate::rows::RowKey;
 
 /// A rule or an alert at its scope, which it follows through moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -135,7 +135,7 @@ impl<T> Registry<T> {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::ledger) struct Automation {
+pub(crate) struct Automation {
     pub(super) rules: Registry<AssignmentRule>,
     pub(super) assignments: BTreeMap<ScopeId, Assignment>,
     pub(super) scans: BTreeMap<ScopeId, Scan>,
@@ -161,7 +161,7 @@ impl Automation {
         self.is_active
     }
 
-    pub(in crate::ledger) fn has_rules(&self) -> bool {
+    pub(crate) fn has_rules(&self) -> bool {
         !self.rules.is_empty()
     }
 
@@ -171,11 +171,11 @@ impl Automation {
     }
 
     /// A scan is always due.
-    pub(in crate::ledger) fn next_deadline(&self, now: LogTime) -> Option<LogTime> {
+    pub(crate) fn next_deadline(&self, now: LogTime) -> Option<LogTime> {
         self.deadlines.first().map(|(time, _)| *time).into_iter().chain(self.turns.first().map(|_| now)).min()
     }
 
-    pub(in crate::ledger) fn get(&self, key: EntryKey) -> Option<Entry> {
+    pub(crate) fn get(&self, key: EntryKey) -> Option<Entry> {
         Some(match key {
             EntryKey::Rule(id) => Entry::Rule(self.rules.get(id)?.clone()),
             EntryKey::Assignment(scope) => Entry::Assignment(scope, self.assignments.get(&scope)?.clone()),
@@ -192,7 +192,7 @@ impl Automation {
     }
 
     /// In the order of their keys.
-    pub(in crate::ledger) fn entries(&self) -> impl Iterator<Item = Entry> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = Entry> {
         (self.rules.by_id.keys().copied().map(EntryKey::Rule))
             .chain(self.assignments.keys().copied().map(EntryKey::Assignment))
             .chain(self.scans.keys().copied().map(EntryKey::Scan))
@@ -205,7 +205,7 @@ impl Automation {
     }
 
     /// The one way to change a row, so that the indexes follow.
-    pub(in crate::ledger) fn set(&mut self, key: EntryKey, entry: Option<Entry>) {
+    pub(crate) fn set(&mut self, key: EntryKey, entry: Option<Entry>) {
         self.remove(key);
         entry.into_iter().for_each(|entry| self.insert(entry));
         self.lowest_threshold = self.thresholds.first().map(|(percent, _)| *percent);
@@ -295,7 +295,7 @@ impl State {
     }
 
     /// Whether a subtree has `least` rules and alerts besides those of one name.
-    pub(in crate::ledger) fn has_definitions(&self, root: &Path, except: &Named, least: u64) -> bool {
+    pub(crate) fn has_definitions(&self, root: &Path, except: &Named, least: u64) -> bool {
         let Automation { rules, alerts, .. } = &self.automation;
         let all = rules
             .starting(0)
@@ -312,12 +312,13 @@ impl State {
     }
 
     /// None once it is deleted.
-    pub(crate) fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
+    #[doc(hidden)]
+    pub fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
         self.scopes.get(id.0 as usize)?.as_deref()
     }
 
     /// Templates, scopes and accounts are loaded before it.
-    pub(in crate::ledger) fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
+    pub(crate) fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
         let exists = |scope| self.find_scope(scope).is_some();
         let Automation { rules, alerts, .. } = &self.automation;
         let fits = match &entry {

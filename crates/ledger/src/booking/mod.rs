@@ -33,7 +33,7 @@ pub const MAX_DRAWS: usize = 1024;
 /// The reason of the rejection that says there is no such booking.
 pub const UNKNOWN_BOOKING: &str = "UNKNOWN_BOOKING";
 
-pub(crate) fn unknown(id: BookingId) -> Rejection {
+pub fn unknown(id: BookingId) -> Rejection {
     let violation = format!("there is no booking {id}; one that has ended is forgotten");
     Rejection::PreconditionFailed { reason: UNKNOWN_BOOKING.into(), violations: vec![violation] }
 }

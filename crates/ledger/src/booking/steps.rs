@@ -3,11 +3,11 @@
 
 use std::cmp::Ordering;
 
-use crate::ledger::LogTime;
+use crate::LogTime;
 
 /// It is 0 before its first jump.
 #[derive(Debug, Clone, Default)]
-pub(in crate::ledger) struct Steps(Option<Box<Node>>);
+pub(crate) struct Steps(Option<Box<Node>>);
 
 #[derive(Debug, Clone)]
 struct Node {
@@ -24,7 +24,7 @@ struct Node {
 
 impl Steps {
     /// Adds an amount from a time on.
-    pub(in crate::ledger) fn add(&mut self, time: LogTime, jump: i128) {
+    pub(crate) fn add(&mut self, time: LogTime, jump: i128) {
         if jump == 0 {
             return;
         }
@@ -59,7 +59,7 @@ impl Steps {
     }
 
     /// The value at a time.
-    pub(in crate::ledger) fn at(&self, time: LogTime) -> i128 {
+    pub(crate) fn at(&self, time: LogTime) -> i128 {
         let (mut value, mut steps) = (0, self);
         while let Some(node) = &steps.0 {
             if time < node.time {
@@ -73,12 +73,12 @@ impl Steps {
     }
 
     /// The first time from one on at which the value exceeds a bound.
-    pub(in crate::ledger) fn first_above(&self, from: LogTime, bound: i128) -> Option<LogTime> {
+    pub(crate) fn first_above(&self, from: LogTime, bound: i128) -> Option<LogTime> {
         self.first(from, &|value| value > bound)
     }
 
     /// The first time from one on at which the value is within a bound.
-    pub(in crate::ledger) fn first_within(&self, from: LogTime, bound: i128) -> Option<LogTime> {
+    pub(crate) fn first_within(&self, from: LogTime, bound: i128) -> Option<LogTime> {
         self.first(from, &|value| value <= bound)
     }
 

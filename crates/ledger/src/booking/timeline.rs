@@ -7,38 +7,38 @@ use std::num::NonZeroU64;
 use super::Booking;
 use super::BookingId;
 use super::steps::Steps;
-use crate::ledger::LogTime;
-use crate::ledger::hold::HoldId;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::state::Due;
-use crate::ledger::state::State;
+use crate::LogTime;
+use crate::hold::HoldId;
+use crate::hold::HoldLine;
+use crate::resource::ResourceId;
+use crate::scope::ScopeId;
+use crate::state::Due;
+use crate::state::State;
 
 /// A scope and a resource.
-pub(in crate::ledger) type Place = (ScopeId, ResourceId);
+pub(crate) type Place = (ScopeId, ResourceId);
 
 /// From a time on, so many units more are taken at a place.
-pub(in crate::ledger) type Jump = (Place, LogTime, i128);
+pub(crate) type Jump = (Place, LogTime, i128);
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::ledger) struct Timeline {
+pub(crate) struct Timeline {
     /// How many lines of bookings it counts.
     lines: usize,
     /// What is booked.
-    pub(in crate::ledger) booked: Steps,
+    pub(crate) booked: Steps,
     /// How much more than now is taken or promised: what is booked, less what has expired or is drawn.
-    pub(in crate::ledger) load: Steps,
+    pub(crate) load: Steps,
 }
 
 impl State {
     /// Whether anything is booked at or below a scope.
-    pub(in crate::ledger) fn has_bookings(&self, scope: ScopeId) -> bool {
+    pub(crate) fn has_bookings(&self, scope: ScopeId) -> bool {
         self.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).next().is_some()
     }
 
     /// The timeline of an account without bookings. It visits every hold with a time to live.
-    pub(in crate::ledger) fn unbooked_timeline(&self, (scope, resource): Place) -> Timeline {
+    pub(crate) fn unbooked_timeline(&self, (scope, resource): Place) -> Timeline {
         let mut timeline = Timeline::default();
         if self.account(scope, resource).is_none() {
             return timeline;
@@ -53,17 +53,13 @@ impl State {
     }
 
     /// A line's places that have a timeline.
-    pub(in crate::ledger) fn booked_places(
-        &self,
-        scope: ScopeId,
-        resource: ResourceId,
-    ) -> impl Iterator<Item = Place> {
+    pub(crate) fn booked_places(&self, scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = Place> {
         let places = self.path_up(scope).map(move |scope| (scope.id, resource));
         places.filter(|place| self.timelines.contains_key(place))
     }
 
     /// By how much less than its lines a hold weighs over time: it expires, or draws on a booking.
-    pub(in crate::ledger) fn relief(
+    pub(crate) fn relief(
         &self,
         lines: &[HoldLine],
         expires_at: Option<NonZeroU64>,
@@ -104,7 +100,7 @@ impl State {
 
     /// Adds a live hold to the timelines (1), or takes it out (-1).
     #[inline]
-    pub(in crate::ledger) fn add_to_timelines(&mut self, id: HoldId, sign: i128) {
+    pub(crate) fn add_to_timelines(&mut self, id: HoldId, sign: i128) {
         if !self.timelines.is_empty() {
             let hold = self.hold(id).expect("the hold is live");
             self.add_load(self.relief(&hold.lines, hold.expires_at, self.booking_of(id)), sign);
@@ -123,7 +119,7 @@ impl State {
     }
 
     /// A live hold begins to draw on a booking, or stops.
-    pub(in crate::ledger) fn set_draw(&mut self, id: BookingId, hold: HoldId, draws: bool) {
+    pub(crate) fn set_draw(&mut self, id: BookingId, hold: HoldId, draws: bool) {
         self.add_draw(id, hold, if draws { 1 } else { -1 });
         let booking = self.bookings.get_mut(&id).expect("a booking that is drawn on is there");
         let (before, _) = booking.deadline();
@@ -137,7 +133,7 @@ impl State {
     }
 
     /// Replaces a booking, with all that follows from it.
-    pub(in crate::ledger) fn set_booking(&mut self, id: BookingId, booking: Option<Booking>) {
+    pub(crate) fn set_booking(&mut self, id: BookingId, booking: Option<Booking>) {
         let drawing = self.bookings.get(&id).map(|booking| booking.holds.clone());
         drawing.into_iter().flatten().for_each(|hold| self.add_draw(id, hold, -1));
         let before = self.bookings.remove(&id);

@@ -8,16 +8,16 @@ use super::hold::HoldAmount;
 use super::hold::Reserve;
 use super::hold::check_lines_of_tree;
 use super::policy::check_duration;
-use crate::ledger::LogTime;
-use crate::ledger::booking::BookingId;
-use crate::ledger::booking::MAX_WINDOWS;
-use crate::ledger::bounds::END_OF_TIME;
-use crate::ledger::calendar::Calendar;
-use crate::ledger::calendar::DAY_MS;
-use crate::ledger::calendar::Every;
-use crate::ledger::calendar::Window;
-use crate::ledger::calendar::Zone;
-use crate::ledger::rejection::Malformed;
+use crate::LogTime;
+use crate::booking::BookingId;
+use crate::booking::MAX_WINDOWS;
+use crate::bounds::END_OF_TIME;
+use crate::calendar::Calendar;
+use crate::calendar::DAY_MS;
+use crate::calendar::Every;
+use crate::calendar::Window;
+use crate::calendar::Zone;
+use crate::rejection::Malformed;
 
 /// How a booking repeats.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl CreateBooking {
     }
 
     /// Its windows, if it is made at a time.
-    pub(in crate::ledger) fn windows(&self, now: LogTime) -> Result<Vec<Window>, Malformed> {
+    pub(crate) fn windows(&self, now: LogTime) -> Result<Vec<Window>, Malformed> {
         if self.end <= now {
             return Err(Malformed::new("end_ms", format!("is {}, and it is {now} already", self.end)));
         }

@@ -35,34 +35,34 @@ use super::TransferQuota;
 use super::UnlockQuota;
 use super::UpdateResource;
 use super::UpdateScope;
-use crate::ledger::HoldId;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Resource;
-use crate::ledger::Revision;
-use crate::ledger::access;
-use crate::ledger::access::AccessChange;
-use crate::ledger::access::Allowed;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Permission::Book;
-use crate::ledger::access::Permission::Cluster;
-use crate::ledger::access::Permission::Resources;
-use crate::ledger::access::Permission::Scopes;
-use crate::ledger::access::Permission::Settle;
-use crate::ledger::access::Permit;
-use crate::ledger::access::PlanWithGrants;
-use crate::ledger::automation;
-use crate::ledger::automation::AutomationChange;
-use crate::ledger::booking::BookingId;
-use crate::ledger::cost::Cost;
-use crate::ledger::decide;
-use crate::ledger::decide::Context;
-use crate::ledger::decide::Decided;
-use crate::ledger::key::Key;
-use crate::ledger::non_growing::Grows;
-use crate::ledger::settings::Settings;
-use crate::ledger::version::UpgradeCluster;
-use crate::ledger::version::Version;
+use crate::HoldId;
+use crate::Name;
+use crate::Path;
+use crate::Resource;
+use crate::Revision;
+use crate::access;
+use crate::access::AccessChange;
+use crate::access::Allowed;
+use crate::access::Permission;
+use crate::access::Permission::Book;
+use crate::access::Permission::Cluster;
+use crate::access::Permission::Resources;
+use crate::access::Permission::Scopes;
+use crate::access::Permission::Settle;
+use crate::access::Permit;
+use crate::access::PlanWithGrants;
+use crate::automation;
+use crate::automation::AutomationChange;
+use crate::booking::BookingId;
+use crate::cost::Cost;
+use crate::decide;
+use crate::decide::Context;
+use crate::decide::Decided;
+use crate::key::Key;
+use crate::non_growing::Grows;
+use crate::settings::Settings;
+use crate::version::UpgradeCluster;
+use crate::version::Version;
 
 /// What a command is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,21 +130,21 @@ macro_rules! commands {
 
             /// Whether a principal may ask for it.
             #[inline]
-            pub(in crate::ledger) fn permit(&self, may: Permit<'_>) -> Allowed {
+            pub(crate) fn permit(&self, may: Permit<'_>) -> Allowed {
                 match self { $(Self::$name($command) => may.by($permit),)* }
             }
 
             #[inline]
-            pub(in crate::ledger) fn cost(&self) -> Cost<'_> {
+            pub(crate) fn cost(&self) -> Cost<'_> {
                 match self { $(Self::$name($command) => $cost,)* }
             }
 
-            pub(in crate::ledger) fn grows(&self) -> Grows<'_> {
+            pub(crate) fn grows(&self) -> Grows<'_> {
                 match self { $(Self::$name($command) => $grows,)* }
             }
 
             /// Reads the state and changes nothing. The event gets the next revision.
-            pub(in crate::ledger) fn decide(&self, cx: Context<'_>) -> Decided {
+            pub(crate) fn decide(&self, cx: Context<'_>) -> Decided {
                 match self { $(Self::$name($command) => $decide(cx, $command),)* }
             }
         }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::policy::check_duration;
-use crate::ledger::amount::MAX_AMOUNT;
-use crate::ledger::hold::HoldId;
-use crate::ledger::hold::Tags;
-use crate::ledger::labels::Labels;
-use crate::ledger::labels::check_text;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::rejection::Malformed;
+use crate::amount::MAX_AMOUNT;
+use crate::hold::HoldId;
+use crate::hold::Tags;
+use crate::labels::Labels;
+use crate::labels::check_text;
+use crate::name::Name;
+use crate::name::Path;
+use crate::rejection::Malformed;
 
 /// Most lines of one reservation.
 pub const MAX_LINES: usize = 64;
@@ -233,7 +233,7 @@ impl Resize {
     }
 
     /// Whether it takes a line away altogether.
-    pub(in crate::ledger) fn has_zero(&self) -> bool {
+    pub(crate) fn has_zero(&self) -> bool {
         self.lines.iter().any(|line| line.amount.is_zero())
     }
 }

@@ -1,21 +1,23 @@
 //! Commands that carry a key of the caller: their own idempotency key, or that of the hold they are about.
 
 use super::Command;
-use crate::ledger::hold::HoldId;
-use crate::ledger::key::Key;
-use crate::ledger::key::KeyFingerprint;
-use crate::ledger::rejection::Malformed;
+use crate::hold::HoldId;
+use crate::key::Key;
+use crate::key::KeyFingerprint;
+use crate::rejection::Malformed;
 
 /// A command under an idempotency key. Made by `codec::idempotency`, which knows how to hash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Keyed {
-    pub(crate) key: Key,
-    pub(crate) fingerprint: KeyFingerprint,
+    pub key: Key,
+    #[doc(hidden)]
+    pub fingerprint: KeyFingerprint,
     /// For each time in the command: how far from now the caller meant it, or 0. The fingerprint covers these in place
     /// of the times.
-    pub(crate) from_now_ms: [u64; 2],
+    #[doc(hidden)]
+    pub from_now_ms: [u64; 2],
     /// Never keyed itself.
-    pub(crate) command: Command,
+    pub command: Command,
 }
 
 impl Keyed {
@@ -58,7 +60,7 @@ impl ByHoldKey {
     }
 
     /// The same command with the id of the hold.
-    pub(in crate::ledger) fn on(&self, hold: HoldId) -> Command {
+    pub(crate) fn on(&self, hold: HoldId) -> Command {
         let mut command = self.command.clone();
         *hold_of(&mut command).expect("it is a command on a hold") = hold;
         command
@@ -87,7 +89,7 @@ impl Command {
     }
 
     /// Makes its keys those of one principal.
-    pub(in crate::ledger) fn own_keys(&mut self, principal: &str) {
+    pub(crate) fn own_keys(&mut self, principal: &str) {
         match self {
             Self::Keyed(keyed) => {
                 keyed.key.own(principal);
@@ -100,7 +102,8 @@ impl Command {
     }
 
     /// The name of what is asked, whatever keys it carries.
-    pub(crate) fn verb(&self) -> &'static str {
+    #[doc(hidden)]
+    pub fn verb(&self) -> &'static str {
         match self.unkeyed() {
             Self::ByHoldKey(by_key) => by_key.command.verb(),
             Self::Forced(forced) => forced.0.verb(),

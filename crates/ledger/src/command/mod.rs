@@ -78,10 +78,10 @@ pub const MAX_REASON: usize = 256;
 pub const MAX_BATCH: usize = 8192;
 
 /// Only the call of its own asks the members whether they support a version.
-pub(crate) const NO_UPGRADE_IN_BATCH: &str =
+pub const NO_UPGRADE_IN_BATCH: &str =
     "cannot raise the cluster version in a batch or a stream; use: quorate cluster upgrade";
 
-pub(crate) const LEADER_ONLY: &str = "is sent by the leader alone";
+pub const LEADER_ONLY: &str = "is sent by the leader alone";
 
 /// Commands that take effect together or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use super::MAX_BATCH;
 use super::policy::NewPolicy;
 use super::template::PutTemplate;
-use crate::ledger::labels::Labels;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::Resource;
-use crate::ledger::tree::ChildPolicy;
-use crate::ledger::tree::Schema;
+use crate::labels::Labels;
+use crate::name::Name;
+use crate::name::Path;
+use crate::rejection::Malformed;
+use crate::resource::Resource;
+use crate::tree::ChildPolicy;
+use crate::tree::Schema;
 
 /// What there should be. What it does not name stays as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -75,7 +75,8 @@ impl Plan {
     }
 
     /// As [`Plan::checked`], for a plan of at most `most` items.
-    pub(crate) fn checked_up_to(self, most: usize) -> Result<Self, Malformed> {
+    #[doc(hidden)]
+    pub fn checked_up_to(self, most: usize) -> Result<Self, Malformed> {
         let size = self.size();
         if size == 0 {
             return Err(Malformed::new("plan", "names nothing"));
@@ -123,7 +124,7 @@ impl Plan {
 }
 
 impl Plan {
-    pub(super) fn since(&self) -> crate::ledger::version::Version {
+    pub(super) fn since(&self) -> crate::version::Version {
         let of_templates =
             self.templates.iter().flat_map(|template| &template.quotas).map(|quota| &quota.policy);
         let of_scopes = self.scopes.iter().flat_map(|scope| &scope.quotas).map(|quota| &quota.policy);

@@ -5,22 +5,22 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::check_reason;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::amount::MAX_AMOUNT;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::quota::Enforcement;
-use crate::ledger::quota::MAX_DURATION_MS;
-use crate::ledger::quota::MAX_OVERCOMMIT;
-use crate::ledger::quota::OVERCOMMIT_DECIMALS;
-use crate::ledger::quota::OnReduce;
-use crate::ledger::quota::PolicyField;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::timing;
-use crate::ledger::timing::Timing;
-use crate::ledger::version;
-use crate::ledger::version::Version;
+use crate::LogTime;
+use crate::Revision;
+use crate::amount::MAX_AMOUNT;
+use crate::name::Name;
+use crate::name::Path;
+use crate::quota::Enforcement;
+use crate::quota::MAX_DURATION_MS;
+use crate::quota::MAX_OVERCOMMIT;
+use crate::quota::OVERCOMMIT_DECIMALS;
+use crate::quota::OnReduce;
+use crate::quota::PolicyField;
+use crate::rejection::Malformed;
+use crate::timing;
+use crate::timing::Timing;
+use crate::version;
+use crate::version::Version;
 
 /// A limit as a client names it, not yet at the scale of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,9 +1,9 @@
 //! Commands on resources.
 
-use crate::ledger::name::Name;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::checked_decimals;
-use crate::ledger::version::Version;
+use crate::name::Name;
+use crate::rejection::Malformed;
+use crate::resource::checked_decimals;
+use crate::version::Version;
 
 /// Raises the decimals of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub struct UpdateResource {
 
 impl UpdateResource {
     /// The first cluster version at which decimals can rise.
-    pub(in crate::ledger) const SINCE: Version = 13;
+    pub(crate) const SINCE: Version = 13;
 
     /// Refuses more decimals than a resource may have.
     pub fn new(resource: Name, decimals: u32) -> Result<Self, Malformed> {

@@ -7,13 +7,13 @@ use rust_decimal::Decimal;
 use super::hold::HoldAmount;
 use super::hold::check_lines_of_tree;
 use super::policy::check_limit;
-use crate::ledger::LogTime;
-use crate::ledger::hold::Tags;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::price::COST;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::rejection::QuotaName;
+use crate::LogTime;
+use crate::hold::Tags;
+use crate::name::Name;
+use crate::name::Path;
+use crate::price::COST;
+use crate::rejection::Malformed;
+use crate::rejection::QuotaName;
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]

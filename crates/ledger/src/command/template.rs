@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::check_reason;
 use super::policy::NewPolicy;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::rejection::Malformed;
+use crate::name::Name;
+use crate::name::Path;
+use crate::rejection::Malformed;
 
 /// Most quotas of one template.
 pub const MAX_TEMPLATE_QUOTAS: usize = 64;

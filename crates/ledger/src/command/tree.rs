@@ -1,12 +1,12 @@
 //! Commands on scopes.
 
-use crate::ledger::labels::Labels;
-use crate::ledger::name::MAX_DEPTH;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::tree::ChildPolicy;
-use crate::ledger::tree::Schema;
+use crate::labels::Labels;
+use crate::name::MAX_DEPTH;
+use crate::name::Name;
+use crate::name::Path;
+use crate::rejection::Malformed;
+use crate::tree::ChildPolicy;
+use crate::tree::Schema;
 
 /// Makes a scope below an existing one, or a new tree.
 #[derive(Debug, Clone, PartialEq, Eq)]

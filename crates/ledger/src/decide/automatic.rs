@@ -7,27 +7,22 @@ use super::place::Limits;
 use super::policy;
 use super::quota::change_policy;
 use super::transfer::most;
-use crate::ledger::Amount;
-use crate::ledger::Limit;
-use crate::ledger::Policy;
-use crate::ledger::Rejection;
-use crate::ledger::ResourceId;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::quota::Terms;
+use crate::Amount;
+use crate::Limit;
+use crate::Policy;
+use crate::Rejection;
+use crate::ResourceId;
+use crate::Scope;
+use crate::State;
+use crate::quota::Terms;
 
-pub(in crate::ledger) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
+pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;
     booked::guard(cx, change_policy(cx, scope, resource, new)?)
 }
 
 /// The policy with the highest limit that fits below the limits above, if its own does not.
-pub(in crate::ledger) fn clamped(
-    state: &State,
-    scope: &Scope,
-    resource: ResourceId,
-    wanted: &Policy,
-) -> Option<Policy> {
+pub(crate) fn clamped(state: &State, scope: &Scope, resource: ResourceId, wanted: &Policy) -> Option<Policy> {
     let limits = Limits { state, resource, replaced: &[] };
     if limits.fits_above(scope, wanted) {
         return None;

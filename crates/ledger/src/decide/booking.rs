@@ -19,26 +19,26 @@ use super::precondition_failed;
 use super::quota_name;
 use super::reserve::check_governed;
 use super::spend::find_lines_of_kind;
-use crate::ledger::booking::BookedLine;
-use crate::ledger::booking::Booking;
-use crate::ledger::booking::BookingEnd;
-use crate::ledger::booking::BookingId;
-use crate::ledger::booking::MAX_DRAWS;
-use crate::ledger::calendar::Window;
-use crate::ledger::calendar::time_text;
-use crate::ledger::command::CreateBooking;
-use crate::ledger::event::Body;
-use crate::ledger::event::EventLine;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::rejection::BookingConflict;
-use crate::ledger::resource::ResourceKind;
+use crate::booking::BookedLine;
+use crate::booking::Booking;
+use crate::booking::BookingEnd;
+use crate::booking::BookingId;
+use crate::booking::MAX_DRAWS;
+use crate::calendar::Window;
+use crate::calendar::time_text;
+use crate::command::CreateBooking;
+use crate::event::Body;
+use crate::event::EventLine;
+use crate::hold::HoldLine;
+use crate::rejection::BookingConflict;
+use crate::resource::ResourceKind;
 
 /// How many conflicts a refusal looks beyond for a window that fits.
 const ROUNDS: usize = 10_000;
 
 const EXCEEDED: &str = "BOOKING_EXCEEDED";
 
-pub(in crate::ledger) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
+pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     let state = cx.state;
     let windows = command.windows(cx.now).map_err(Rejection::Malformed)?;
     let lines = find_lines_of_kind(state, &command.lines, ResourceKind::Capacity)?;
@@ -109,7 +109,7 @@ fn earliest(outlooks: &[(&Charge<'_>, Outlook<'_>)], mut window: Window) -> Opti
     None
 }
 
-pub(in crate::ledger) fn cancel(cx: Context<'_>, id: &BookingId) -> Decided {
+pub(crate) fn cancel(cx: Context<'_>, id: &BookingId) -> Decided {
     Ok(ended(cx.state, cx.state.booking(*id)?, BookingEnd::Cancelled, 0))
 }
 

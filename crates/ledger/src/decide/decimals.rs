@@ -9,33 +9,33 @@ use super::Decision;
 use super::overflow::Exposure;
 use super::overflow::peak_limit;
 use super::unchanged;
-use crate::ledger::amount::Amount;
-use crate::ledger::bounds::MAX_DEFICIT;
-use crate::ledger::bounds::MAX_HOURLY;
-use crate::ledger::bounds::MAX_UNITS;
-use crate::ledger::bounds::Width;
-use crate::ledger::command::UpdateResource;
-use crate::ledger::event::Body;
-use crate::ledger::hold::Hold;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::name::Name;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Planned;
-use crate::ledger::quota::Policy;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::rejection::Rejection;
-use crate::ledger::resource::NEW_LEDGER_DECIMALS;
-use crate::ledger::resource::Raised;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Account;
-use crate::ledger::scope::Scope;
-use crate::ledger::state::State;
-use crate::ledger::tree::ChildPolicy;
+use crate::amount::Amount;
+use crate::bounds::MAX_DEFICIT;
+use crate::bounds::MAX_HOURLY;
+use crate::bounds::MAX_UNITS;
+use crate::bounds::Width;
+use crate::command::UpdateResource;
+use crate::event::Body;
+use crate::hold::Hold;
+use crate::hold::HoldLine;
+use crate::name::Name;
+use crate::quota::Limit;
+use crate::quota::Planned;
+use crate::quota::Policy;
+use crate::rejection::Malformed;
+use crate::rejection::Rejection;
+use crate::resource::NEW_LEDGER_DECIMALS;
+use crate::resource::Raised;
+use crate::resource::ResourceId;
+use crate::scope::Account;
+use crate::scope::Scope;
+use crate::state::State;
+use crate::tree::ChildPolicy;
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;
 
-pub(in crate::ledger) fn update_resource(cx: Context<'_>, command: &UpdateResource) -> Decided {
+pub(crate) fn update_resource(cx: Context<'_>, command: &UpdateResource) -> Decided {
     let (state, name, decimals) = (cx.state, command.resource(), command.decimals());
     let id = state.resource_id(name).ok_or_else(|| Rejection::UnknownResources(vec![name.clone()]))?;
     let previous = state.resource(id).decimals;

@@ -8,22 +8,22 @@ use super::State;
 use super::charge::Admission;
 use super::charge::Charge;
 use super::quota_name;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::amount::Amount;
-use crate::ledger::bounds::Width;
-use crate::ledger::hold::HoldId;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::meter::Metering;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Planned;
-use crate::ledger::quota::Quota;
-use crate::ledger::quota::Scheduled;
-use crate::ledger::rejection::Blocking;
-use crate::ledger::rejection::Rule;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::resource::ResourceKind;
-use crate::ledger::scope::ScopeId;
+use crate::LogTime;
+use crate::Revision;
+use crate::amount::Amount;
+use crate::bounds::Width;
+use crate::hold::HoldId;
+use crate::hold::HoldLine;
+use crate::meter::Metering;
+use crate::quota::Limit;
+use crate::quota::Planned;
+use crate::quota::Quota;
+use crate::quota::Scheduled;
+use crate::rejection::Blocking;
+use crate::rejection::Rule;
+use crate::resource::ResourceId;
+use crate::resource::ResourceKind;
+use crate::scope::ScopeId;
 
 /// How many of the holds that expire next are looked at to tell when there will be room. A denial
 /// must not cost more the more holds there are.

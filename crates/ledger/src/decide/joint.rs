@@ -14,13 +14,13 @@ use super::charge::Admission;
 use super::charge::Admitted;
 use super::charge::Change;
 use super::overflow;
-use crate::ledger::billing::Costing;
-use crate::ledger::booking::Booking;
-use crate::ledger::hold::Hold;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::hold::Tags;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::ScopeId;
+use crate::billing::Costing;
+use crate::booking::Booking;
+use crate::hold::Hold;
+use crate::hold::HoldLine;
+use crate::hold::Tags;
+use crate::resource::ResourceId;
+use crate::scope::ScopeId;
 
 /// What changes at the scope of a line, and so at all its ancestors.
 pub(super) type LineChange = (ScopeId, ResourceId, Change);
@@ -46,7 +46,8 @@ impl Step<'_> {
 
 impl State {
     #[inline]
-    pub(crate) fn has_prices_or_bookings(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_prices_or_bookings(&self) -> bool {
         !(self.prices.is_empty() && self.billings.is_empty() && self.timelines.is_empty())
     }
 }

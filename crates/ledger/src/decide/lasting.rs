@@ -7,25 +7,21 @@ use std::borrow::Cow;
 use super::State;
 use super::transfer::Side;
 use super::transfer::most;
-use crate::ledger::name::Path;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Policy;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Scope;
-use crate::ledger::transfer::Transfer;
-use crate::ledger::version::Version;
+use crate::name::Path;
+use crate::quota::Limit;
+use crate::quota::Policy;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::transfer::Transfer;
+use crate::version::Version;
 
 /// The first cluster version at which plans and templates declare the lasting limit.
 const SINCE: Version = 13;
 
 impl State {
     /// What a policy of a quota becomes when its loans return, as far as its other settings allow; `None` when it stays.
-    pub(crate) fn lasting_policy(
-        &self,
-        scope: &Scope,
-        resource: ResourceId,
-        policy: &Policy,
-    ) -> Option<Policy> {
+    #[doc(hidden)]
+    pub fn lasting_policy(&self, scope: &Scope, resource: ResourceId, policy: &Policy) -> Option<Policy> {
         let lent = self.net_lent(scope, resource);
         let Limit::Amount(limit) = policy.limit else { return None };
         if lent == 0 {
@@ -38,7 +34,7 @@ impl State {
     }
 
     /// The policy of a quota as plans and templates see it.
-    pub(in crate::ledger) fn declared_policy<'a>(
+    pub(crate) fn declared_policy<'a>(
         &self,
         scope: &'a Scope,
         resource: ResourceId,
@@ -53,7 +49,7 @@ impl State {
     /// # Errors
     ///
     /// The loan to end first, when the policy cannot carry them all: the newest that adds to the balance.
-    pub(in crate::ledger) fn with_loans(
+    pub(crate) fn with_loans(
         &self,
         scope: &Scope,
         resource: ResourceId,
@@ -71,7 +67,7 @@ impl State {
     }
 
     /// Whether a scope has lent something that a plan may have to call back.
-    pub(in crate::ledger) fn lends_under_plans(&self, path: &Path) -> bool {
+    pub(crate) fn lends_under_plans(&self, path: &Path) -> bool {
         let lends = |scope: &Scope| self.loans_at(scope.id).any(|loan| loan.from == scope.id);
         self.version() >= SINCE && self.scope_at(path).is_some_and(lends)
     }

@@ -3,19 +3,20 @@
 use rust_decimal::Decimal;
 
 use super::place::Limits;
-use crate::ledger::Amount;
-use crate::ledger::LogTime;
-use crate::ledger::ResourceId;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::amount::number_of;
-use crate::ledger::price::COST;
-use crate::ledger::tree::ChildPolicy;
+use crate::Amount;
+use crate::LogTime;
+use crate::ResourceId;
+use crate::Scope;
+use crate::ScopeId;
+use crate::State;
+use crate::amount::number_of;
+use crate::price::COST;
+use crate::tree::ChildPolicy;
 
 impl State {
     /// The least effective limit that the limits below allow. With bookings it is the present one.
-    pub(crate) fn leeway_down(&self, scope: &Scope, resource: ResourceId) -> Decimal {
+    #[doc(hidden)]
+    pub fn leeway_down(&self, scope: &Scope, resource: ResourceId) -> Decimal {
         let mut units = Limits { state: self, resource, replaced: &[] }.least_for_below(scope);
         if self.timelines.contains_key(&(scope.id, resource)) {
             let limit = scope.quota(resource).and_then(|quota| quota.policy.effective());
@@ -25,7 +26,8 @@ impl State {
     }
 
     /// The greatest effective limit that the nesting rule allows, with the scope that bounds it.
-    pub(crate) fn leeway_up(&self, scope: ScopeId, resource: ResourceId) -> Option<(&Scope, Decimal)> {
+    #[doc(hidden)]
+    pub fn leeway_up(&self, scope: ScopeId, resource: ResourceId) -> Option<(&Scope, Decimal)> {
         let (above, limit) = self
             .path_up(scope)
             .skip(1)
@@ -41,7 +43,8 @@ impl State {
     }
 
     /// In `cost_usd`; of capacity, for an hour. `None` without a price.
-    pub(crate) fn worth(
+    #[doc(hidden)]
+    pub fn worth(
         &self,
         scope: ScopeId,
         resource: ResourceId,

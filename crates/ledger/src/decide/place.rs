@@ -5,14 +5,14 @@
 
 use super::State;
 use super::quota_name;
-use crate::ledger::amount::Amount;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Policy;
-use crate::ledger::rejection::Rejection;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Scope;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::tree::ChildPolicy;
+use crate::amount::Amount;
+use crate::quota::Limit;
+use crate::quota::Policy;
+use crate::rejection::Rejection;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::scope::ScopeId;
+use crate::tree::ChildPolicy;
 
 /// Limits as they would be: those of the state, with some replaced.
 #[derive(Clone, Copy)]
@@ -215,7 +215,7 @@ impl<'a> Limits<'a> {
 }
 
 /// Whether a quota fits where it is.
-pub(in crate::ledger) fn check_where_it_is(
+pub(crate) fn check_where_it_is(
     state: &State,
     scope: ScopeId,
     resource: ResourceId,
@@ -224,11 +224,7 @@ pub(in crate::ledger) fn check_where_it_is(
 }
 
 /// Whether all quotas of a tree fit under its rules.
-pub(in crate::ledger) fn check_tree(
-    state: &State,
-    root: ScopeId,
-    rules: ChildPolicy,
-) -> Result<(), Rejection> {
+pub(crate) fn check_tree(state: &State, root: ScopeId, rules: ChildPolicy) -> Result<(), Rejection> {
     if rules == ChildPolicy::Unchecked {
         return Ok(());
     }

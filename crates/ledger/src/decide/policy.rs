@@ -4,15 +4,15 @@
 use rust_decimal::Decimal;
 
 use super::State;
-use crate::ledger::amount::Amount;
-use crate::ledger::command::NewLimit;
-use crate::ledger::command::NewPolicy;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Policy;
-use crate::ledger::quota::Terms;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::resource::ResourceKind;
+use crate::amount::Amount;
+use crate::command::NewLimit;
+use crate::command::NewPolicy;
+use crate::quota::Limit;
+use crate::quota::Policy;
+use crate::quota::Terms;
+use crate::rejection::Malformed;
+use crate::resource::ResourceId;
+use crate::resource::ResourceKind;
 
 /// The numbers of a policy at the scale of a resource; their combination is not looked at.
 pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {
@@ -68,11 +68,7 @@ fn at_scale_of(
 }
 
 /// A whole policy, checked.
-pub(in crate::ledger) fn resolve(
-    state: &State,
-    resource: ResourceId,
-    new: &NewPolicy,
-) -> Result<Policy, Malformed> {
+pub(crate) fn resolve(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {
     let policy = at_scale(state, resource, new)?;
     check(&policy)?;
     Ok(policy)

@@ -8,24 +8,24 @@ use super::overflow;
 use super::precondition_failed;
 use super::quota_name;
 use super::reserve::check_known;
-use crate::ledger::amount::Amount;
-use crate::ledger::calendar::time_text;
-use crate::ledger::command::SetPrice;
-use crate::ledger::event::Body;
-use crate::ledger::price::COST;
-use crate::ledger::price::MAX_STEPS;
-use crate::ledger::price::PriceKey;
-use crate::ledger::price::PriceStep;
-use crate::ledger::price::Tariff;
-use crate::ledger::price::with_step;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::ResourceKind;
-use crate::ledger::scope::Scope;
+use crate::amount::Amount;
+use crate::calendar::time_text;
+use crate::command::SetPrice;
+use crate::event::Body;
+use crate::price::COST;
+use crate::price::MAX_STEPS;
+use crate::price::PriceKey;
+use crate::price::PriceStep;
+use crate::price::Tariff;
+use crate::price::with_step;
+use crate::rejection::Malformed;
+use crate::resource::ResourceKind;
+use crate::scope::Scope;
 
 /// Most quotas with a limit of 0 that are named.
 const MOST_NAMED: usize = 16;
 
-pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
+pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
     let state = cx.state;
     let unknown_scopes = command.scope.iter().filter(|path| state.scope_at(path).is_none());
     let unknown_resources =

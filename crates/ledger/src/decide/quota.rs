@@ -15,31 +15,31 @@ use super::policy;
 use super::quota_name;
 use super::schedule;
 use super::unchanged;
-use crate::ledger::Revision;
-use crate::ledger::amount::Amount;
-use crate::ledger::amount::MAX_AMOUNT;
-use crate::ledger::command::AdjustQuota;
-use crate::ledger::command::DeleteQuota;
-use crate::ledger::command::LockQuota;
-use crate::ledger::command::SetQuota;
-use crate::ledger::command::UnlockQuota;
-use crate::ledger::event::Body;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Lock;
-use crate::ledger::quota::OnReduce;
-use crate::ledger::quota::Planned;
-use crate::ledger::quota::Policy;
-use crate::ledger::quota::PolicyField;
-use crate::ledger::quota::Quota;
-use crate::ledger::rejection::BelowUse;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::rejection::Mismatch;
-use crate::ledger::rejection::Taken;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Account;
-use crate::ledger::scope::Scope;
+use crate::Revision;
+use crate::amount::Amount;
+use crate::amount::MAX_AMOUNT;
+use crate::command::AdjustQuota;
+use crate::command::DeleteQuota;
+use crate::command::LockQuota;
+use crate::command::SetQuota;
+use crate::command::UnlockQuota;
+use crate::event::Body;
+use crate::quota::Limit;
+use crate::quota::Lock;
+use crate::quota::OnReduce;
+use crate::quota::Planned;
+use crate::quota::Policy;
+use crate::quota::PolicyField;
+use crate::quota::Quota;
+use crate::rejection::BelowUse;
+use crate::rejection::Malformed;
+use crate::rejection::Mismatch;
+use crate::rejection::Taken;
+use crate::resource::ResourceId;
+use crate::scope::Account;
+use crate::scope::Scope;
 
-pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
+pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     let SetQuota { policy: new, fields, .. } = command;
     let new = match cx.state.resource_id(&command.resource) {
         Some(resource) if fields.is_some() => Some(policy::at_scale(cx.state, resource, new)),
@@ -74,7 +74,7 @@ pub(in crate::ledger) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     }
 }
 
-pub(in crate::ledger) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {
+pub(crate) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {
     if let Some(resource) = cx.state.resource_id(&command.resource) {
         let decimals = cx.state.resource(resource).decimals;
         Amount::new(command.delta.abs(), decimals)
@@ -100,7 +100,7 @@ pub(in crate::ledger) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decid
     change_policy(cx, scope, resource, new)
 }
 
-pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
+pub(crate) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     let loans: Vec<Revision> = cx.state.loans(scope.id, resource).map(|transfer| transfer.id).collect();
@@ -120,7 +120,7 @@ pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decid
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, None)] })
 }
 
-pub(in crate::ledger) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
+pub(crate) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     check_version(cx.state, scope, resource, command.if_version)?;
@@ -133,7 +133,7 @@ pub(in crate::ledger) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
     Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] })
 }
 
-pub(in crate::ledger) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
+pub(crate) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     check_version(cx.state, scope, resource, command.if_version)?;
@@ -156,7 +156,7 @@ pub(super) fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId
 }
 
 /// A quota gets a policy, of its own accord or by its schedule.
-pub(in crate::ledger) fn policy_set(
+pub(crate) fn policy_set(
     cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,

@@ -19,23 +19,23 @@ use super::joint;
 use super::joint::Step;
 use super::quota_name;
 use super::transfer::most;
-use crate::ledger::amount::Amount;
-use crate::ledger::booking::Booking;
-use crate::ledger::command::Line;
-use crate::ledger::command::Mode;
-use crate::ledger::command::Reserve;
-use crate::ledger::command::ReserveBooked;
-use crate::ledger::event::Annotated;
-use crate::ledger::event::Body;
-use crate::ledger::event::EventLine;
-use crate::ledger::event::Reserved;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::quota::Quota;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::rejection::Mismatch;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Scope;
-use crate::ledger::scope::ScopeId;
+use crate::amount::Amount;
+use crate::booking::Booking;
+use crate::command::Line;
+use crate::command::Mode;
+use crate::command::Reserve;
+use crate::command::ReserveBooked;
+use crate::event::Annotated;
+use crate::event::Body;
+use crate::event::EventLine;
+use crate::event::Reserved;
+use crate::hold::HoldLine;
+use crate::quota::Quota;
+use crate::rejection::Malformed;
+use crate::rejection::Mismatch;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::scope::ScopeId;
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]
@@ -48,16 +48,16 @@ struct Found<'a> {
     minimum: Amount,
 }
 
-pub(in crate::ledger) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
+pub(crate) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
     reserve_from(cx, command, None, true)
 }
 
 /// As [`reserve`], but a denial does not look for the time at which it would fit.
-pub(in crate::ledger) fn reserve_unexplained(cx: Context<'_>, command: &Reserve) -> Decided {
+pub(crate) fn reserve_unexplained(cx: Context<'_>, command: &Reserve) -> Decided {
     reserve_from(cx, command, None, false)
 }
 
-pub(in crate::ledger) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {
+pub(crate) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {
     reserve_from(cx, &command.reserve, Some(command.booking), true)
 }
 
@@ -280,20 +280,13 @@ fn find_lines<'a>(state: &'a State, lines: &'a [Line]) -> Result<Vec<Found<'a>>,
 
 /// Most scopes count one resource: then it need not be looked for.
 #[inline]
-pub(super) fn resource_at(
-    state: &State,
-    scope: Option<&Scope>,
-    name: &crate::ledger::Name,
-) -> Option<ResourceId> {
+pub(super) fn resource_at(state: &State, scope: Option<&Scope>, name: &crate::Name) -> Option<ResourceId> {
     let counted = scope.and_then(|scope| scope.accounts().first()).map(|account| account.resource);
     counted.filter(|id| state.resource(*id).name == *name).or_else(|| state.resource_id(name))
 }
 
 /// All unknown scopes before all unknown resources.
-pub(super) fn check_known(
-    scopes: Vec<crate::ledger::Path>,
-    resources: Vec<crate::ledger::Name>,
-) -> Result<(), Rejection> {
+pub(super) fn check_known(scopes: Vec<crate::Path>, resources: Vec<crate::Name>) -> Result<(), Rejection> {
     if !scopes.is_empty() {
         return Err(Rejection::UnknownScopes(scopes));
     }

@@ -21,22 +21,22 @@ use super::quota::policy_set;
 use super::quota::reduced;
 use super::quota_name;
 use super::transfer;
-use crate::ledger::LogTime;
-use crate::ledger::command::CancelSchedule;
-use crate::ledger::command::OverrideQuota;
-use crate::ledger::event::Body;
-use crate::ledger::quota::ClockKind;
-use crate::ledger::quota::Clocks;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::MAX_SCHEDULED;
-use crate::ledger::quota::Planned;
-use crate::ledger::quota::Policy;
-use crate::ledger::quota::Quota;
-use crate::ledger::quota::Scheduled;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Scope;
-use crate::ledger::scope::ScopeId;
+use crate::LogTime;
+use crate::command::CancelSchedule;
+use crate::command::OverrideQuota;
+use crate::event::Body;
+use crate::quota::ClockKind;
+use crate::quota::Clocks;
+use crate::quota::Limit;
+use crate::quota::MAX_SCHEDULED;
+use crate::quota::Planned;
+use crate::quota::Policy;
+use crate::quota::Quota;
+use crate::quota::Scheduled;
+use crate::rejection::Malformed;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::scope::ScopeId;
 
 /// Schedules a change of the policy, which would make it `after` if it came now: what would not fit
 /// now is refused now.
@@ -74,7 +74,7 @@ pub(super) fn change(
 }
 
 /// Replaces a limit for a while.
-pub(in crate::ledger) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
+pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     let malformed = Rejection::Malformed;
     let limit = match cx.state.resource_id(&command.resource) {
         Some(resource) => {
@@ -118,7 +118,7 @@ pub(in crate::ledger) fn replace(cx: Context<'_>, command: &OverrideQuota) -> De
 }
 
 /// Takes back what was scheduled; what is active ends, and what is lent goes back.
-pub(in crate::ledger) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
+pub(crate) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
     if cx.state.loans(scope.id, resource).any(|transfer| transfer.id == command.id) {

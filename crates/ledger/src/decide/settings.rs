@@ -4,10 +4,10 @@ use super::Context;
 use super::Decided;
 use super::Decision;
 use super::unchanged;
-use crate::ledger::event::Body;
-use crate::ledger::settings::Settings;
+use crate::event::Body;
+use crate::settings::Settings;
 
-pub(in crate::ledger) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
+pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     let present = cx.state.settings();
     let differing = asked.iter().filter(|(setting, value)| present.get(*setting) != *value);
     let differing: Vec<_> = differing.map(|(setting, _)| setting).collect();

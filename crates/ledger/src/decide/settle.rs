@@ -24,31 +24,31 @@ use super::reserve::push_once;
 use super::reserve::resource_at;
 use super::spend::own_spend;
 use super::unchanged;
-use crate::ledger::amount::Amount;
-use crate::ledger::billing::Costing;
-use crate::ledger::command::Commit;
-use crate::ledger::command::HoldAmount;
-use crate::ledger::command::Release;
-use crate::ledger::command::Renew;
-use crate::ledger::command::Resize;
-use crate::ledger::event::Body;
-use crate::ledger::event::EventLine;
-use crate::ledger::event::HoldAfter;
-use crate::ledger::event::Spend;
-use crate::ledger::hold::Hold;
-use crate::ledger::hold::HoldId;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::hold::HoldState;
-use crate::ledger::meter::Metering;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::rejection::QuotaName;
-use crate::ledger::rejection::TooSmall;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::resource::ResourceKind;
-use crate::ledger::scope::Scope;
-use crate::ledger::version::Version;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::amount::Amount;
+use crate::billing::Costing;
+use crate::command::Commit;
+use crate::command::HoldAmount;
+use crate::command::Release;
+use crate::command::Renew;
+use crate::command::Resize;
+use crate::event::Body;
+use crate::event::EventLine;
+use crate::event::HoldAfter;
+use crate::event::Spend;
+use crate::hold::Hold;
+use crate::hold::HoldId;
+use crate::hold::HoldLine;
+use crate::hold::HoldState;
+use crate::meter::Metering;
+use crate::rejection::Malformed;
+use crate::rejection::QuotaName;
+use crate::rejection::TooSmall;
+use crate::resource::ResourceId;
+use crate::resource::ResourceKind;
+use crate::scope::Scope;
+use crate::version::Version;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// The first cluster version at which a resize corrects committed budget.
 const CORRECTIONS_SINCE: Version = 13;
@@ -112,7 +112,7 @@ fn committed<'a>(cx: Context<'a>, command: &Commit) -> Result<(&'a Hold, Vec<Par
     Ok((hold, parts))
 }
 
-pub(in crate::ledger) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
+pub(crate) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
     let (hold, mut parts) = committed(cx, command)?;
     for (line, part) in hold.lines.iter().zip(&mut parts) {
         let is_budget = cx.state.resource(line.resource).kind == ResourceKind::Budget;
@@ -135,7 +135,7 @@ pub(in crate::ledger) fn commit_and_close(cx: Context<'_>, command: &Commit) -> 
     Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
 }
 
-pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
+pub(crate) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
     let (hold, mut parts) = committed(cx, command)?;
     let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Stays)?;
     if planted(Bug::PartialCommitLosesRest) {
@@ -149,7 +149,7 @@ pub(in crate::ledger) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
-pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided {
+pub(crate) fn release(cx: Context<'_>, command: &Release) -> Decided {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     if named.is_empty() {
@@ -166,7 +166,7 @@ pub(in crate::ledger) fn release(cx: Context<'_>, command: &Release) -> Decided 
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
-pub(in crate::ledger) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
+pub(crate) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
     let (hold, parts) = alive(cx, command.hold)?;
     check_held(hold, &parts)?;
     let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change::of(0, 1)));
@@ -193,7 +193,7 @@ pub(in crate::ledger) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
-pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
+pub(crate) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     let before = parts.clone();
@@ -227,7 +227,7 @@ pub(in crate::ledger) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
 }
 
 /// What is held goes back, since its time is up.
-pub(in crate::ledger) fn expire(cx: Context<'_>, id: HoldId) -> Decided {
+pub(crate) fn expire(cx: Context<'_>, id: HoldId) -> Decided {
     let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, ..Part::of(line) }).collect();
     let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Expired)?;

@@ -25,26 +25,26 @@ use super::reserve::check_governed;
 use super::settle::Named;
 use super::settle::find_lines;
 use super::unchanged;
-use crate::ledger::billing::Costing;
-use crate::ledger::command::Consume;
-use crate::ledger::command::CountDenials;
-use crate::ledger::command::HoldAmount;
-use crate::ledger::command::Refund;
-use crate::ledger::command::ResetQuota;
-use crate::ledger::event::Body;
-use crate::ledger::event::EventLine;
-use crate::ledger::event::Overrun;
-use crate::ledger::event::Spend;
-use crate::ledger::hold::Origin;
-use crate::ledger::hold::Tags;
-use crate::ledger::meter::Metering;
-use crate::ledger::quota::Quota;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::resource::ResourceKind;
-use crate::ledger::scope::ScopeId;
+use crate::billing::Costing;
+use crate::command::Consume;
+use crate::command::CountDenials;
+use crate::command::HoldAmount;
+use crate::command::Refund;
+use crate::command::ResetQuota;
+use crate::event::Body;
+use crate::event::EventLine;
+use crate::event::Overrun;
+use crate::event::Spend;
+use crate::hold::Origin;
+use crate::hold::Tags;
+use crate::meter::Metering;
+use crate::quota::Quota;
+use crate::rejection::Malformed;
+use crate::resource::ResourceId;
+use crate::resource::ResourceKind;
+use crate::scope::ScopeId;
 
-pub(in crate::ledger) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
+pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
     let charged = charges(cx.state, changes(&lines, 1));
     // Of a single line the charges are its path.
@@ -61,7 +61,7 @@ pub(in crate::ledger) fn consume(cx: Context<'_>, command: &Consume) -> Decided 
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
-pub(in crate::ledger) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
+pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
     let too_large = |line: &Named<'_>| {
         let spent = line.amount.clamped(own_spend(cx.state, line.scope.id, line.resource));
@@ -139,7 +139,7 @@ fn spend(
     })
 }
 
-pub(in crate::ledger) fn reset(cx: Context<'_>, command: &ResetQuota) -> Decided {
+pub(crate) fn reset(cx: Context<'_>, command: &ResetQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     if cx.state.resource(resource).kind == ResourceKind::Capacity {
         let problem = format!("is {}, a capacity: only budgets are reset", command.resource);
@@ -160,7 +160,7 @@ pub(in crate::ledger) fn reset(cx: Context<'_>, command: &ResetQuota) -> Decided
 }
 
 /// Leaves out the quotas that are gone since the leader looked.
-pub(in crate::ledger) fn count_denials(cx: Context<'_>, command: &CountDenials) -> Decided {
+pub(crate) fn count_denials(cx: Context<'_>, command: &CountDenials) -> Decided {
     let found = command.counts().iter().filter_map(|(name, count)| {
         let (scope, resource) = find(cx.state, &name.scope, &name.resource).ok()?;
         Some(((name.clone(), *count), touched_by_policy(cx, scope, resource, Some(scope.quota(resource)?))))

@@ -8,15 +8,15 @@ use super::Decision;
 use super::Rejection;
 use super::policy;
 use super::unchanged;
-use crate::ledger::command::PutTemplate;
-use crate::ledger::event::Body;
-use crate::ledger::name::Name;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Scope;
-use crate::ledger::template::Template;
+use crate::command::PutTemplate;
+use crate::event::Body;
+use crate::name::Name;
+use crate::rejection::Malformed;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::template::Template;
 
-pub(in crate::ledger) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
+pub(crate) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
     let state = cx.state;
     let mut unknown: Vec<Name> = Vec::new();
     let mut quotas = Vec::with_capacity(command.quotas.len());
@@ -56,7 +56,7 @@ pub(in crate::ledger) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided 
 
 /// Says that a template was applied to a scope, whose quotas are now as it says, but for some of
 /// which something else was said.
-pub(in crate::ledger) fn applied(scope: &Scope, template: &Template, except: &[ResourceId]) -> Decision {
+pub(crate) fn applied(scope: &Scope, template: &Template, except: &[ResourceId]) -> Decision {
     let version = |resource: ResourceId| match except.contains(&resource) {
         true => 0,
         false => scope.account(resource).expect("the quotas of a template have been set").version,

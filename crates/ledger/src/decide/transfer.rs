@@ -19,22 +19,22 @@ use super::quota::effective_under;
 use super::quota::existing;
 use super::quota::next_version;
 use super::quota_name;
-use crate::ledger::Revision;
-use crate::ledger::amount::Amount;
-use crate::ledger::amount::MAX_AMOUNT;
-use crate::ledger::command::TransferQuota;
-use crate::ledger::event::Body;
-use crate::ledger::event::Touched;
-use crate::ledger::event::TransferSide;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Policy;
-use crate::ledger::rejection::Malformed;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::Scope;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::transfer::MAX_LOANS;
+use crate::Revision;
+use crate::amount::Amount;
+use crate::amount::MAX_AMOUNT;
+use crate::command::TransferQuota;
+use crate::event::Body;
+use crate::event::Touched;
+use crate::event::TransferSide;
+use crate::quota::Limit;
+use crate::quota::Policy;
+use crate::rejection::Malformed;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::scope::ScopeId;
+use crate::transfer::MAX_LOANS;
 
-pub(in crate::ledger) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
+pub(crate) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
     let state = cx.state;
     let malformed = |field: &str, problem: String| Rejection::Malformed(Malformed::new(field, problem));
     let resource = state.resource_id(&command.resource);
@@ -258,7 +258,7 @@ impl<'a> Side<'a> {
 }
 
 /// All units if they fit, or else the most whole steps of them, at least none.
-pub(in crate::ledger) fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
+pub(crate) fn most(all: i128, step: i128, fits: impl Fn(i128) -> bool) -> i128 {
     if fits(all) {
         return all;
     }

@@ -19,36 +19,36 @@ use super::place::check_tree;
 use super::precondition_failed;
 use super::quota_name;
 use super::unchanged;
-use crate::ledger::Revision;
-use crate::ledger::booking::Booking;
-use crate::ledger::command::CreateScope;
-use crate::ledger::command::DeleteScope;
-use crate::ledger::command::MoveScope;
-use crate::ledger::command::UpdateScope;
-use crate::ledger::event::Body;
-use crate::ledger::meter::Metering;
-use crate::ledger::name::MAX_DEPTH;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::price::Tariff;
-use crate::ledger::quota::Quota;
-use crate::ledger::rejection::Taken;
-use crate::ledger::resource::Resource;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::resource::ResourceKind;
-use crate::ledger::scope::Account;
-use crate::ledger::scope::Scope;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::timing;
-use crate::ledger::transfer::MAX_LOANS;
-use crate::ledger::tree::Level;
-use crate::ledger::tree::Schema;
-use crate::ledger::tree::TreeRules;
+use crate::Revision;
+use crate::booking::Booking;
+use crate::command::CreateScope;
+use crate::command::DeleteScope;
+use crate::command::MoveScope;
+use crate::command::UpdateScope;
+use crate::event::Body;
+use crate::meter::Metering;
+use crate::name::MAX_DEPTH;
+use crate::name::Name;
+use crate::name::Path;
+use crate::price::Tariff;
+use crate::quota::Quota;
+use crate::rejection::Taken;
+use crate::resource::Resource;
+use crate::resource::ResourceId;
+use crate::resource::ResourceKind;
+use crate::scope::Account;
+use crate::scope::Scope;
+use crate::scope::ScopeId;
+use crate::timing;
+use crate::transfer::MAX_LOANS;
+use crate::tree::Level;
+use crate::tree::Schema;
+use crate::tree::TreeRules;
 
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";
 
-pub(in crate::ledger) fn create(cx: Context<'_>, command: &CreateScope) -> Decided {
+pub(crate) fn create(cx: Context<'_>, command: &CreateScope) -> Decided {
     let parent = match command.path.parent() {
         Some(path) => match cx.state.scope_at(&path) {
             Some(parent) => Some(parent),
@@ -93,7 +93,7 @@ fn fitting_kind(schema: &Schema, path: &Path, depth: usize, kind: Option<&Name>)
     }
 }
 
-pub(in crate::ledger) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
+pub(crate) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
     let scope = found(cx.state, &command.path)?;
     let labels = command.labels.as_ref().unwrap_or(&scope.labels);
     let rules = scope.rules.as_deref().map(|rules| TreeRules {
@@ -123,7 +123,7 @@ pub(in crate::ledger) fn update(cx: Context<'_>, command: &UpdateScope) -> Decid
     }))
 }
 
-pub(in crate::ledger) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
+pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     let state = cx.state;
     let Some(above) = command.to.parent() else {
         return rename_root(state, command);
@@ -271,7 +271,7 @@ fn charges_of<'a>(scope: &'a Scope, others: impl Iterator<Item = (&'a Scope, i12
     charges
 }
 
-pub(in crate::ledger) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
+pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
     let state = cx.state;
     let scope = found(state, &command.path)?;
     if !command.recursive && !scope.children.is_empty() {
@@ -352,7 +352,7 @@ fn found<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Rejection> {
     state.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))
 }
 
-pub(in crate::ledger) fn register_resource(cx: Context<'_>, resource: &Resource) -> Decided {
+pub(crate) fn register_resource(cx: Context<'_>, resource: &Resource) -> Decided {
     if cx.state.resource_id(&resource.name).is_some() {
         return Err(Rejection::ResourceExists(resource.name.clone()));
     }
@@ -363,7 +363,7 @@ pub(in crate::ledger) fn register_resource(cx: Context<'_>, resource: &Resource)
 /// Most references that the refusal to delete a resource names.
 const MOST_REFERENCES: usize = 32;
 
-pub(in crate::ledger) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
+pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
     let state = cx.state;
     let id = state.resource_id(name).ok_or_else(|| Rejection::UnknownResources(vec![name.clone()]))?;
     let templates = state.templates().filter(|template| template.policy(id).is_some());

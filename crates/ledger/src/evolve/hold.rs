@@ -1,20 +1,20 @@
 //! Folding what happens to holds.
 
-use crate::ledger::event::Event;
-use crate::ledger::event::EventLine;
-use crate::ledger::event::HoldAfter;
-use crate::ledger::event::Reserved;
-use crate::ledger::hold::Closing;
-use crate::ledger::hold::Hold;
-use crate::ledger::hold::HoldId;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::hold::HoldLines;
-use crate::ledger::hold::HoldState;
-use crate::ledger::rows::RowKey;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::state::State;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::event::Event;
+use crate::event::EventLine;
+use crate::event::HoldAfter;
+use crate::event::Reserved;
+use crate::hold::Closing;
+use crate::hold::Hold;
+use crate::hold::HoldId;
+use crate::hold::HoldLine;
+use crate::hold::HoldLines;
+use crate::hold::HoldState;
+use crate::rows::RowKey;
+use crate::scope::ScopeId;
+use crate::state::State;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 impl State {
     pub(super) fn reserve(&mut self, event: &Event, reserved: &Reserved) {
@@ -50,13 +50,7 @@ impl State {
     }
 
     /// A hold becomes what an event says, or is closed when nothing is left.
-    pub(in crate::ledger) fn settle(
-        &mut self,
-        event: &Event,
-        id: HoldId,
-        after: Option<&HoldAfter>,
-        closed: HoldState,
-    ) {
+    pub(crate) fn settle(&mut self, event: &Event, id: HoldId, after: Option<&HoldAfter>, closed: HoldState) {
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
@@ -107,7 +101,7 @@ impl State {
         }
     }
 
-    pub(in crate::ledger) fn put_hold(&mut self, hold: Hold) {
+    pub(crate) fn put_hold(&mut self, hold: Hold) {
         if let Some(end) = hold.expires_at {
             self.hold_deadlines.insert((end.get(), hold.id), ());
         }
@@ -117,7 +111,7 @@ impl State {
         self.add_to_timelines(id, 1);
     }
 
-    pub(in crate::ledger) fn drop_hold(&mut self, id: HoldId) {
+    pub(crate) fn drop_hold(&mut self, id: HoldId) {
         self.add_to_timelines(id, -1);
         let hold = self.holds.remove(id).expect("a closed hold was live");
         self.hold_index.set(&self.scopes, &hold, false);

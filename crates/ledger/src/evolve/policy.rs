@@ -1,21 +1,21 @@
 //! Folding what happens to quotas and transfers.
 
-use crate::ledger::event::Body;
-use crate::ledger::event::Event;
-use crate::ledger::event::Overrun;
-use crate::ledger::event::OverrunReason;
-use crate::ledger::event::TransferSide;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Planned;
-use crate::ledger::quota::Quota;
-use crate::ledger::quota::Scheduled;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::rows::RowKey;
-use crate::ledger::scope::Account;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::state::Due;
-use crate::ledger::state::State;
-use crate::ledger::transfer::Transfer;
+use crate::event::Body;
+use crate::event::Event;
+use crate::event::Overrun;
+use crate::event::OverrunReason;
+use crate::event::TransferSide;
+use crate::quota::Limit;
+use crate::quota::Planned;
+use crate::quota::Quota;
+use crate::quota::Scheduled;
+use crate::resource::ResourceId;
+use crate::rows::RowKey;
+use crate::scope::Account;
+use crate::scope::ScopeId;
+use crate::state::Due;
+use crate::state::State;
+use crate::transfer::Transfer;
 
 impl State {
     pub(super) fn fold_policy(&mut self, event: &Event) {
@@ -98,7 +98,7 @@ impl State {
     }
 
     /// As [`State::change_account`], for what may change a policy: keeps what is promised above.
-    pub(in crate::ledger) fn change_policy(
+    pub(crate) fn change_policy(
         &mut self,
         scope: ScopeId,
         resource: ResourceId,
@@ -116,7 +116,7 @@ impl State {
         self.promise_more(parent, resource, after - before);
     }
 
-    pub(in crate::ledger) fn change_quota(
+    pub(crate) fn change_quota(
         &mut self,
         scope: ScopeId,
         resource: ResourceId,
@@ -135,7 +135,7 @@ impl State {
         });
     }
 
-    pub(in crate::ledger) fn put_transfer(&mut self, transfer: Transfer) {
+    pub(crate) fn put_transfer(&mut self, transfer: Transfer) {
         self.move_policy_deadline(Due::Transfer(transfer.id), None, Some(transfer.until));
         for side in [transfer.from, transfer.to] {
             self.loans.insert((side, transfer.resource, transfer.id));
@@ -143,7 +143,7 @@ impl State {
         self.transfers.insert(transfer.id, transfer);
     }
 
-    pub(in crate::ledger) fn drop_transfer(&mut self, id: crate::ledger::Revision) {
+    pub(crate) fn drop_transfer(&mut self, id: crate::Revision) {
         let transfer = self.transfers.remove(&id).expect("a transfer that goes back is there");
         self.move_policy_deadline(Due::Transfer(id), Some(transfer.until), None);
         for side in [transfer.from, transfer.to] {
@@ -151,7 +151,7 @@ impl State {
         }
     }
 
-    pub(in crate::ledger) fn count_overruns(&mut self, overruns: &[Overrun]) {
+    pub(crate) fn count_overruns(&mut self, overruns: &[Overrun]) {
         let mut last = None;
         for overrun in overruns {
             // A request over both the limit and the rate of a quota counts once.
@@ -175,13 +175,13 @@ fn schedule(account: &mut Account, item: &Scheduled, version: u64) {
     quota.live_mut().schedule.push(item.clone());
 }
 
-fn drop_scheduled(account: &mut Account, id: crate::ledger::Revision) {
+fn drop_scheduled(account: &mut Account, id: crate::Revision) {
     let quota = account.quota.as_mut().expect("a quota with a schedule is there");
     quota.live_mut().schedule.retain(|item| item.id != id);
     quota.tidy();
 }
 
-fn activate(account: &mut Account, id: crate::ledger::Revision) {
+fn activate(account: &mut Account, id: crate::Revision) {
     let quota = account.quota.as_mut().expect("a quota with a schedule is there");
     for item in &mut quota.live_mut().schedule {
         if let Planned::Override { active, .. } = &mut item.plan {

@@ -3,36 +3,36 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::ledger::LogTime;
-use crate::ledger::billing::Billing;
-use crate::ledger::booking::BookedLine;
-use crate::ledger::booking::Booking;
-use crate::ledger::booking::timeline::Place;
-use crate::ledger::calendar::Every;
-use crate::ledger::command::CountDenials;
-use crate::ledger::command::MAX_COUNTED;
-use crate::ledger::decide::quota_name;
-use crate::ledger::event::Annotated;
-use crate::ledger::event::Body;
-use crate::ledger::event::Event;
-use crate::ledger::event::EventLine;
-use crate::ledger::hold::HoldId;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::hold::HoldState;
-use crate::ledger::meter::Metering;
-use crate::ledger::price;
-use crate::ledger::price::PriceKey;
-use crate::ledger::quota::Policy;
-use crate::ledger::quota::Quota;
-use crate::ledger::rejection::Rejection;
-use crate::ledger::rows::RowKey;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::state::State;
-use crate::ledger::template::Template;
-use crate::ledger::timing::Timing;
+use crate::LogTime;
+use crate::billing::Billing;
+use crate::booking::BookedLine;
+use crate::booking::Booking;
+use crate::booking::timeline::Place;
+use crate::calendar::Every;
+use crate::command::CountDenials;
+use crate::command::MAX_COUNTED;
+use crate::decide::quota_name;
+use crate::event::Annotated;
+use crate::event::Body;
+use crate::event::Event;
+use crate::event::EventLine;
+use crate::hold::HoldId;
+use crate::hold::HoldLine;
+use crate::hold::HoldState;
+use crate::meter::Metering;
+use crate::price;
+use crate::price::PriceKey;
+use crate::quota::Policy;
+use crate::quota::Quota;
+use crate::rejection::Rejection;
+use crate::rows::RowKey;
+use crate::scope::ScopeId;
+use crate::state::State;
+use crate::template::Template;
+use crate::timing::Timing;
 
 /// By account, the units that an event charges after they had been accruing.
-pub(in crate::ledger) type Settled = BTreeMap<Place, i128>;
+pub(crate) type Settled = BTreeMap<Place, i128>;
 
 impl Event {
     #[inline]
@@ -67,7 +67,7 @@ fn hold_of(body: &Body) -> Option<HoldId> {
 }
 
 impl State {
-    pub(in crate::ledger) fn fold_timed(&mut self, event: &Event) {
+    pub(crate) fn fold_timed(&mut self, event: &Event) {
         match event.body.plain() {
             Body::Consumed(spend) => {
                 if let Some(hold) = spend.hold {
@@ -136,7 +136,7 @@ impl State {
         }
     }
 
-    pub(in crate::ledger) fn fold_annotations(&mut self, annotated: &Annotated) {
+    pub(crate) fn fold_annotations(&mut self, annotated: &Annotated) {
         let Some(hold) = hold_of(&annotated.body) else { return };
         if let Some(cost) = &annotated.cost
             && cost.billing.as_ref() != self.billing(hold)
@@ -152,7 +152,7 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
-    pub(in crate::ledger) fn metering(&self, event: &Event) -> Metering {
+    pub(crate) fn metering(&self, event: &Event) -> Metering {
         if let Body::Expired { hold, .. } = event.body.plain() {
             return Metering::expired(event.time, self.hold(*hold).expect("what expires is live"));
         }
@@ -163,7 +163,7 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
-    pub(in crate::ledger) fn settled_by(&self, event: &Event) -> Settled {
+    pub(crate) fn settled_by(&self, event: &Event) -> Settled {
         let mut settled = Settled::new();
         if let Body::Annotated(annotated) = &event.body
             && let Some(billing) = hold_of(&annotated.body).and_then(|hold| self.billing(hold))
@@ -180,7 +180,7 @@ impl State {
 
     /// After the counters: notes which budgets are dry, and when the others will be.
     #[inline]
-    pub(in crate::ledger) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
+    pub(crate) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
         if self.prices.is_empty() && self.burns.is_empty() {
             return;
         }
@@ -222,7 +222,7 @@ impl State {
     }
 
     /// A budget has new boundaries, at which what accrues below it must be settled.
-    pub(in crate::ledger) fn settle_within(&mut self, scope: ScopeId, budget: crate::ledger::ResourceId) {
+    pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: crate::ResourceId) {
         if self.prices.keys().any(|key| key.budget == budget) {
             self.settle_by(self.time, |state, line| {
                 state.is_within(line.scope, scope) && state.is_accruing(line)
@@ -231,12 +231,12 @@ impl State {
     }
 
     fn is_accruing(&self, line: &HoldLine) -> bool {
-        self.resource(line.resource).kind == crate::ledger::ResourceKind::Capacity
+        self.resource(line.resource).kind == crate::ResourceKind::Capacity
             && !self.tariff().flows(line.scope, line.resource, line.live(), self.time).is_empty()
     }
 
     /// Other prices and periods may hold at a scope's new place.
-    pub(in crate::ledger) fn reprice_moved(&mut self, scope: ScopeId) {
+    pub(crate) fn reprice_moved(&mut self, scope: ScopeId) {
         if !self.prices.is_empty() {
             self.settle_by(self.time, |state, line| {
                 state.is_within(line.scope, scope)
@@ -245,7 +245,7 @@ impl State {
         }
     }
 
-    pub(in crate::ledger) fn drop_prices_at(&mut self, scope: ScopeId) {
+    pub(crate) fn drop_prices_at(&mut self, scope: ScopeId) {
         let keys: Vec<PriceKey> =
             self.prices.keys().filter(|key| key.scope == Some(scope)).copied().collect();
         for key in keys {
@@ -255,7 +255,7 @@ impl State {
     }
 
     /// The holds at or below a scope that may be counted in the burns or timelines above it.
-    pub(in crate::ledger) fn timed_holds_within(&self, scope: ScopeId) -> Vec<HoldId> {
+    pub(crate) fn timed_holds_within(&self, scope: ScopeId) -> Vec<HoldId> {
         if self.burns.is_empty() && self.timelines.is_empty() {
             return Vec::new();
         }
@@ -264,7 +264,7 @@ impl State {
         holds.map(|hold| hold.id).collect()
     }
 
-    pub(in crate::ledger) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
+    pub(crate) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
         for &hold in holds {
             self.add_to_timelines(hold, sign);
             if let Some(billing) = self.billing(hold).cloned() {
@@ -275,7 +275,7 @@ impl State {
 
     /// A hold is about to be closed.
     #[inline]
-    pub(in crate::ledger) fn end_draw(&mut self, hold: HoldId) {
+    pub(crate) fn end_draw(&mut self, hold: HoldId) {
         if let Some(&booking) = self.draws.get(&hold) {
             self.mark(RowKey::Booking(booking));
             self.set_draw(booking, hold, false);
@@ -283,7 +283,7 @@ impl State {
     }
 
     /// The templates of an empty ledger cannot change, since old events are verified from them.
-    pub(in crate::ledger) fn make_tiers_monthly(&mut self) {
+    pub(crate) fn make_tiers_monthly(&mut self) {
         let shipped = Self::default();
         let cost =
             shipped.catalogue().find(|(_, resource)| resource.name.as_str() == price::COST).map(|(id, _)| id);
@@ -299,7 +299,7 @@ impl State {
     }
 
     /// The quotas of a denial, if each of them counts denials instead of recording them.
-    pub(in crate::ledger) fn counting_quotas(&self, rejection: &Rejection) -> Option<Vec<Place>> {
+    pub(crate) fn counting_quotas(&self, rejection: &Rejection) -> Option<Vec<Place>> {
         let Rejection::Denied(blocking) = rejection else { return None };
         let places = blocking.iter().map(|blocking| {
             let (scope, resource) =
@@ -309,7 +309,7 @@ impl State {
         places.collect()
     }
 
-    pub(in crate::ledger) fn count_denial(&mut self, denial: &Rejection) {
+    pub(crate) fn count_denial(&mut self, denial: &Rejection) {
         let mut places = self.counting_quotas(denial).unwrap_or_default();
         places.sort_unstable();
         places.dedup();

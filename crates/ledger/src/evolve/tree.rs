@@ -1,17 +1,17 @@
 //! Folding what happens to scopes, resources and templates.
 
 use super::deadline_of;
-use crate::ledger::labels::Labels;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::rows::RowKey;
-use crate::ledger::scope::Scope;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::state::Due;
-use crate::ledger::state::State;
-use crate::ledger::template::Template;
-use crate::ledger::tree::TreeRules;
+use crate::labels::Labels;
+use crate::name::Name;
+use crate::name::Path;
+use crate::resource::ResourceId;
+use crate::rows::RowKey;
+use crate::scope::Scope;
+use crate::scope::ScopeId;
+use crate::state::Due;
+use crate::state::State;
+use crate::template::Template;
+use crate::tree::TreeRules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ impl State {
     }
 
     /// Hangs a scope where a path says, with everything below it. A root stays a root.
-    pub(in crate::ledger) fn place_scope(&mut self, id: ScopeId, path: &Path) {
+    pub(crate) fn place_scope(&mut self, id: ScopeId, path: &Path) {
         self.directory.invalidate();
         let scope = self.scope(id);
         let (name, parent) = (scope.path.name().to_owned(), scope.parent);
@@ -104,7 +104,7 @@ impl State {
         self.drop_scope(id);
     }
 
-    pub(in crate::ledger) fn drop_scope(&mut self, id: ScopeId) {
+    pub(crate) fn drop_scope(&mut self, id: ScopeId) {
         self.directory.invalidate();
         self.promise_all(id, self.scope(id).parent, -1);
         let scope = self.scopes[id.0 as usize].take().expect("a deleted scope is there");
@@ -127,7 +127,7 @@ impl State {
         self.globals.deleted_resources.insert(resource);
     }
 
-    pub(in crate::ledger) fn put_template(&mut self, template: &Arc<Template>) {
+    pub(crate) fn put_template(&mut self, template: &Arc<Template>) {
         match self.template_ids.get(&template.name).copied() {
             Some(id) => {
                 self.mark(RowKey::Template(id));

@@ -12,12 +12,12 @@ use std::ops::Bound;
 
 use super::Index;
 use super::Scopes;
-use crate::ledger::Amount;
-use crate::ledger::Hold;
-use crate::ledger::HoldId;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::hold::HoldLine;
+use crate::Amount;
+use crate::Hold;
+use crate::HoldId;
+use crate::ResourceId;
+use crate::ScopeId;
+use crate::hold::HoldLine;
 
 /// A rank keeps so many leading digits of an amount, to fit 64 bits.
 const DIGITS: u32 = 17;

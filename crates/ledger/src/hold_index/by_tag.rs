@@ -7,12 +7,12 @@ use std::hash::DefaultHasher;
 
 use super::Index;
 use super::Scopes;
-use crate::ledger::Hold;
-use crate::ledger::HoldId;
+use crate::Hold;
+use crate::HoldId;
 
 /// Something to find holds by.
 #[derive(Debug, Clone, Copy, Hash)]
-pub(crate) enum Tag<'a> {
+pub enum Tag<'a> {
     Job(&'a str),
     Consumer(&'a str),
 }

@@ -11,7 +11,7 @@ mod tests;
 
 use self::by_size::BySize;
 use self::by_tag::ByTag;
-pub(crate) use self::by_tag::Tag;
+pub use self::by_tag::Tag;
 use super::hold::Hold;
 use super::hold::HoldId;
 use super::resource::ResourceId;
@@ -110,7 +110,8 @@ impl State {
     }
 
     /// The live holds from an id on that may have a tag, oldest first. The caller checks each.
-    pub(crate) fn holds_maybe_tagged<'a>(
+    #[doc(hidden)]
+    pub fn holds_maybe_tagged<'a>(
         &'a self,
         tag: Tag<'_>,
         from: HoldId,

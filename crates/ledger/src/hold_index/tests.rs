@@ -1,12 +1,12 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::ledger::Amount;
-use crate::ledger::Name;
-use crate::ledger::hold::HoldLine;
-use crate::ledger::hold::Tags;
-use crate::ledger::rows::Row;
-use crate::ledger::tree::TreeRules;
+use crate::Amount;
+use crate::Name;
+use crate::hold::HoldLine;
+use crate::hold::Tags;
+use crate::rows::Row;
+use crate::tree::TreeRules;
 
 const RESOURCE: ResourceId = ResourceId(0);
 

@@ -6,14 +6,14 @@ use super::Key;
 use super::KeyFingerprint;
 use super::KeyHash;
 use super::KeyOutcome;
-use crate::ledger::Revision;
-use crate::ledger::event::Cause;
-use crate::ledger::event::Event;
-use crate::ledger::hold::HoldId;
-use crate::ledger::outcome::Grant;
-use crate::ledger::rising::Rising;
-use crate::ledger::rows::RowKey;
-use crate::ledger::state::State;
+use crate::Revision;
+use crate::event::Cause;
+use crate::event::Event;
+use crate::hold::HoldId;
+use crate::outcome::Grant;
+use crate::rising::Rising;
+use crate::rows::RowKey;
+use crate::state::State;
 
 /// The key under which a live hold was reserved, with what a repeat is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +30,11 @@ pub struct HoldKey {
 }
 
 impl HoldKey {
+    #[doc(hidden)]
+    pub fn from_fields(key: Key, fingerprint: KeyFingerprint, revision: Revision, grant: Grant) -> Self {
+        Self { key, fingerprint, revision, grant }
+    }
+
     pub(super) fn outcome(&self) -> KeyOutcome {
         let Self { key, fingerprint, revision, grant } = self.clone();
         KeyOutcome { hash: key.hash, fingerprint, revision, verdict: Ok(grant), made_hold: true }
@@ -37,23 +42,23 @@ impl HoldKey {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::ledger) struct HoldKeys {
+pub(crate) struct HoldKeys {
     by_hold: Rising<HoldId, HoldKey, 32>,
     by_hash: BTreeMap<KeyHash, HoldId>,
 }
 
 impl HoldKeys {
-    pub(in crate::ledger) fn named(&self, hash: KeyHash) -> Option<(HoldId, &HoldKey)> {
+    pub(crate) fn named(&self, hash: KeyHash) -> Option<(HoldId, &HoldKey)> {
         let hold = *self.by_hash.get(&hash)?;
         Some((hold, self.by_hold.get(hold).expect("the index names keys that are there")))
     }
 
-    pub(in crate::ledger) fn insert(&mut self, hold: HoldId, key: HoldKey) {
+    pub(crate) fn insert(&mut self, hold: HoldId, key: HoldKey) {
         self.by_hash.insert(key.key.hash, hold);
         self.by_hold.insert(hold, key);
     }
 
-    pub(in crate::ledger) fn remove(&mut self, hold: HoldId) {
+    pub(crate) fn remove(&mut self, hold: HoldId) {
         if let Some(removed) = self.by_hold.remove(hold) {
             self.by_hash.remove(&removed.key.hash);
         }
@@ -73,7 +78,7 @@ impl State {
 
     /// Gives a new hold the key of its reservation. The key of an atomic batch names no hold: it may make many.
     #[inline]
-    pub(in crate::ledger) fn add_hold_key(&mut self, hold: HoldId, event: &Event) {
+    pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &Event) {
         if let Cause::Keyed(cause) = &event.cause
             && event.part.is_none()
         {
@@ -85,7 +90,7 @@ impl State {
     }
 
     #[inline]
-    pub(in crate::ledger) fn drop_hold_key(&mut self, hold: HoldId) {
+    pub(crate) fn drop_hold_key(&mut self, hold: HoldId) {
         if !self.hold_keys.by_hash.is_empty() && self.hold_key(hold).is_some() {
             self.mark(RowKey::HoldKey(hold));
             self.hold_keys.remove(hold);

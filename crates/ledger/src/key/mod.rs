@@ -65,7 +65,8 @@ pub struct Key {
 
 impl Key {
     /// Checks the text; `field` names it in the error.
-    pub(crate) fn new(field: &str, text: &str, hash: KeyHash) -> Result<Self, Malformed> {
+    #[doc(hidden)]
+    pub fn new(field: &str, text: &str, hash: KeyHash) -> Result<Self, Malformed> {
         if text.is_empty() || text.len() > MAX_KEY_BYTES {
             let problem = format!("has {} bytes; 1 to {MAX_KEY_BYTES} are allowed", text.len());
             return Err(Malformed::new(field, problem));
@@ -75,7 +76,8 @@ impl Key {
     }
 
     /// Makes it a key of one principal alone.
-    pub(crate) fn own(&mut self, principal: &str) {
+    #[doc(hidden)]
+    pub fn own(&mut self, principal: &str) {
         self.hash = shares::own(&self.hash, principal);
     }
 
@@ -104,6 +106,19 @@ pub struct KeyedCause {
     pub key: Key,
     /// What a repeat under the key must match.
     pub key_fingerprint: KeyFingerprint,
+}
+
+impl KeyedCause {
+    #[doc(hidden)]
+    pub fn from_fields(
+        id: RequestId,
+        fingerprint: Fingerprint,
+        actor: Arc<str>,
+        key: Key,
+        key_fingerprint: KeyFingerprint,
+    ) -> Self {
+        Self { id, fingerprint, actor, key, key_fingerprint }
+    }
 }
 
 fn failed(reason: &str, violation: String) -> Rejection {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::KeyHash;
-use crate::ledger::access::owned;
+use crate::access::owned;
 
 type Tag = [u8; 3];
 

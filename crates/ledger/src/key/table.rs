@@ -11,13 +11,13 @@ use std::num::NonZeroU64;
 use super::KeyFingerprint;
 use super::KeyHash;
 use super::shares::Shares;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::hold::HoldId;
-use crate::ledger::outcome::Grant;
-use crate::ledger::outcome::Granted;
-use crate::ledger::outcome::Verdict;
-use crate::ledger::request::weight;
+use crate::LogTime;
+use crate::Revision;
+use crate::hold::HoldId;
+use crate::outcome::Grant;
+use crate::outcome::Granted;
+use crate::outcome::Verdict;
+use crate::request::weight;
 
 const POSITION_BITS: u32 = 24;
 const LAST_SECOND: u64 = u64::MAX >> POSITION_BITS;
@@ -54,6 +54,19 @@ pub struct KeyOutcome {
     pub verdict: Verdict,
     /// Whether the command reserved the hold in the verdict.
     pub made_hold: bool,
+}
+
+impl KeyOutcome {
+    #[doc(hidden)]
+    pub fn from_fields(
+        hash: KeyHash,
+        fingerprint: KeyFingerprint,
+        revision: Revision,
+        verdict: Verdict,
+        made_hold: bool,
+    ) -> Self {
+        Self { hash, fingerprint, revision, verdict, made_hold }
+    }
 }
 
 /// How much of the table is taken.
@@ -155,7 +168,7 @@ fn is_expired(second: u64, now: LogTime) -> bool {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::ledger) struct KeyTable {
+pub(crate) struct KeyTable {
     seconds: BTreeMap<u64, Second>,
     /// A tree rather than a hash table: it never stops to grow.
     index: BTreeSet<Pointer>,
@@ -169,7 +182,7 @@ impl KeyTable {
         second.entries.get(slot.position().checked_sub(second.first)?)
     }
 
-    pub(in crate::ledger) fn at(&self, slot: KeySlot) -> Option<KeyOutcome> {
+    pub(crate) fn at(&self, slot: KeySlot) -> Option<KeyOutcome> {
         self.entry(slot).map(Entry::unpack)
     }
 
@@ -205,7 +218,7 @@ impl KeyTable {
     }
 
     /// Adds a row; false unless it follows the last one of its second.
-    pub(in crate::ledger) fn load(&mut self, slot: KeySlot, outcome: KeyOutcome) -> bool {
+    pub(crate) fn load(&mut self, slot: KeySlot, outcome: KeyOutcome) -> bool {
         if !self.seconds.contains_key(&slot.second())
             && let Some((_, before)) = self.seconds.range_mut(..slot.second()).next_back()
         {

@@ -35,8 +35,8 @@ use super::rows::RowKey;
 use super::settings::Setting;
 use super::state::State;
 use super::version::Version;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// How long a decided request is remembered, in milliseconds of log time.
 pub const WINDOW_MS: u64 = 60 * 60 * 1000;
@@ -54,7 +54,7 @@ pub const CAPACITY: usize = 2_000_000;
 const SHRINK_PER_REQUEST: usize = 64;
 
 /// From this cluster version on, log time alone makes no id expire.
-pub(crate) const FLOOR_IS_FORGOTTEN_SINCE: Version = 13;
+pub const FLOOR_IS_FORGOTTEN_SINCE: Version = 13;
 
 /// An id made so long before a ledger reached that version stays refused: no retry comes a year late.
 const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
@@ -83,7 +83,8 @@ impl RequestId {
     }
 
     /// From the bytes of a row: a client's UUID, or the id of a principal's request.
-    pub(crate) fn from_stored(bytes: [u8; 16]) -> Result<Self, &'static str> {
+    #[doc(hidden)]
+    pub fn from_stored(bytes: [u8; 16]) -> Result<Self, &'static str> {
         Some(Self::floor_from_bytes(bytes))
             .filter(|id| id.is_owned())
             .map_or_else(|| Self::from_bytes(bytes), Ok)
@@ -316,22 +317,26 @@ impl State {
     }
 
     /// The first millisecond of which a principal's ids are accepted; "" is none.
-    pub(crate) fn first_request_ms_of(&self, principal: &str, now: LogTime) -> u64 {
+    #[doc(hidden)]
+    pub fn first_request_ms_of(&self, principal: &str, now: LogTime) -> u64 {
         self.request_floor_of((!principal.is_empty()).then(|| owner_of(principal)), now).time_ms() + 1
     }
 
     /// The time of the highest floor that any principal has.
-    pub(crate) fn highest_request_floor_ms(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn highest_request_floor_ms(&self) -> u64 {
         self.globals.request_floors.values().copied().fold(self.requests.floor, RequestId::max).time_ms()
     }
 
     /// The first millisecond of which no id is at or below the floor.
-    pub(crate) fn above_request_floor_ms(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn above_request_floor_ms(&self) -> u64 {
         self.requests.floor.time_ms() + 1
     }
 
     /// What the remembered requests count against the capacity.
-    pub(crate) fn request_table_used(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn request_table_used(&self) -> u64 {
         self.requests.weight as u64
     }
 

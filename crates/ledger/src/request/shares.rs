@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use super::RequestId;
-use crate::ledger::access::Owner;
-use crate::ledger::rising::Rising;
+use crate::access::Owner;
+use crate::rising::Rising;
 
 /// Shares are ranked by so many leading bits of their weight, so that few requests change the ranking.
 const RANK_BITS: u32 = 6;

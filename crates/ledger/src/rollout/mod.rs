@@ -33,22 +33,24 @@ use super::request::Request;
 use super::state::State;
 
 /// Most resources, templates, scopes and quotas of a plan that is rolled out.
-pub(crate) const MAX_ITEMS: usize = 1_000_000;
+pub const MAX_ITEMS: usize = 1_000_000;
 
 /// Most changes of such a plan; a template makes several for each scope.
 pub(crate) const MAX_CHANGES: usize = 2_000_000;
 
 /// One atomic command of a rollout.
 #[derive(Debug)]
-pub(crate) struct Part {
+pub struct Part {
     /// An `ApplyPlan`, or a `Batch` of deletions.
+    #[doc(hidden)]
     pub command: Command,
     /// How many events it records.
+    #[doc(hidden)]
     pub changes: usize,
 }
 
 /// The events that an `ApplyPlan` or an `ApplyAndPrune` would record if a command could be of any size.
-pub(crate) fn difference(
+pub fn difference(
     state: &mut State,
     time: LogTime,
     actor: Arc<str>,
@@ -63,7 +65,7 @@ pub(crate) fn difference(
 
 /// The parts that together do what such a command would, each of at most about `part_bytes` when encoded. They hold
 /// only what changes, and have been decided one after the other by the real rules.
-pub(crate) fn parts(
+pub fn parts(
     mut state: State,
     time: LogTime,
     actor: Arc<str>,

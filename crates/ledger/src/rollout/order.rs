@@ -11,24 +11,24 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use crate::ledger::amount::Amount;
-use crate::ledger::bulk::as_said;
-use crate::ledger::command::Plan;
-use crate::ledger::command::PlannedQuota;
-use crate::ledger::command::PlannedScope;
-use crate::ledger::command::PutTemplate;
-use crate::ledger::event::Body;
-use crate::ledger::event::Event;
-use crate::ledger::name::MAX_DEPTH;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
-use crate::ledger::quota::Limit;
-use crate::ledger::quota::Policy;
-use crate::ledger::resource::Resource;
-use crate::ledger::resource::ResourceId;
-use crate::ledger::scope::ScopeId;
-use crate::ledger::state::State;
-use crate::ledger::tree::ChildPolicy;
+use crate::amount::Amount;
+use crate::bulk::as_said;
+use crate::command::Plan;
+use crate::command::PlannedQuota;
+use crate::command::PlannedScope;
+use crate::command::PutTemplate;
+use crate::event::Body;
+use crate::event::Event;
+use crate::name::MAX_DEPTH;
+use crate::name::Name;
+use crate::name::Path;
+use crate::quota::Limit;
+use crate::quota::Policy;
+use crate::resource::Resource;
+use crate::resource::ResourceId;
+use crate::scope::ScopeId;
+use crate::state::State;
+use crate::tree::ChildPolicy;
 
 /// Most quotas of one step, so that it fits into a part.
 const STEP_QUOTAS: usize = 1_024;

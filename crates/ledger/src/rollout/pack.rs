@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 
 use super::order::Step;
 use super::order::Steps;
-use crate::ledger::access::Assignment;
-use crate::ledger::access::PlanWithGrants;
-use crate::ledger::automation::AssignmentRule;
-use crate::ledger::automation::Named;
-use crate::ledger::command::Batch;
-use crate::ledger::command::Command;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::command::Plan;
-use crate::ledger::command::PlannedQuota;
-use crate::ledger::command::PlannedScope;
-use crate::ledger::labels::Labels;
-use crate::ledger::name::Name;
-use crate::ledger::name::Path;
+use crate::access::Assignment;
+use crate::access::PlanWithGrants;
+use crate::automation::AssignmentRule;
+use crate::automation::Named;
+use crate::command::Batch;
+use crate::command::Command;
+use crate::command::MAX_BATCH;
+use crate::command::Plan;
+use crate::command::PlannedQuota;
+use crate::command::PlannedScope;
+use crate::labels::Labels;
+use crate::name::Name;
+use crate::name::Path;
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
 const POLICY_BYTES: usize = 192;

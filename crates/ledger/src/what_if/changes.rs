@@ -6,21 +6,21 @@
 use super::Replay;
 use super::overlay::putting;
 use super::overlay::resolved;
-use crate::ledger::Body;
-use crate::ledger::Command;
-use crate::ledger::Event;
-use crate::ledger::Policy;
-use crate::ledger::as_said;
-use crate::ledger::automation::AutomationChange;
-use crate::ledger::automation::AutomationEvent;
-use crate::ledger::command::CancelSchedule;
-use crate::ledger::command::CreateScope;
-use crate::ledger::command::DeleteQuota;
-use crate::ledger::command::DeleteScope;
-use crate::ledger::command::MoveScope;
-use crate::ledger::command::UpdateResource;
-use crate::ledger::event::Touched;
-use crate::ledger::quota::Planned;
+use crate::Body;
+use crate::Command;
+use crate::Event;
+use crate::Policy;
+use crate::as_said;
+use crate::automation::AutomationChange;
+use crate::automation::AutomationEvent;
+use crate::command::CancelSchedule;
+use crate::command::CreateScope;
+use crate::command::DeleteQuota;
+use crate::command::DeleteScope;
+use crate::command::MoveScope;
+use crate::command::UpdateResource;
+use crate::event::Touched;
+use crate::quota::Planned;
 
 impl Replay {
     /// `event` is one of those of `command`, which took effect.

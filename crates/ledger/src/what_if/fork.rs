@@ -2,30 +2,30 @@
 
 use std::sync::Arc;
 
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Command;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Policy;
-use crate::ledger::Request;
-use crate::ledger::RequestId;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::apply::carry_out;
-use crate::ledger::apply::happened_as;
-use crate::ledger::apply::sweep;
-use crate::ledger::automation::AutomationEvent;
-use crate::ledger::automation::Reactor;
-use crate::ledger::automation::Source;
-use crate::ledger::automation::auto_create;
-use crate::ledger::decide;
-use crate::ledger::decide::Context;
-use crate::ledger::decide::Decision;
-use crate::ledger::outcome::Verdict;
+use crate::Body;
+use crate::Cause;
+use crate::Command;
+use crate::Event;
+use crate::LogTime;
+use crate::Name;
+use crate::Path;
+use crate::Policy;
+use crate::Request;
+use crate::RequestId;
+use crate::ResourceId;
+use crate::ScopeId;
+use crate::State;
+use crate::apply::carry_out;
+use crate::apply::happened_as;
+use crate::apply::sweep;
+use crate::automation::AutomationEvent;
+use crate::automation::Reactor;
+use crate::automation::Source;
+use crate::automation::auto_create;
+use crate::decide;
+use crate::decide::Context;
+use crate::decide::Decision;
+use crate::outcome::Verdict;
 
 /// A ledger without permissions, request ids or keys: the recorded requests have passed those already.
 pub(super) struct Fork {

@@ -23,8 +23,8 @@ use std::collections::BTreeMap;
 use std::collections::VecDeque;
 
 use self::fork::Fork;
-pub(crate) use self::overlay::Overlay;
-pub(crate) use self::report::Report;
+pub use self::overlay::Overlay;
+pub use self::report::Report;
 use super::Body;
 use super::Command;
 use super::Event;
@@ -39,7 +39,7 @@ const TICK_SLACK_MS: u64 = 1_000;
 const MAX_TRACKED: usize = 2_000_000;
 
 /// A replay under way. For each log entry: `tick` until it is false, `begin`, then `push` each event.
-pub(crate) struct Replay {
+pub struct Replay {
     actual: State,
     fork: Fork,
     overlay: Overlay,
@@ -56,7 +56,7 @@ pub(crate) struct Replay {
 
 impl Replay {
     /// Starts from the state before the window.
-    pub(crate) fn new(state: &State, overlay: Overlay) -> Self {
+    pub fn new(state: &State, overlay: Overlay) -> Self {
         Self {
             actual: state.clone(),
             fork: Fork::of(state),
@@ -71,17 +71,17 @@ impl Replay {
     }
 
     /// The state after the last recorded event that was pushed.
-    pub(crate) fn actual(&self) -> &State {
+    pub fn actual(&self) -> &State {
         &self.actual
     }
 
     /// Whether it has used up its memory.
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.ids.len() + self.fork.state.holds.len() > self.initial_holds + MAX_TRACKED
     }
 
     /// Takes one bounded step towards an entry at `time`, if one is due: the plan has deadlines that the log lacks.
-    pub(crate) fn tick(&mut self, time: LogTime) -> bool {
+    pub fn tick(&mut self, time: LogTime) -> bool {
         let at = match self.fork.state.next_deadline() {
             _ if !self.has_begun && self.fork.now < time => time,
             // The plan's rules reach all their scopes before the first request.
@@ -95,7 +95,7 @@ impl Replay {
     }
 
     /// Begins a log entry with these requests.
-    pub(crate) fn begin(&mut self, time: LogTime, requests: Vec<Request>) {
+    pub fn begin(&mut self, time: LogTime, requests: Vec<Request>) {
         self.has_begun = true;
         self.requests = requests.into();
         self.fork.advance(time);
@@ -103,7 +103,7 @@ impl Replay {
     }
 
     /// Takes the next recorded event, and replays a request at its last one.
-    pub(crate) fn push(&mut self, event: Event) {
+    pub fn push(&mut self, event: Event) {
         self.actual.follow(&event);
         if event.cause.request().is_none() {
             if let Body::EpochStarted { id, cause, .. } = event.body {
@@ -123,7 +123,7 @@ impl Replay {
     }
 
     /// The differences so far.
-    pub(crate) fn finish(self) -> Report {
+    pub fn finish(self) -> Report {
         Report { unapplied: self.overlay.into_unapplied(), ..self.report }
     }
 

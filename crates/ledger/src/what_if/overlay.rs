@@ -4,32 +4,32 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use super::fork::Fork;
-use crate::ledger::Body;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Policy;
-use crate::ledger::Rejection;
-use crate::ledger::ResourceId;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::as_said;
-use crate::ledger::automation::AssignmentRule;
-use crate::ledger::automation::AutomationChange;
-use crate::ledger::automation::Named;
-use crate::ledger::command::NewPolicy;
-use crate::ledger::command::PlannedScope;
-use crate::ledger::command::PutTemplate;
-use crate::ledger::command::TemplateQuota;
-use crate::ledger::decide::resolve;
-use crate::ledger::quota::Planned;
-use crate::ledger::template::Template;
+use crate::Body;
+use crate::Command;
+use crate::Malformed;
+use crate::Name;
+use crate::Path;
+use crate::Policy;
+use crate::Rejection;
+use crate::ResourceId;
+use crate::Scope;
+use crate::ScopeId;
+use crate::State;
+use crate::as_said;
+use crate::automation::AssignmentRule;
+use crate::automation::AutomationChange;
+use crate::automation::Named;
+use crate::command::NewPolicy;
+use crate::command::PlannedScope;
+use crate::command::PutTemplate;
+use crate::command::TemplateQuota;
+use crate::decide::resolve;
+use crate::quota::Planned;
+use crate::template::Template;
 
 /// The plan of a replay.
 #[derive(Default)]
-pub(crate) struct Overlay {
+pub struct Overlay {
     templates: BTreeMap<Name, PutTemplate>,
     /// The templates that it refers to, as they are today: for the time before they were made.
     fallbacks: BTreeMap<Name, PutTemplate>,
@@ -45,7 +45,7 @@ pub(crate) struct Overlay {
 
 impl Overlay {
     /// From the command that would apply a plan. Its names and policies are checked against the present state.
-    pub(crate) fn new(present: &State, command: &Command) -> Result<Self, Rejection> {
+    pub fn new(present: &State, command: &Command) -> Result<Self, Rejection> {
         let (command, rules) = match command {
             Command::ApplyWithGrants(command) => (command.plan(), command.rules()),
             command => (command, Default::default()),

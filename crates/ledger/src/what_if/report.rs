@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use crate::ledger::Rejection;
-use crate::ledger::Request;
-use crate::ledger::Revision;
-use crate::ledger::access::Identity;
-use crate::ledger::rejection::QuotaName;
+use crate::Rejection;
+use crate::Request;
+use crate::Revision;
+use crate::access::Identity;
+use crate::rejection::QuotaName;
 
 const MAX_GROUPS: usize = 50_000;
 const MAX_SAMPLES: usize = 5;
@@ -22,10 +22,10 @@ pub(super) enum Shift {
 
 /// Numbers of requests.
 #[derive(Debug, Default)]
-pub(crate) struct Counts {
-    pub(crate) denied: u64,
-    pub(crate) admitted: u64,
-    pub(crate) amounts: u64,
+pub struct Counts {
+    pub denied: u64,
+    pub admitted: u64,
+    pub amounts: u64,
 }
 
 impl Counts {
@@ -37,41 +37,41 @@ impl Counts {
         }
     }
 
-    pub(crate) fn sum(&self) -> u64 {
+    pub fn sum(&self) -> u64 {
         self.denied + self.admitted + self.amounts
     }
 }
 
 /// The differences of one actor at one quota.
 #[derive(Debug, Default)]
-pub(crate) struct Group {
-    pub(crate) counts: Counts,
-    pub(crate) samples: Vec<Revision>,
+pub struct Group {
+    pub counts: Counts,
+    pub samples: Vec<Revision>,
     /// The refusal of the first, under the plan or in fact.
-    pub(crate) rejection: Option<Rejection>,
+    pub rejection: Option<Rejection>,
 }
 
 /// The result of a replay.
 #[derive(Debug, Default)]
-pub(crate) struct Report {
-    pub(crate) requests: u64,
-    pub(crate) counts: Counts,
+pub struct Report {
+    pub requests: u64,
+    pub counts: Counts,
     /// By line and actor.
-    pub(crate) groups: BTreeMap<(QuotaName, String), Group>,
+    pub groups: BTreeMap<(QuotaName, String), Group>,
     /// Differences for which there was no room in `groups`.
-    pub(crate) ungrouped: u64,
+    pub ungrouped: u64,
     /// Recorded denials that have no event.
-    pub(crate) counted_denials: u64,
+    pub counted_denials: u64,
     /// Holds and bookings that only the fork made.
-    pub(crate) assumed_holds: u64,
+    pub assumed_holds: u64,
     /// Commands on holds and bookings that the fork did not make.
-    pub(crate) orphaned: u64,
+    pub orphaned: u64,
     /// Recorded changes that gave way to the plan.
-    pub(crate) overridden: u64,
+    pub overridden: u64,
     /// Other recorded commands that the fork refused.
-    pub(crate) diverged: u64,
+    pub diverged: u64,
     /// The scopes and resources of the plan that never existed.
-    pub(crate) unapplied: Vec<String>,
+    pub unapplied: Vec<String>,
 }
 
 impl Report {

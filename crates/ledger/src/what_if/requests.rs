@@ -4,25 +4,25 @@ use std::collections::BTreeSet;
 
 use super::Replay;
 use super::report::Shift;
-use crate::ledger::Body;
-use crate::ledger::Command;
-use crate::ledger::Event;
-use crate::ledger::Grant;
-use crate::ledger::Granted;
-use crate::ledger::HoldId;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::Request;
-use crate::ledger::State;
-use crate::ledger::command::Batch;
-use crate::ledger::command::Forced;
-use crate::ledger::command::Line;
-use crate::ledger::command::Release;
-use crate::ledger::command::Reserve;
-use crate::ledger::command::Subject;
-use crate::ledger::outcome::Verdict;
-use crate::ledger::rejection::QuotaName;
+use crate::Body;
+use crate::Command;
+use crate::Event;
+use crate::Grant;
+use crate::Granted;
+use crate::HoldId;
+use crate::Name;
+use crate::Path;
+use crate::Rejection;
+use crate::Request;
+use crate::State;
+use crate::command::Batch;
+use crate::command::Forced;
+use crate::command::Line;
+use crate::command::Release;
+use crate::command::Reserve;
+use crate::command::Subject;
+use crate::outcome::Verdict;
+use crate::rejection::QuotaName;
 
 impl Replay {
     /// Replays commands that took effect together, each with its event.

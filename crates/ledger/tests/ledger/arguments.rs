@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use goldenscript::Argument;
-use quorate::ledger::*;
+use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::Result;

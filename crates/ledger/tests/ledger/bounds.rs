@@ -1,6 +1,6 @@
 //! The bounds on counters, on prices, on the draws of a booking and on what an outage leads to: too much for a script.
 
-use quorate::ledger::*;
+use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::arguments::Arguments;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use quorate::ledger::access::Identity;
-use quorate::ledger::access::SYSTEM;
-use quorate::ledger::export::export;
-use quorate::ledger::quota::Clock;
-use quorate::ledger::quota::ClockKind;
-use quorate::ledger::rows::Row;
-use quorate::ledger::rows::RowKey;
-use quorate::ledger::*;
+use quorate_ledger::access::Identity;
+use quorate_ledger::access::SYSTEM;
+use quorate_ledger::export::export;
+use quorate_ledger::quota::Clock;
+use quorate_ledger::quota::ClockKind;
+use quorate_ledger::rows::Row;
+use quorate_ledger::rows::RowKey;
+use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::Result;

@@ -7,21 +7,21 @@
 
 use std::collections::BTreeSet;
 
-use quorate::ledger::automation::AlertKind;
-use quorate::ledger::automation::AutomationChange;
-use quorate::ledger::automation::AutomationEvent;
-use quorate::ledger::automation::Source;
-use quorate::ledger::booking::BookingEnd;
-use quorate::ledger::command::Mode;
-use quorate::ledger::event::OverrunReason;
-use quorate::ledger::event::Reserved;
-use quorate::ledger::quota::ClockKind;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::quota::Planned;
-use quorate::ledger::rejection::Rule;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::*;
+use quorate_ledger::automation::AlertKind;
+use quorate_ledger::automation::AutomationChange;
+use quorate_ledger::automation::AutomationEvent;
+use quorate_ledger::automation::Source;
+use quorate_ledger::booking::BookingEnd;
+use quorate_ledger::command::Mode;
+use quorate_ledger::event::OverrunReason;
+use quorate_ledger::event::Reserved;
+use quorate_ledger::quota::ClockKind;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::quota::OnReduce;
+use quorate_ledger::quota::Planned;
+use quorate_ledger::rejection::Rule;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::*;
 
 use super::SCRIPTS;
 use super::script::Script;

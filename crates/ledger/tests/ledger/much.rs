@@ -1,6 +1,6 @@
 //! What a small request can lead to is bounded, too.
 
-use quorate::ledger::*;
+use quorate_ledger::*;
 
 use super::print::BEGIN_MS;
 use super::requests::request;

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use quorate::codec::idempotency;
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::hold::Tags;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::quota::PolicyField;
-use quorate::ledger::settings::Setting;
-use quorate::ledger::settings::Settings;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::tree::Schema;
-use quorate::ledger::version::UnusedIds;
-use quorate::ledger::version::UpgradeCluster;
-use quorate::ledger::*;
+use quorate_codec::idempotency;
+use quorate_ledger::command::NewLimit;
+use quorate_ledger::command::NewPolicy;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::quota::OnReduce;
+use quorate_ledger::quota::PolicyField;
+use quorate_ledger::settings::Setting;
+use quorate_ledger::settings::Settings;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::tree::Schema;
+use quorate_ledger::version::UnusedIds;
+use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::*;
 
 use super::Result;
 use super::arguments::Arguments;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate::ledger::access::*;
-use quorate::ledger::*;
+use quorate_ledger::access::*;
+use quorate_ledger::*;
 use sha2::Digest;
 use sha2::Sha256;
 

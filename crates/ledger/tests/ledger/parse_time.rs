@@ -1,11 +1,11 @@
 //! What scripts say of periods, rates, spends, prices and bookings.
 
-use quorate::ledger::calendar::Anchor;
-use quorate::ledger::calendar::Every;
-use quorate::ledger::calendar::Zone;
-use quorate::ledger::timing::Rate;
-use quorate::ledger::timing::Timing;
-use quorate::ledger::*;
+use quorate_ledger::calendar::Anchor;
+use quorate_ledger::calendar::Every;
+use quorate_ledger::calendar::Zone;
+use quorate_ledger::timing::Rate;
+use quorate_ledger::timing::Timing;
+use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::Result;

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use quorate::ledger::access::Assignment;
-use quorate::ledger::access::Identity;
-use quorate::ledger::access::PlanWithGrants;
-use quorate::ledger::apply::RefusedClock;
-use quorate::ledger::automation::AssignmentRule;
-use quorate::ledger::automation::Named;
-use quorate::ledger::epoch::EpochCause;
-use quorate::ledger::*;
+use quorate_ledger::access::Assignment;
+use quorate_ledger::access::Identity;
+use quorate_ledger::access::PlanWithGrants;
+use quorate_ledger::apply::RefusedClock;
+use quorate_ledger::automation::AssignmentRule;
+use quorate_ledger::automation::Named;
+use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::*;
 
 use super::Result;
 use super::arguments::Arguments;
@@ -173,7 +173,7 @@ impl goldenscript::Runner for Script {
 impl Script {
     fn request(&mut self, command: Command, arguments: &Arguments) -> Result<Request> {
         let id = self.id(arguments)?;
-        let command = quorate::codec::idempotency::keyed(arguments.key("key").unwrap_or(""), command)?;
+        let command = quorate_codec::idempotency::keyed(arguments.key("key").unwrap_or(""), command)?;
         let actor = Identity::of(&self.signature).1.sign(arguments.key("as").unwrap_or(""));
         Ok(request(id, &actor, command))
     }

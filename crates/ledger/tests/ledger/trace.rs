@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate::ledger::rejection::Rule;
-use quorate::ledger::*;
+use quorate_ledger::rejection::Rule;
+use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::arguments::Arguments;

@@ -1,12 +1,12 @@
 //! A scope with very many children: their limits together are exactly its own, every one of them
 //! counts, and room that one gives up is room for another.
 
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::rejection::Blocking;
-use quorate::ledger::rejection::Rule;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::*;
+use quorate_ledger::command::NewLimit;
+use quorate_ledger::command::NewPolicy;
+use quorate_ledger::rejection::Blocking;
+use quorate_ledger::rejection::Rule;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::print::BEGIN_MS;

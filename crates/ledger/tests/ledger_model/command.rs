@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use quorate::ledger::Labels;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::Resource;
-use quorate::ledger::ResourceKind;
-use quorate::ledger::command::*;
-use quorate::ledger::hold::Tags;
-use quorate::ledger::quota::PolicyField;
-use quorate::ledger::settings::Setting;
-use quorate::ledger::settings::Settings;
-use quorate::ledger::tree::Schema;
-use quorate::ledger::version::UpgradeCluster;
+use quorate_ledger::Labels;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Resource;
+use quorate_ledger::ResourceKind;
+use quorate_ledger::command::*;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::quota::PolicyField;
+use quorate_ledger::settings::Setting;
+use quorate_ledger::settings::Settings;
+use quorate_ledger::tree::Schema;
+use quorate_ledger::version::UpgradeCluster;
 use rust_decimal::Decimal;
 
 use crate::model::Item;
@@ -193,7 +193,7 @@ impl World {
             Wish::UpdateResource(text, more) => {
                 let decimals = self.kind(text).map_or(0, |kind| kind.decimals).checked_add_signed(*more)?;
                 Command::UpdateResource(
-                    quorate::ledger::command::UpdateResource::new(name(text), decimals).ok()?,
+                    quorate_ledger::command::UpdateResource::new(name(text), decimals).ok()?,
                 )
             }
             Wish::DeleteResource(text) => Command::DeleteResource(name(text)),
@@ -232,7 +232,7 @@ impl World {
                 }
                 let keep_unnamed =
                     plan.scopes.iter().skip(1).take(1).map(|scope| scope.path.clone()).collect();
-                Command::ApplyAndPrune(Box::new(quorate::ledger::command::ApplyAndPrune {
+                Command::ApplyAndPrune(Box::new(quorate_ledger::command::ApplyAndPrune {
                     plan,
                     keep_unnamed,
                 }))

@@ -2,24 +2,24 @@
 
 use proptest::prelude::*;
 use prost::Message as _;
-use quorate::codec::batch;
-use quorate::codec::block;
-use quorate::codec::command;
-use quorate::codec::event;
-use quorate::codec::keys;
-use quorate::codec::local;
-use quorate::codec::rows;
-use quorate::codec::verdict;
-use quorate::ledger::Command;
-use quorate::ledger::Event;
-use quorate::ledger::Request;
-use quorate::ledger::ResourceId;
-use quorate::ledger::Stamp;
-use quorate::ledger::State;
-use quorate::ledger::outcome::Verdict;
-use quorate::ledger::rows::Row;
-use quorate::proto::storage::v1 as storage;
-use quorate::proto::v1;
+use quorate_codec::batch;
+use quorate_codec::block;
+use quorate_codec::command;
+use quorate_codec::event;
+use quorate_codec::keys;
+use quorate_codec::local;
+use quorate_codec::rows;
+use quorate_codec::verdict;
+use quorate_ledger::Command;
+use quorate_ledger::Event;
+use quorate_ledger::Request;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Stamp;
+use quorate_ledger::State;
+use quorate_ledger::outcome::Verdict;
+use quorate_ledger::rows::Row;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
 pub fn check_requests(stamp: Stamp, requests: &[Request]) -> Result<(), TestCaseError> {
     let encoded = batch::encode(&stamp, requests);

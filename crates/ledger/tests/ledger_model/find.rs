@@ -1,6 +1,6 @@
 //! What wishes mean, by what the model says is there.
 
-use quorate::ledger::command::HoldAmount;
+use quorate_ledger::command::HoldAmount;
 use rust_decimal::Decimal;
 
 use crate::command::name;

@@ -48,9 +48,9 @@ use proptest::prelude::*;
 use proptest::test_runner::Config;
 use proptest::test_runner::RngSeed;
 use proptest::test_runner::TestRunner;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::OLDEST;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::version::NEWEST;
+use quorate_ledger::version::OLDEST;
 
 const CASES: u32 = 420;
 /// From one on, so that a failure shrinks to the few entries that it needs.

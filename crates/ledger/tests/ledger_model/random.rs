@@ -2,12 +2,12 @@
 
 use proptest::prelude::*;
 use proptest::sample::select;
-use quorate::ledger::command::Mode;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::OLDEST;
+use quorate_ledger::command::Mode;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::quota::OnReduce;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::version::NEWEST;
+use quorate_ledger::version::OLDEST;
 
 use crate::wish::At;
 use crate::wish::Guess;

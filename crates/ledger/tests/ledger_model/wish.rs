@@ -1,9 +1,9 @@
 //! What shall be asked, before it is known what is there: so it shrinks by itself.
 
-use quorate::ledger::command::Mode;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::tree::ChildPolicy;
+use quorate_ledger::command::Mode;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::quota::OnReduce;
+use quorate_ledger::tree::ChildPolicy;
 
 /// Those that are there from the beginning come first.
 pub const PATHS: [&str; 13] =

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate::ledger::Rejection;
+use quorate_ledger::Rejection;
 
 use super::number::UNCOUNTABLE;
 use super::world::*;

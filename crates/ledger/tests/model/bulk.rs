@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use quorate::ledger::Grant;
-use quorate::ledger::Granted;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::Rejection;
-use quorate::ledger::command::ApplyAndPrune;
-use quorate::ledger::command::ApplyTemplate;
-use quorate::ledger::command::Command;
-use quorate::ledger::command::DeleteQuota;
-use quorate::ledger::command::DeleteScope;
-use quorate::ledger::command::Plan;
-use quorate::ledger::command::PlannedScope;
-use quorate::ledger::command::PutTemplate;
-use quorate::ledger::outcome::Details;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::ApplyAndPrune;
+use quorate_ledger::command::ApplyTemplate;
+use quorate_ledger::command::Command;
+use quorate_ledger::command::DeleteQuota;
+use quorate_ledger::command::DeleteScope;
+use quorate_ledger::command::Plan;
+use quorate_ledger::command::PlannedScope;
+use quorate_ledger::command::PutTemplate;
+use quorate_ledger::outcome::Details;
 
 use super::policy::place_of;
 use super::tree::kind_of;
@@ -335,8 +335,8 @@ impl World {
 
     /// Makes a scope, or makes it as it should be.
     fn plan_scope(&mut self, scope: &PlannedScope, work: &mut Work) -> Result<(), Rejection> {
-        use quorate::ledger::command::CreateScope;
-        use quorate::ledger::command::UpdateScope;
+        use quorate_ledger::command::CreateScope;
+        use quorate_ledger::command::UpdateScope;
 
         let Some(node) = self.scopes.get(scope.path.as_str()) else {
             let (path, kind, labels) = (scope.path.clone(), scope.kind.clone(), scope.labels.clone());

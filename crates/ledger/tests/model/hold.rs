@@ -2,21 +2,21 @@
 
 use std::num::NonZeroU64;
 
-use quorate::ledger::Grant;
-use quorate::ledger::Granted;
-use quorate::ledger::HoldState;
-use quorate::ledger::Rejection;
-use quorate::ledger::command::Commit;
-use quorate::ledger::command::HoldAmount;
-use quorate::ledger::command::Mode;
-use quorate::ledger::command::Release;
-use quorate::ledger::command::Renew;
-use quorate::ledger::command::Reserve;
-use quorate::ledger::command::Resize;
-use quorate::ledger::outcome::Details;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::rejection::Mismatch;
-use quorate::ledger::rejection::TooSmall;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::HoldState;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::Commit;
+use quorate_ledger::command::HoldAmount;
+use quorate_ledger::command::Mode;
+use quorate_ledger::command::Release;
+use quorate_ledger::command::Renew;
+use quorate_ledger::command::Reserve;
+use quorate_ledger::command::Resize;
+use quorate_ledger::outcome::Details;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::rejection::Mismatch;
+use quorate_ledger::rejection::TooSmall;
 
 use super::bounds::Changes;
 use super::policy::place_of;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate::ledger::RequestId;
-use quorate::ledger::outcome::Verdict;
-use quorate::ledger::version::UnusedIds;
-use quorate::ledger::version::UpgradeCluster;
+use quorate_ledger::RequestId;
+use quorate_ledger::outcome::Verdict;
+use quorate_ledger::version::UnusedIds;
+use quorate_ledger::version::UpgradeCluster;
 
 use super::World;
 

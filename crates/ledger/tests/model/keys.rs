@@ -1,10 +1,10 @@
 //! Idempotency keys. Every use is kept and searched; the table is never full.
 
-use quorate::ledger::Granted;
-use quorate::ledger::Rejection;
-use quorate::ledger::command::ByHoldKey;
-use quorate::ledger::command::Command;
-use quorate::ledger::command::Keyed;
+use quorate_ledger::Granted;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::ByHoldKey;
+use quorate_ledger::command::Command;
+use quorate_ledger::command::Keyed;
 
 use super::Reply;
 use super::World;
@@ -64,14 +64,14 @@ impl Keys {
 }
 
 impl World {
-    pub(super) fn set_key_window(&mut self, window_ms: u64) -> quorate::ledger::Grant {
+    pub(super) fn set_key_window(&mut self, window_ms: u64) -> quorate_ledger::Grant {
         if self.key_window_ms.unwrap_or(DAY_MS) == window_ms {
             return self.unchanged(0);
         }
         self.key_window_ms = Some(window_ms);
         let before = self.counters();
         self.happen(super::Happened::new("ClusterSettingsUpdated"), &[], &before);
-        quorate::ledger::Grant::plain(Granted::Done)
+        quorate_ledger::Grant::plain(Granted::Done)
     }
 }
 

@@ -42,15 +42,15 @@ mod time;
 mod tree;
 mod world;
 
-use quorate::ledger::Grant;
-use quorate::ledger::Granted;
-use quorate::ledger::Malformed;
-use quorate::ledger::Rejection;
-use quorate::ledger::Request;
-use quorate::ledger::command::Command;
-use quorate::ledger::outcome::Verdict;
-use quorate::ledger::settings::Setting;
-use quorate::ledger::version::UpgradeCluster;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Malformed;
+use quorate_ledger::Rejection;
+use quorate_ledger::Request;
+use quorate_ledger::command::Command;
+use quorate_ledger::outcome::Verdict;
+use quorate_ledger::settings::Setting;
+use quorate_ledger::version::UpgradeCluster;
 
 use ids::Decided;
 use ids::Ids;

@@ -1,8 +1,8 @@
 //! Numbers of clients and numbers of the model.
 
-use quorate::ledger::Rejection;
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::NewLimit;
+use quorate_ledger::command::NewPolicy;
 use rust_decimal::Decimal;
 
 use super::malformed;

@@ -1,7 +1,7 @@
 //! How limits nest.
 
-use quorate::ledger::Rejection;
-use quorate::ledger::tree::ChildPolicy;
+use quorate_ledger::Rejection;
+use quorate_ledger::tree::ChildPolicy;
 
 use super::world::Cap;
 use super::world::Place;

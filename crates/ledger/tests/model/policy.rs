@@ -1,17 +1,17 @@
 //! Quotas.
 
-use quorate::ledger::Grant;
-use quorate::ledger::Granted;
-use quorate::ledger::Rejection;
-use quorate::ledger::command::AdjustQuota;
-use quorate::ledger::command::DeleteQuota;
-use quorate::ledger::command::LockQuota;
-use quorate::ledger::command::SetQuota;
-use quorate::ledger::command::UnlockQuota;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::quota::PolicyField;
-use quorate::ledger::rejection::BelowUse;
-use quorate::ledger::rejection::Mismatch;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::AdjustQuota;
+use quorate_ledger::command::DeleteQuota;
+use quorate_ledger::command::LockQuota;
+use quorate_ledger::command::SetQuota;
+use quorate_ledger::command::UnlockQuota;
+use quorate_ledger::quota::OnReduce;
+use quorate_ledger::quota::PolicyField;
+use quorate_ledger::rejection::BelowUse;
+use quorate_ledger::rejection::Mismatch;
 use rust_decimal::Decimal;
 
 use super::place::limit_conflict;

@@ -1,11 +1,11 @@
 //! Whether something fits, and why not.
 
-use quorate::ledger::Lock;
-use quorate::ledger::Rejection;
-use quorate::ledger::event::OverrunReason;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::rejection::Blocking;
-use quorate::ledger::rejection::Rule;
+use quorate_ledger::Lock;
+use quorate_ledger::Rejection;
+use quorate_ledger::event::OverrunReason;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::rejection::Blocking;
+use quorate_ledger::rejection::Rule;
 
 use super::bounds::Changes;
 use super::number::UNCOUNTABLE;

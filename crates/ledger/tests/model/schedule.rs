@@ -1,12 +1,12 @@
 //! What is going to happen to quotas: overrides, changes to come, transfers that go back.
 
-use quorate::ledger::Grant;
-use quorate::ledger::Granted;
-use quorate::ledger::Rejection;
-use quorate::ledger::command::CancelSchedule;
-use quorate::ledger::command::OverrideQuota;
-use quorate::ledger::command::TransferQuota;
-use quorate::ledger::quota::ClockKind;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::CancelSchedule;
+use quorate_ledger::command::OverrideQuota;
+use quorate_ledger::command::TransferQuota;
+use quorate_ledger::quota::ClockKind;
 
 use super::malformed;
 use super::place::limit_conflict;

@@ -2,20 +2,20 @@
 
 use std::num::NonZeroU64;
 
-use quorate::ledger::Amount;
-use quorate::ledger::Body;
-use quorate::ledger::Event;
-use quorate::ledger::Limit;
-use quorate::ledger::Rejection;
-use quorate::ledger::ResourceId;
-use quorate::ledger::State;
-use quorate::ledger::event::Overrun;
-use quorate::ledger::hold;
-use quorate::ledger::outcome::Verdict;
-use quorate::ledger::quota;
-use quorate::ledger::rows::Row;
-use quorate::ledger::scope::ScopeId;
-use quorate::ledger::template;
+use quorate_ledger::Amount;
+use quorate_ledger::Body;
+use quorate_ledger::Event;
+use quorate_ledger::Limit;
+use quorate_ledger::Rejection;
+use quorate_ledger::ResourceId;
+use quorate_ledger::State;
+use quorate_ledger::event::Overrun;
+use quorate_ledger::hold;
+use quorate_ledger::outcome::Verdict;
+use quorate_ledger::quota;
+use quorate_ledger::rows::Row;
+use quorate_ledger::scope::ScopeId;
+use quorate_ledger::template;
 
 use super::number::ratio;
 use super::tree::kind_of;

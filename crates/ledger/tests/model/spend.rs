@@ -1,13 +1,13 @@
 //! Spends without holds, and refunds.
 
-use quorate::ledger::Grant;
-use quorate::ledger::Granted;
-use quorate::ledger::Rejection;
-use quorate::ledger::command::Command;
-use quorate::ledger::command::Consume;
-use quorate::ledger::command::HoldAmount;
-use quorate::ledger::command::Refund;
-use quorate::ledger::outcome::Details;
+use quorate_ledger::Grant;
+use quorate_ledger::Granted;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::Command;
+use quorate_ledger::command::Consume;
+use quorate_ledger::command::HoldAmount;
+use quorate_ledger::command::Refund;
+use quorate_ledger::outcome::Details;
 
 use super::hold::growth_of;
 use super::malformed;

@@ -1,9 +1,9 @@
 //! Requests for tests: ids from a time and a number, fingerprints from the command.
 
-use quorate::ledger::Command;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::command::NewPolicy;
+use quorate_ledger::Command;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::command::NewPolicy;
 use sha2::Digest;
 use sha2::Sha256;
 

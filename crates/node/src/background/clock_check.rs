@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::node::time::LeaderClock;
+use crate::time::LeaderClock;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks until the node is gone.
-pub(in crate::node) async fn run(clock: Weak<LeaderClock>) {
+pub(crate) async fn run(clock: Weak<LeaderClock>) {
     loop {
         sleep(INTERVAL).await;
         let Some(clock) = clock.upgrade() else { return };

@@ -8,24 +8,24 @@ use tokio::time::Instant;
 use tokio::time::sleep;
 
 use super::retention::own_actor;
-use crate::codec::batch::Prepared;
-use crate::ledger::Command;
-use crate::ledger::RequestId;
-use crate::ledger::access::SYSTEM;
-use crate::node::context::Context;
-use crate::node::time::LeaderClock;
-use crate::node::write::WritePath;
+use crate::context::Context;
+use crate::time::LeaderClock;
+use crate::write::WritePath;
+use quorate_codec::batch::Prepared;
+use quorate_ledger::Command;
+use quorate_ledger::RequestId;
+use quorate_ledger::access::SYSTEM;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
-pub(in crate::node) struct DenialRecorder {
-    pub(in crate::node) context: Arc<Context>,
-    pub(in crate::node) clock: Arc<LeaderClock>,
-    pub(in crate::node) writes: Arc<WritePath>,
+pub(crate) struct DenialRecorder {
+    pub(crate) context: Arc<Context>,
+    pub(crate) clock: Arc<LeaderClock>,
+    pub(crate) writes: Arc<WritePath>,
 }
 
 /// Runs until the node is gone.
-pub(in crate::node) async fn run(recorder: Weak<DenialRecorder>) {
+pub(crate) async fn run(recorder: Weak<DenialRecorder>) {
     loop {
         sleep(INTERVAL).await;
         let Some(recorder) = recorder.upgrade() else { return };
@@ -42,7 +42,7 @@ impl DenialRecorder {
         // Once this is applied, so is an earlier attempt whose outcome was unknown: nothing counts twice.
         self.writes.tick(deadline).await.ok()?;
         let counts = self.context.state().unrecorded_denials()?;
-        let is_full = counts.counts().len() == crate::ledger::command::MAX_COUNTED;
+        let is_full = counts.counts().len() == quorate_ledger::command::MAX_COUNTED;
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let id = RequestId::made_at(times.for_request_id(&self.context.state(), SYSTEM), random);
         let request =

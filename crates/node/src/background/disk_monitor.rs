@@ -12,14 +12,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep_until;
 
-use crate::node::context::Context;
-use crate::node::disk_space::Disk;
-use crate::node::disk_space::DiskSpace;
-use crate::node::membership::leadership::Leadership;
-use crate::node::membership::status::ClusterStatus;
-use crate::proto::v1;
-use crate::raft::NodeId;
-use crate::store::Medium;
+use crate::context::Context;
+use crate::disk_space::Disk;
+use crate::disk_space::DiskSpace;
+use crate::membership::leadership::Leadership;
+use crate::membership::status::ClusterStatus;
+use quorate_engine::raft::NodeId;
+use quorate_proto::v1;
+use quorate_store::Medium;
 
 /// How often a node looks at its disk.
 const LOOK: Duration = Duration::from_secs(1);
@@ -36,7 +36,7 @@ const HAND_OVER: Duration = Duration::from_secs(10);
 const HANDING_OVER: Duration = Duration::from_secs(5);
 
 /// Keeps [`DiskSpace`] up to date, and moves leadership away from a nearly full disk.
-pub(in crate::node) struct DiskMonitor {
+pub(crate) struct DiskMonitor {
     context: Arc<Context>,
     medium: Arc<dyn Medium>,
     disk: Arc<DiskSpace>,
@@ -45,7 +45,7 @@ pub(in crate::node) struct DiskMonitor {
 }
 
 impl DiskMonitor {
-    pub(in crate::node) fn new(
+    pub(crate) fn new(
         context: Arc<Context>,
         medium: Arc<dyn Medium>,
         disk: Arc<DiskSpace>,
@@ -57,7 +57,7 @@ impl DiskMonitor {
 }
 
 /// Looks until the node is gone.
-pub(in crate::node) async fn run(monitor: Weak<DiskMonitor>) {
+pub(crate) async fn run(monitor: Weak<DiskMonitor>) {
     let mut others = Others::default();
     while let Some(monitor) = monitor.upgrade() {
         let began = Instant::now();

@@ -14,10 +14,10 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 
-use crate::node::context::Context;
+use crate::context::Context;
 
 /// Lets the node stand when the others have had time to elect one of themselves.
-pub(in crate::node) async fn run(delay: Weak<ElectionDelay>) {
+pub(crate) async fn run(delay: Weak<ElectionDelay>) {
     let Some((raft, rest)) = delay.upgrade().map(|delay| (delay.context.raft.clone(), delay.silence()))
     else {
         return;
@@ -29,12 +29,12 @@ pub(in crate::node) async fn run(delay: Weak<ElectionDelay>) {
 }
 
 /// Enables elections on this node after a delay at start.
-pub(in crate::node) struct ElectionDelay {
+pub(crate) struct ElectionDelay {
     context: Arc<Context>,
 }
 
 impl ElectionDelay {
-    pub(in crate::node) fn new(context: Arc<Context>) -> Self {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
         Self { context }
     }
 

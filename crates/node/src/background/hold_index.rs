@@ -7,7 +7,7 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::replica::Replica;
+use quorate_engine::replica::Replica;
 
 /// Holds per turn of the state's lock, which is then held for under a millisecond.
 const SLICE: usize = 256;
@@ -24,7 +24,7 @@ const BUSY: Duration = Duration::from_millis(25);
 const IDLE: Duration = Duration::from_millis(500);
 
 /// Runs until the node is gone.
-pub(in crate::node) async fn run(replica: Weak<Replica>) {
+pub(crate) async fn run(replica: Weak<Replica>) {
     let (mut seen, mut seen_at) = (0, Instant::now());
     while let Some(replica) = replica.upgrade() {
         let (revision, backlog) = {

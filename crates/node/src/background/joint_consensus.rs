@@ -15,14 +15,14 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 use tokio::time::timeout;
 
-use crate::node::context::Context;
-use crate::raft::types::LogId;
+use crate::context::Context;
+use quorate_engine::raft::types::LogId;
 
 /// How long whoever began a change has to finish it, and how long finishing it may take.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
-pub(in crate::node) async fn run(joint: Weak<JointConsensus>) {
+pub(crate) async fn run(joint: Weak<JointConsensus>) {
     // It does not change with every entry.
     let Some(mut metrics) = joint.upgrade().map(|joint| joint.context.raft.server_metrics()) else {
         return;
@@ -52,12 +52,12 @@ pub(in crate::node) async fn run(joint: Weak<JointConsensus>) {
 }
 
 /// Leaves a joint consensus that its initiator has abandoned.
-pub(in crate::node) struct JointConsensus {
+pub(crate) struct JointConsensus {
     context: Arc<Context>,
 }
 
 impl JointConsensus {
-    pub(in crate::node) fn new(context: Arc<Context>) -> Self {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
         Self { context }
     }
 

@@ -15,10 +15,10 @@ use openraft::raft::Precondition;
 use tokio::time::sleep;
 use tokio::time::timeout;
 
-use crate::node::context::Context;
-use crate::node::membership::status::ClusterStatus;
-use crate::raft::Member;
-use crate::raft::types::StoredMembership;
+use crate::context::Context;
+use crate::membership::status::ClusterStatus;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::types::StoredMembership;
 
 /// How often a member that does not answer is asked again.
 const RETRY: Duration = Duration::from_millis(250);
@@ -26,7 +26,7 @@ const RETRY: Duration = Duration::from_millis(250);
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
-pub(in crate::node) async fn run(keys: Weak<MemberKeys>) {
+pub(crate) async fn run(keys: Weak<MemberKeys>) {
     let Some(mut metrics) = keys.upgrade().map(|keys| keys.context.raft.server_metrics()) else {
         return;
     };
@@ -45,13 +45,13 @@ pub(in crate::node) async fn run(keys: Weak<MemberKeys>) {
     }
 }
 
-pub(in crate::node) struct MemberKeys {
+pub(crate) struct MemberKeys {
     context: Arc<Context>,
     status: Arc<ClusterStatus>,
 }
 
 impl MemberKeys {
-    pub(in crate::node) fn new(context: Arc<Context>, status: Arc<ClusterStatus>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, status: Arc<ClusterStatus>) -> Self {
         Self { context, status }
     }
 

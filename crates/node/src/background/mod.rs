@@ -22,7 +22,7 @@ pub(super) mod hold_index;
 pub(super) mod joint_consensus;
 pub(super) mod member_keys;
 pub(super) mod proposer;
-pub(super) mod retention;
+pub mod retention;
 pub(super) mod scrub;
 pub(super) mod tick;
 pub(super) mod tree_check;

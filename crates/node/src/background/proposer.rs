@@ -6,26 +6,26 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::retention::own_actor;
-use crate::codec::batch::Prepared;
-use crate::ledger::Command;
-use crate::ledger::Outcome;
-use crate::ledger::RequestId;
-use crate::ledger::access::SYSTEM;
-use crate::node::context::Context;
-use crate::node::time::LeaderClock;
-use crate::node::write::WritePath;
+use crate::context::Context;
+use crate::time::LeaderClock;
+use crate::write::WritePath;
+use quorate_codec::batch::Prepared;
+use quorate_ledger::Command;
+use quorate_ledger::Outcome;
+use quorate_ledger::RequestId;
+use quorate_ledger::access::SYSTEM;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(in crate::node) struct Proposer {
-    pub(in crate::node) context: Arc<Context>,
-    pub(in crate::node) clock: Arc<LeaderClock>,
-    pub(in crate::node) writes: Arc<WritePath>,
+pub(crate) struct Proposer {
+    pub(crate) context: Arc<Context>,
+    pub(crate) clock: Arc<LeaderClock>,
+    pub(crate) writes: Arc<WritePath>,
 }
 
 impl Proposer {
     /// `None` when this node does not lead, or the outcome is unknown.
-    pub(in crate::node) async fn decide(&self, command: Command) -> Option<Outcome> {
+    pub(crate) async fn decide(&self, command: Command) -> Option<Outcome> {
         self.context.leading_term()?;
         let times = self.clock.times().await?;
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());

@@ -9,27 +9,27 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::codec::batch::Prepared;
-use crate::codec::block;
-use crate::codec::keys;
-use crate::ledger::Command;
-use crate::ledger::Outcome;
-use crate::ledger::Rejection;
-use crate::ledger::RequestId;
-use crate::ledger::State;
-use crate::ledger::access::Identity;
-use crate::ledger::access::SYSTEM;
-use crate::node::context::Context;
-use crate::node::read::events::EventReader;
-use crate::node::read::projections::Projections;
-use crate::node::time::LeaderClock;
-use crate::node::write::WritePath;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::projection;
-use crate::replica::Written;
-use crate::store::Batch;
-use crate::store::Space;
+use crate::context::Context;
+use crate::read::events::EventReader;
+use crate::read::projections::Projections;
+use crate::time::LeaderClock;
+use crate::write::WritePath;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::batch::Prepared;
+use quorate_codec::block;
+use quorate_codec::keys;
+use quorate_engine::projection;
+use quorate_engine::replica::Written;
+use quorate_ledger::Command;
+use quorate_ledger::Outcome;
+use quorate_ledger::Rejection;
+use quorate_ledger::RequestId;
+use quorate_ledger::State;
+use quorate_ledger::access::Identity;
+use quorate_ledger::access::SYSTEM;
+use quorate_store::Batch;
+use quorate_store::Space;
 
 /// How often is looked whether there is something to do.
 const LOOK: Duration = Duration::from_secs(5);
@@ -82,7 +82,7 @@ impl Attempts {
 }
 
 /// Looks until the node is gone.
-pub(in crate::node) async fn run(compactor: Weak<Compactor>) {
+pub(crate) async fn run(compactor: Weak<Compactor>) {
     let mut attempts = Attempts::default();
     loop {
         sleep(LOOK).await;
@@ -111,7 +111,7 @@ pub(in crate::node) async fn run(compactor: Weak<Compactor>) {
 }
 
 /// Compacts the events that are past their [`Retention`].
-pub(in crate::node) struct Compactor {
+pub(crate) struct Compactor {
     context: Arc<Context>,
     retention: Retention,
     clock: Arc<LeaderClock>,
@@ -121,7 +121,7 @@ pub(in crate::node) struct Compactor {
 }
 
 impl Compactor {
-    pub(in crate::node) fn new(
+    pub(crate) fn new(
         context: Arc<Context>,
         retention: Retention,
         clock: Arc<LeaderClock>,
@@ -133,7 +133,7 @@ impl Compactor {
     }
 
     /// As the leader: has events let go of that are too old or too many. `None` if there is nothing to do.
-    async fn let_go(&self, is_long_ago: bool) -> Result<Option<Outcome>, crate::node::Error> {
+    async fn let_go(&self, is_long_ago: bool) -> Result<Option<Outcome>, crate::Error> {
         let Retention { max_age_ms, max_count } = self.retention;
         if !self.context.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
             return Ok(None);

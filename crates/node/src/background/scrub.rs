@@ -8,19 +8,19 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::codec::Corrupt;
-use crate::codec::block;
-use crate::codec::event::stored::Stored;
-use crate::ledger::Revision;
-use crate::long_work::aside;
-use crate::node::Error;
-use crate::node::context::Context;
-use crate::node::read::projections::Projections;
-use crate::panics::isolate;
-use crate::projection::ProjectionError;
-use crate::projection::proofs;
-use crate::projection::proofs::Tree;
-use crate::proof::merkle;
+use crate::Error;
+use crate::context::Context;
+use crate::read::projections::Projections;
+use quorate_base::long_work::aside;
+use quorate_base::panics::isolate;
+use quorate_codec::Corrupt;
+use quorate_codec::block;
+use quorate_codec::event::stored::Stored;
+use quorate_codec::proof::merkle;
+use quorate_engine::projection::ProjectionError;
+use quorate_engine::projection::proofs;
+use quorate_engine::projection::proofs::Tree;
+use quorate_ledger::Revision;
 
 /// How much is read at a time, unless one log entry led to more. That is little: no command should take longer
 /// because of it.
@@ -39,7 +39,7 @@ const SHORT_REST: Duration = Duration::from_secs(1);
 const LONG_REST: Duration = Duration::from_secs(600);
 
 /// Reads until the node is gone.
-pub(in crate::node) async fn run(scrubber: Weak<Scrubber>) {
+pub(crate) async fn run(scrubber: Weak<Scrubber>) {
     let mut after = 0;
     while let Some(scrubber) = scrubber.upgrade() {
         let began = Instant::now();
@@ -73,13 +73,13 @@ struct Checked {
 }
 
 /// Checks the stored events against the event tree.
-pub(in crate::node) struct Scrubber {
+pub(crate) struct Scrubber {
     context: Arc<Context>,
     projections: Arc<Projections>,
 }
 
 impl Scrubber {
-    pub(in crate::node) fn new(context: Arc<Context>, projections: Arc<Projections>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, projections: Arc<Projections>) -> Self {
         Self { context, projections }
     }
 

@@ -14,13 +14,13 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::node::context::Context;
-use crate::node::retry::FIRST_PAUSE;
-use crate::node::retry::LONGEST_PAUSE;
-use crate::node::time::LeaderClock;
-use crate::node::write::WritePath;
-use crate::planted::Bug;
-use crate::planted::planted;
+use crate::context::Context;
+use crate::retry::FIRST_PAUSE;
+use crate::retry::LONGEST_PAUSE;
+use crate::time::LeaderClock;
+use crate::write::WritePath;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// The believed time is looked at this often while something is pending: the clock may be set.
 const LOOK: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ enum Due {
 }
 
 /// Ticks until the node is gone.
-pub(in crate::node) async fn run(ticker: Weak<Ticker>) {
+pub(crate) async fn run(ticker: Weak<Ticker>) {
     let Some((mut progress, mut leadership)) = ticker
         .upgrade()
         .map(|ticker| (ticker.context.progress.clone(), ticker.context.raft.server_metrics()))
@@ -92,18 +92,14 @@ pub(in crate::node) async fn run(ticker: Weak<Ticker>) {
 }
 
 /// Proposes an empty entry when a deadline of the ledger is due.
-pub(in crate::node) struct Ticker {
+pub(crate) struct Ticker {
     context: Arc<Context>,
     clock: Arc<LeaderClock>,
     writes: Arc<WritePath>,
 }
 
 impl Ticker {
-    pub(in crate::node) fn new(
-        context: Arc<Context>,
-        clock: Arc<LeaderClock>,
-        writes: Arc<WritePath>,
-    ) -> Self {
+    pub(crate) fn new(context: Arc<Context>, clock: Arc<LeaderClock>, writes: Arc<WritePath>) -> Self {
         Self { context, clock, writes }
     }
 

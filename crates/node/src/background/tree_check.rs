@@ -14,21 +14,21 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::node::Error;
-use crate::node::context::Context;
-use crate::node::read::event_tree::ANSWER;
-use crate::node::read::event_tree::EventTree;
-use crate::panics::Isolated;
-use crate::projection::proofs::Tree;
-use crate::proof::merkle::Hash;
-use crate::raft::Member;
-use crate::raft::NodeId;
+use crate::Error;
+use crate::context::Context;
+use crate::read::event_tree::ANSWER;
+use crate::read::event_tree::EventTree;
+use quorate_base::panics::Isolated;
+use quorate_codec::proof::merkle::Hash;
+use quorate_engine::projection::proofs::Tree;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
 
 /// How often the nodes compare their trees.
 const COMPARE: Duration = Duration::from_secs(10);
 
 /// Compares until the node is gone.
-pub(in crate::node) async fn run(check: Weak<TreeCheck>) {
+pub(crate) async fn run(check: Weak<TreeCheck>) {
     loop {
         sleep(COMPARE).await;
         let Some(check) = check.upgrade() else {
@@ -44,13 +44,13 @@ pub(in crate::node) async fn run(check: Weak<TreeCheck>) {
 }
 
 /// Stops this node when its event tree differs from that of a majority.
-pub(in crate::node) struct TreeCheck {
+pub(crate) struct TreeCheck {
     context: Arc<Context>,
     tree: Arc<EventTree>,
 }
 
 impl TreeCheck {
-    pub(in crate::node) fn new(context: Arc<Context>, tree: Arc<EventTree>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, tree: Arc<EventTree>) -> Self {
         Self { context, tree }
     }
 

@@ -12,35 +12,31 @@ use tokio::time::timeout_at;
 
 use super::relayed;
 use super::status::ClusterStatus;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::context::Context;
-use crate::node::deadline::timed;
-use crate::node::read::event_tree::EventTree;
-use crate::proto::v1;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::wire::decode_member;
-use crate::raft::wire::encode_member;
+use crate::Error;
+use crate::ErrorKind;
+use crate::context::Context;
+use crate::deadline::timed;
+use crate::read::event_tree::EventTree;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::wire::decode_member;
+use quorate_engine::raft::wire::encode_member;
+use quorate_proto::v1;
 
 /// Changes the members. A follower relays each change to the leader, which runs its `_as_leader` half.
-pub(in crate::node) struct MemberChanges {
+pub(crate) struct MemberChanges {
     context: Arc<Context>,
     status: Arc<ClusterStatus>,
     tree: Arc<EventTree>,
 }
 
 impl MemberChanges {
-    pub(in crate::node) fn new(
-        context: Arc<Context>,
-        status: Arc<ClusterStatus>,
-        tree: Arc<EventTree>,
-    ) -> Self {
+    pub(crate) fn new(context: Arc<Context>, status: Arc<ClusterStatus>, tree: Arc<EventTree>) -> Self {
         Self { context, status, tree }
     }
 
     /// Forms the cluster from the configured members.
-    pub(in crate::node) async fn initialize(&self) -> Result<Vec<v1::Member>, Error> {
+    pub(crate) async fn initialize(&self) -> Result<Vec<v1::Member>, Error> {
         let mut members: BTreeMap<NodeId, Member> = self.context.configured_members.iter().cloned().collect();
         if !members.contains_key(&self.context.id) {
             return Err(Error::refused(
@@ -81,11 +77,7 @@ impl MemberChanges {
     }
 
     /// Adds a node that does not vote.
-    pub(in crate::node) async fn add_node(
-        &self,
-        request: v1::AddNodeRequest,
-        deadline: Instant,
-    ) -> Result<(), Error> {
+    pub(crate) async fn add_node(&self, request: v1::AddNodeRequest, deadline: Instant) -> Result<(), Error> {
         if self.context.raft.is_leader() {
             return self.add_node_as_leader(request, deadline).await;
         }
@@ -93,7 +85,7 @@ impl MemberChanges {
         relayed(client.add_node(timed(request, deadline)).await)
     }
 
-    pub(in crate::node) async fn add_node_as_leader(
+    pub(crate) async fn add_node_as_leader(
         &self,
         request: v1::AddNodeRequest,
         deadline: Instant,
@@ -126,7 +118,7 @@ impl MemberChanges {
     }
 
     /// Gives a node a vote.
-    pub(in crate::node) async fn promote_node(
+    pub(crate) async fn promote_node(
         &self,
         request: v1::PromoteNodeRequest,
         deadline: Instant,
@@ -138,7 +130,7 @@ impl MemberChanges {
         relayed(client.promote_node(timed(request, deadline)).await)
     }
 
-    pub(in crate::node) async fn promote_node_as_leader(
+    pub(crate) async fn promote_node_as_leader(
         &self,
         request: v1::PromoteNodeRequest,
         deadline: Instant,
@@ -149,7 +141,7 @@ impl MemberChanges {
     }
 
     /// Takes a node out.
-    pub(in crate::node) async fn remove_node(
+    pub(crate) async fn remove_node(
         &self,
         request: v1::RemoveNodeRequest,
         deadline: Instant,
@@ -161,7 +153,7 @@ impl MemberChanges {
         relayed(client.remove_node(timed(request, deadline)).await)
     }
 
-    pub(in crate::node) async fn remove_node_as_leader(
+    pub(crate) async fn remove_node_as_leader(
         &self,
         request: v1::RemoveNodeRequest,
         deadline: Instant,
@@ -236,11 +228,11 @@ pub(super) fn check_addresses(
     Ok(())
 }
 
-type Change = openraft::raft::ClientWriteResponse<crate::raft::TypeConfig>;
+type Change = openraft::raft::ClientWriteResponse<quorate_engine::raft::TypeConfig>;
 
 type ChangeError = openraft::errors::RaftError<
-    crate::raft::TypeConfig,
-    openraft::errors::ClientWriteError<crate::raft::TypeConfig>,
+    quorate_engine::raft::TypeConfig,
+    openraft::errors::ClientWriteError<quorate_engine::raft::TypeConfig>,
 >;
 
 fn change_error(error: ChangeError) -> Error {

@@ -11,12 +11,12 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::Request;
 
-use crate::proto::peer::v1::relay_client::RelayClient;
-use crate::proto::v1;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::Peers;
-use crate::raft::peers::Purpose;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::Peers;
+use quorate_engine::raft::peers::Purpose;
+use quorate_proto::peer::v1::relay_client::RelayClient;
+use quorate_proto::v1;
 
 /// How long another member may take to answer.
 const ANSWER: Duration = Duration::from_secs(1);

@@ -1,10 +1,10 @@
 //! What the status of a node says about request ids and idempotency keys.
 
-use crate::describe::span_text;
-use crate::ledger::State;
-use crate::ledger::request::WINDOW_MS;
-use crate::ledger::settings::Setting;
-use crate::proto::v1;
+use quorate_describe::span_text;
+use quorate_ledger::State;
+use quorate_ledger::request::WINDOW_MS;
+use quorate_ledger::settings::Setting;
+use quorate_proto::v1;
 
 /// A table counts as nearly full from so many percent on.
 const NEARLY_FULL: u64 = 90;

@@ -9,12 +9,12 @@ use tokio::time::Instant;
 
 use super::relayed;
 use super::status::ClusterStatus;
-use crate::node::Error;
-use crate::node::context::Context;
-use crate::node::deadline::timed;
-use crate::proto::v1;
-use crate::raft::NodeId;
-use crate::raft::TypeConfig;
+use crate::Error;
+use crate::context::Context;
+use crate::deadline::timed;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::TypeConfig;
+use quorate_proto::v1;
 
 /// How long another node may take to become the leader before this one stops.
 const HANDING_OVER: Duration = Duration::from_secs(1);
@@ -23,18 +23,18 @@ const HANDING_OVER: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(20);
 
 /// Moves leadership to another voter.
-pub(in crate::node) struct Leadership {
+pub(crate) struct Leadership {
     context: Arc<Context>,
     status: Arc<ClusterStatus>,
 }
 
 impl Leadership {
-    pub(in crate::node) fn new(context: Arc<Context>, status: Arc<ClusterStatus>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, status: Arc<ClusterStatus>) -> Self {
         Self { context, status }
     }
 
     /// Makes another voter the leader, and waits until it is.
-    pub(in crate::node) async fn transfer(
+    pub(crate) async fn transfer(
         &self,
         request: v1::TransferLeadershipRequest,
         deadline: Instant,
@@ -46,7 +46,7 @@ impl Leadership {
         relayed(client.transfer_leadership(timed(request, deadline)).await)
     }
 
-    pub(in crate::node) async fn transfer_as_leader(
+    pub(crate) async fn transfer_as_leader(
         &self,
         request: v1::TransferLeadershipRequest,
         deadline: Instant,
@@ -110,7 +110,7 @@ impl Leadership {
 
     /// Before this node stops: if it leads, another one leads from now on, so that nobody has to wait for an
     /// election. When none can it stops all the same.
-    pub(in crate::node) async fn hand_over(&self) {
+    pub(crate) async fn hand_over(&self) {
         if !self.context.raft.is_leader() {
             return;
         }

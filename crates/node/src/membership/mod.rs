@@ -11,7 +11,7 @@
 
 pub(super) mod addresses;
 pub(super) mod changes;
-pub(crate) mod empty_disk_check;
+pub mod empty_disk_check;
 mod idempotency;
 pub(super) mod leadership;
 pub(super) mod status;

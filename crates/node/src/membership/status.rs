@@ -13,19 +13,19 @@ use tonic::Request;
 
 use super::addresses::Addresses;
 use super::addresses::explain;
-use crate::ledger::State;
-use crate::ledger::version;
-use crate::node::Error;
-use crate::node::backup::Backups;
-use crate::node::context::Context;
-use crate::node::context::NOT_FORMED;
-use crate::node::disk_space::DiskSpace;
-use crate::node::read::projections::Projections;
-use crate::node::time::LeaderClock;
-use crate::proto::v1;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::wire::encode_member;
+use crate::Error;
+use crate::backup::Backups;
+use crate::context::Context;
+use crate::context::NOT_FORMED;
+use crate::disk_space::DiskSpace;
+use crate::read::projections::Projections;
+use crate::time::LeaderClock;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::wire::encode_member;
+use quorate_ledger::State;
+use quorate_ledger::version;
+use quorate_proto::v1;
 
 /// How long another node may take to say how it is.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CAUGHT_UP: u64 = 1_000;
 
 /// Reports on the members. One that does not answer has the role `Unreachable`.
-pub(in crate::node) struct ClusterStatus {
+pub(crate) struct ClusterStatus {
     context: Arc<Context>,
     clock: Arc<LeaderClock>,
     disk: Arc<DiskSpace>,
@@ -45,8 +45,8 @@ pub(in crate::node) struct ClusterStatus {
     backups: Arc<Backups>,
     projections: Arc<Projections>,
     verifier_key: String,
-    pub(in crate::node) security: OnceLock<SecurityReport>,
-    pub(in crate::node) channels: OnceLock<ChannelReport>,
+    pub(crate) security: OnceLock<SecurityReport>,
+    pub(crate) channels: OnceLock<ChannelReport>,
 }
 
 /// Adds to the status of this node.
@@ -56,7 +56,7 @@ pub(crate) type SecurityReport = Box<dyn Fn(&mut v1::NodeStatus) + Send + Sync>;
 pub(crate) type ChannelReport = Box<dyn Fn(&State) -> Option<String> + Send + Sync>;
 
 impl ClusterStatus {
-    pub(in crate::node) fn new(
+    pub(crate) fn new(
         context: Arc<Context>,
         clock: Arc<LeaderClock>,
         disk: Arc<DiskSpace>,
@@ -78,12 +78,12 @@ impl ClusterStatus {
         }
     }
 
-    pub(in crate::node) fn verifier_key(&self) -> &str {
+    pub(crate) fn verifier_key(&self) -> &str {
         &self.verifier_key
     }
 
     /// Every node this one knows of.
-    pub(in crate::node) async fn all(&self, digest: bool) -> v1::StatusResponse {
+    pub(crate) async fn all(&self, digest: bool) -> v1::StatusResponse {
         let mut members: BTreeMap<NodeId, Member> = {
             let metrics = self.context.raft.metrics();
             let metrics = metrics.borrow_watched();
@@ -97,7 +97,7 @@ impl ClusterStatus {
         v1::StatusResponse { cluster: self.context.cluster.clone(), nodes }
     }
 
-    pub(in crate::node) async fn of(&self, id: NodeId, member: &Member, digest: bool) -> v1::NodeStatus {
+    pub(crate) async fn of(&self, id: NodeId, member: &Member, digest: bool) -> v1::NodeStatus {
         if id == self.context.id {
             return self.own(digest).await;
         }
@@ -124,7 +124,7 @@ impl ClusterStatus {
     }
 
     /// How the other voters are, as far as they can be reached.
-    pub(in crate::node) async fn of_other_voters(&self) -> Vec<(NodeId, v1::NodeStatus)> {
+    pub(crate) async fn of_other_voters(&self) -> Vec<(NodeId, v1::NodeStatus)> {
         let others = self.context.voters().into_iter().filter(|id| *id != self.context.id);
         let others: Vec<_> = others.filter_map(|id| Some((id, self.context.member(id)?))).collect();
         let statuses = join_all(others.iter().map(|(id, member)| self.of(*id, member, false))).await;
@@ -133,7 +133,7 @@ impl ClusterStatus {
     }
 
     /// This node alone.
-    pub(in crate::node) async fn own(&self, digest: bool) -> v1::NodeStatus {
+    pub(crate) async fn own(&self, digest: bool) -> v1::NodeStatus {
         let (mut revision, mut time, cluster_version, epoch, epoch_id) = {
             let state = self.context.state();
             (state.revision(), state.time(), state.version(), state.epoch_count(), state.epoch().id)
@@ -172,7 +172,8 @@ impl ClusterStatus {
         let member = metrics.membership_config.get_node(&id).or_else(|| {
             self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
         });
-        let index = |log_id: &Option<crate::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
+        let index =
+            |log_id: &Option<quorate_engine::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
         let mut status = v1::NodeStatus {
             member: Some(encode_member(id, &member.cloned().unwrap_or_default())),
             role: role(metrics.state).into(),

@@ -12,12 +12,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::replica::StateGuard;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_engine::replica::StateGuard;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
 
 /// How new an answer must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,34 +6,34 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::projections::Projections;
-use crate::node::Error;
-use crate::node::context::Context;
-use crate::node::deadline::timed;
-use crate::node::error::answer;
-use crate::projection::ProjectionError;
-use crate::projection::proofs;
-use crate::projection::proofs::Tree;
-use crate::proof::merkle::Hash;
-use crate::proto::peer::v1 as peer;
-use crate::raft::Member;
-use crate::raft::NodeId;
+use crate::Error;
+use crate::context::Context;
+use crate::deadline::timed;
+use crate::error::answer;
+use quorate_codec::proof::merkle::Hash;
+use quorate_engine::projection::ProjectionError;
+use quorate_engine::projection::proofs;
+use quorate_engine::projection::proofs::Tree;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_proto::peer::v1 as peer;
 
 /// How long another node may take to say what its tree is.
-pub(in crate::node) const ANSWER: Duration = Duration::from_secs(2);
+pub(crate) const ANSWER: Duration = Duration::from_secs(2);
 
 /// Read access to the event tree, which a projection writes.
-pub(in crate::node) struct EventTree {
+pub(crate) struct EventTree {
     context: Arc<Context>,
     projections: Arc<Projections>,
 }
 
 impl EventTree {
-    pub(in crate::node) fn new(context: Arc<Context>, projections: Arc<Projections>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, projections: Arc<Projections>) -> Self {
         Self { context, projections }
     }
 
     /// Looks at the tree. One that cannot be read is a fault, unless it is being made anew.
-    pub(in crate::node) fn with_tree<T>(
+    pub(crate) fn with_tree<T>(
         &self,
         look: impl FnOnce(&Tree<'_>) -> Result<T, ProjectionError>,
     ) -> Result<T, Error> {
@@ -50,7 +50,7 @@ impl EventTree {
     }
 
     /// The root over `size` events, or fewer when there are fewer.
-    pub(in crate::node) fn tree_head(&self, size: u64) -> Result<(u64, Hash), Error> {
+    pub(crate) fn tree_head(&self, size: u64) -> Result<(u64, Hash), Error> {
         self.with_tree(|tree| {
             let size = size.min(tree.size());
             Ok((size, tree.root(size)?))
@@ -58,7 +58,7 @@ impl EventTree {
     }
 
     /// Whether what another node has are events of this one, or the other way round.
-    pub(in crate::node) async fn shares_events_with(
+    pub(crate) async fn shares_events_with(
         &self,
         id: NodeId,
         member: &Member,
@@ -74,7 +74,7 @@ impl EventTree {
     }
 
     /// Asks another node for the root of its event tree: over `size` events, or fewer if it has fewer.
-    pub(in crate::node) async fn ask_tree_head(
+    pub(crate) async fn ask_tree_head(
         &self,
         id: NodeId,
         member: &Member,

@@ -11,17 +11,17 @@ use tokio::time::Instant;
 use tokio::time::timeout_at;
 
 use super::ReadPath;
-use crate::codec::Corrupt;
-use crate::codec::block;
-use crate::codec::event::stored::Stored;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::context::Context;
-use crate::node::watch::NoEvents;
-use crate::projection::ProjectionError;
-use crate::proto::v1;
+use crate::Error;
+use crate::ErrorKind;
+use crate::context::Context;
+use crate::watch::NoEvents;
+use quorate_codec::Corrupt;
+use quorate_codec::block;
+use quorate_codec::event::stored::Stored;
+use quorate_engine::projection::ProjectionError;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 /// A page has at most about so many bytes, or one event.
 const PAGE_BYTES: usize = 1 << 20;
@@ -102,20 +102,20 @@ impl Exporting {
 }
 
 /// Reads stored events by revision or time.
-pub(in crate::node) struct EventReader {
+pub(crate) struct EventReader {
     context: Arc<Context>,
     reads: Arc<ReadPath>,
     exporting: Exporting,
 }
 
 impl EventReader {
-    pub(in crate::node) fn new(context: Arc<Context>, reads: Arc<ReadPath>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, reads: Arc<ReadPath>) -> Self {
         Self { context, reads, exporting: Exporting::default() }
     }
 
     /// A page of the events from `from` (0 for the first there is) to the end of the log entry with
     /// `to` (0 for everything acknowledged before the call).
-    pub(in crate::node) async fn export(
+    pub(crate) async fn export(
         &self,
         from: Revision,
         to: Revision,
@@ -247,7 +247,7 @@ impl EventReader {
 
     /// The events with some revisions, in that order, up to the one with which they have so many bytes. What was
     /// removed is left out.
-    pub(in crate::node) fn events_at(
+    pub(crate) fn events_at(
         &self,
         revisions: &[Revision],
         most_bytes: usize,
@@ -283,7 +283,7 @@ impl EventReader {
     }
 
     /// The last event before a time, of those from `after` to `newest`; `after` when there is none.
-    pub(in crate::node) async fn last_before(
+    pub(crate) async fn last_before(
         &self,
         time: LogTime,
         after: Revision,
@@ -305,7 +305,7 @@ impl EventReader {
     }
 
     /// The first revision from `from` on that is not before a time.
-    pub(in crate::node) async fn first_at(
+    pub(crate) async fn first_at(
         &self,
         time: LogTime,
         from: Revision,

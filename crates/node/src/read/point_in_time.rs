@@ -17,14 +17,14 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio::time::timeout_at;
 
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::long_work::aside;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::context::Context;
-use crate::panics::Isolated;
-use crate::replica::point_in_time::PastError;
+use crate::Error;
+use crate::ErrorKind;
+use crate::context::Context;
+use quorate_base::long_work::aside;
+use quorate_base::panics::Isolated;
+use quorate_engine::replica::point_in_time::PastError;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
 
 /// How many states are kept: each takes as much memory as the node's own.
 const KEPT: usize = 2;
@@ -33,13 +33,13 @@ const KEPT: usize = 2;
 const QUEUE: usize = 1_024;
 
 /// Somebody who waits for a state.
-pub(in crate::node) struct Wanted {
+pub(crate) struct Wanted {
     revision: Revision,
     reply: oneshot::Sender<Result<Arc<State>, Error>>,
 }
 
 /// The states that are there, and where others are asked for.
-pub(in crate::node) struct PastStates {
+pub(crate) struct PastStates {
     context: Arc<Context>,
     wanted: mpsc::Sender<Wanted>,
     kept: Kept,
@@ -86,7 +86,7 @@ impl Kept {
 }
 
 /// Puts states together until the node is gone.
-pub(in crate::node) async fn run(past: Weak<PastStates>, mut wanted: mpsc::Receiver<Wanted>) {
+pub(crate) async fn run(past: Weak<PastStates>, mut wanted: mpsc::Receiver<Wanted>) {
     while let Some(Wanted { revision, reply }) = wanted.recv().await {
         // Whoever asks again finds it sooner when nobody before him waits for nothing.
         if reply.is_closed() {
@@ -103,17 +103,13 @@ pub(in crate::node) async fn run(past: Weak<PastStates>, mut wanted: mpsc::Recei
 
 impl PastStates {
     /// Also returns the receiving end of the queue, for [`run`].
-    pub(in crate::node) fn new(context: Arc<Context>) -> (Arc<Self>, mpsc::Receiver<Wanted>) {
+    pub(crate) fn new(context: Arc<Context>) -> (Arc<Self>, mpsc::Receiver<Wanted>) {
         let (wanted, receiver) = mpsc::channel(QUEUE);
         (Arc::new(Self { context, wanted, kept: Kept::default() }), receiver)
     }
 
     /// The state as it was after a revision, which has been applied.
-    pub(in crate::node) async fn at(
-        &self,
-        revision: Revision,
-        deadline: Instant,
-    ) -> Result<Arc<State>, Error> {
+    pub(crate) async fn at(&self, revision: Revision, deadline: Instant) -> Result<Arc<State>, Error> {
         if let Some(state) = self.kept.find(revision) {
             return Ok(state);
         }
@@ -146,7 +142,7 @@ impl PastStates {
     }
 
     /// Why there is nothing to see. That the store cannot be read is a fault.
-    pub(in crate::node) fn explain(&self, error: PastError) -> Error {
+    pub(crate) fn explain(&self, error: PastError) -> Error {
         match error {
             PastError::Compacted { earliest } => Error::new(ErrorKind::Compacted { earliest }, error),
             PastError::Failed(error) => {
@@ -160,12 +156,12 @@ impl PastStates {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::Command;
-    use crate::ledger::Request;
-    use crate::ledger::RequestId;
-    use crate::ledger::apply::Stamp;
-    use crate::ledger::apply::apply;
-    use crate::ledger::command::Release;
+    use quorate_ledger::Command;
+    use quorate_ledger::Request;
+    use quorate_ledger::RequestId;
+    use quorate_ledger::apply::Stamp;
+    use quorate_ledger::apply::apply;
+    use quorate_ledger::command::Release;
 
     fn state(revision: Revision) -> Arc<State> {
         let mut state = State::default();

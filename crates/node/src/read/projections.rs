@@ -11,26 +11,26 @@ use tokio::time::sleep;
 use tokio::time::sleep_until;
 use tokio::time::timeout_at;
 
-use crate::ledger::Revision;
-use crate::long_work::aside_if;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::context::Context;
-use crate::projection;
-use crate::projection::About;
-use crate::projection::Journal;
-use crate::projection::ProjectionError;
-use crate::projection::Written;
-use crate::projection::runner::Next;
-use crate::projection::runner::Progress;
-use crate::projection::runner::Runner;
-use crate::projection::views::Views;
-use crate::raft::Faults;
-use crate::replica;
-use crate::replica::Replica;
-use crate::store::Batch;
-use crate::store::StateStore;
-use crate::store::StoreError;
+use crate::Error;
+use crate::ErrorKind;
+use crate::context::Context;
+use quorate_base::long_work::aside_if;
+use quorate_engine::projection;
+use quorate_engine::projection::About;
+use quorate_engine::projection::Journal;
+use quorate_engine::projection::ProjectionError;
+use quorate_engine::projection::Written;
+use quorate_engine::projection::runner::Next;
+use quorate_engine::projection::runner::Progress;
+use quorate_engine::projection::runner::Runner;
+use quorate_engine::projection::views::Views;
+use quorate_engine::raft::Faults;
+use quorate_engine::replica;
+use quorate_engine::replica::Replica;
+use quorate_ledger::Revision;
+use quorate_store::Batch;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
 
 /// How long what was folded may wait before it is written, when nobody waits for it. What is written often, like
 /// the end of the event tree or a busy account, is then written once for many events; and the fewer of these
@@ -114,7 +114,7 @@ fn failure_text(name: &str) -> String {
 }
 
 /// What the rest of the node sees of its projections.
-pub(in crate::node) struct Projections {
+pub(crate) struct Projections {
     context: Arc<Context>,
     progress: watch::Receiver<Report>,
     wanted: watch::Sender<Revision>,
@@ -122,7 +122,7 @@ pub(in crate::node) struct Projections {
 }
 
 /// The side that works.
-pub(in crate::node) struct Worker {
+pub(crate) struct Worker {
     runner: Runner,
     progress: watch::Sender<Report>,
     wanted: watch::Receiver<Revision>,
@@ -149,7 +149,7 @@ impl Worker {
 }
 
 /// Takes up the projections of a node.
-pub(in crate::node) fn open(
+pub(crate) fn open(
     context: Arc<Context>,
     retention: projection::usage::Retention,
 ) -> Result<(Arc<Projections>, Worker), ProjectionError> {
@@ -172,7 +172,7 @@ async fn gather(wanted: &mut watch::Receiver<Revision>) {
 }
 
 /// Folds until the node is gone.
-pub(in crate::node) async fn run(mut worker: Worker) {
+pub(crate) async fn run(mut worker: Worker) {
     // When what was folded last is to be written, if it is not written yet.
     let mut due: Option<Instant> = None;
     loop {
@@ -230,18 +230,18 @@ pub(in crate::node) async fn run(mut worker: Worker) {
 
 impl Projections {
     /// How far the projections of this node are.
-    pub(in crate::node) fn progress(&self) -> Vec<Progress> {
+    pub(crate) fn progress(&self) -> Vec<Progress> {
         self.progress.borrow().all.clone()
     }
 
     /// Describes the failed projections, for the status.
-    pub(in crate::node) fn problem(&self) -> Option<String> {
+    pub(crate) fn problem(&self) -> Option<String> {
         let texts: Vec<_> = self.progress.borrow().failed.iter().copied().map(failure_text).collect();
         (!texts.is_empty()).then(|| texts.join("; "))
     }
 
     /// Waits until a projection shows an event, or has failed. Returns the revision that it shows.
-    pub(in crate::node) async fn projected(
+    pub(crate) async fn projected(
         &self,
         name: &'static str,
         revision: Revision,
@@ -278,7 +278,7 @@ impl Projections {
 
     /// Reads what a projection has written, as of one revision, which is at least this one; returns that,
     /// too. What cannot be read is a fault.
-    pub(in crate::node) async fn read_views<T>(
+    pub(crate) async fn read_views<T>(
         &self,
         about: About,
         least: Revision,
@@ -312,13 +312,13 @@ impl Projections {
     }
 
     /// Whether a projection is being made.
-    pub(in crate::node) fn is_catching_up(&self, name: &str) -> bool {
+    pub(crate) fn is_catching_up(&self, name: &str) -> bool {
         let progress = self.progress.borrow();
         progress.all.iter().any(|progress| progress.about.name == name && progress.is_catching_up)
     }
 
     /// Has this node make a projection anew.
-    pub(in crate::node) async fn rebuild(&self, name: &str) -> Result<(), Error> {
+    pub(crate) async fn rebuild(&self, name: &str) -> Result<(), Error> {
         let all = self.progress();
         let Some(progress) = all.iter().find(|progress| progress.about.name == name) else {
             let names: Vec<_> = all.iter().map(|progress| progress.about.name).collect();

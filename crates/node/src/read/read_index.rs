@@ -14,16 +14,16 @@ use tokio::time::Instant;
 use tokio::time::timeout;
 use tokio::time::timeout_at;
 
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::context::Context;
-use crate::node::deadline::timed;
-use crate::node::error::answer;
-use crate::node::time::LeaderClock;
-use crate::node::time::Times;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::proto::peer::v1 as peer;
+use crate::Error;
+use crate::ErrorKind;
+use crate::context::Context;
+use crate::deadline::timed;
+use crate::error::answer;
+use crate::time::LeaderClock;
+use crate::time::Times;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_proto::peer::v1 as peer;
 
 const UNCONFIRMED: &str =
     "no majority of nodes confirmed the leader in time; try again, or see: quorate cluster status";
@@ -36,24 +36,24 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 
 /// From where on a read shows everything that was acknowledged before it began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::node) struct ReadPoint {
+pub(crate) struct ReadPoint {
     /// The log index that must have been applied.
-    pub(in crate::node) index: u64,
+    pub(crate) index: u64,
     /// What the leader believed the time to be.
-    pub(in crate::node) time: Times,
+    pub(crate) time: Times,
     /// When the leader was asked: of what was acknowledged before, nothing is missing.
-    pub(in crate::node) asked: Instant,
+    pub(crate) asked: Instant,
 }
 
 /// A read that waits for its index.
-pub(in crate::node) struct Waiting {
+pub(crate) struct Waiting {
     /// It comes from another node that took this one for the leader.
     relayed: bool,
     reply: oneshot::Sender<Result<ReadPoint, Error>>,
 }
 
 /// Gets the read index for all waiting reads at once.
-pub(in crate::node) struct ReadIndex {
+pub(crate) struct ReadIndex {
     context: Arc<Context>,
     clock: Arc<LeaderClock>,
     waiting: mpsc::Sender<Waiting>,
@@ -61,7 +61,7 @@ pub(in crate::node) struct ReadIndex {
 
 impl ReadIndex {
     /// Also returns the receiving end of the queue, for [`run`].
-    pub(in crate::node) fn new(
+    pub(crate) fn new(
         context: Arc<Context>,
         clock: Arc<LeaderClock>,
     ) -> (Arc<Self>, mpsc::Receiver<Waiting>) {
@@ -70,7 +70,7 @@ impl ReadIndex {
     }
 
     /// What a read must have applied that begins now.
-    pub(in crate::node) async fn get(&self, deadline: Instant, relayed: bool) -> Result<ReadPoint, Error> {
+    pub(crate) async fn get(&self, deadline: Instant, relayed: bool) -> Result<ReadPoint, Error> {
         let (reply, index) = oneshot::channel();
         self.waiting.try_send(Waiting { relayed, reply }).map_err(|_| {
             let problem = format!("{QUEUE} reads are waiting; this node is overloaded: try again later");
@@ -83,7 +83,7 @@ impl ReadIndex {
         }
     }
 
-    pub(in crate::node) fn queued(&self) -> usize {
+    pub(crate) fn queued(&self) -> usize {
         QUEUE - self.waiting.capacity()
     }
 
@@ -124,7 +124,7 @@ impl ReadIndex {
 }
 
 /// Asks once for all reads that came while the last question was under way.
-pub(in crate::node) async fn run(reads: Weak<ReadIndex>, mut waiting: mpsc::Receiver<Waiting>) {
+pub(crate) async fn run(reads: Weak<ReadIndex>, mut waiting: mpsc::Receiver<Waiting>) {
     let mut gathered = Vec::new();
     while waiting.recv_many(&mut gathered, QUEUE).await > 0 {
         // The first read may have woken this task ahead of others that are about to ask too.

@@ -44,15 +44,15 @@ use super::Error;
 use super::context::Context;
 use super::deadline::timed;
 use super::error::answer;
-use crate::ledger::LogTime;
-use crate::ledger::State;
-use crate::ledger::apply::RefusedClock;
-use crate::ledger::apply::Stamp;
-use crate::ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
-use crate::proto::peer::v1 as peer;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::peers::Purpose;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::peers::Purpose;
+use quorate_ledger::LogTime;
+use quorate_ledger::State;
+use quorate_ledger::apply::RefusedClock;
+use quorate_ledger::apply::Stamp;
+use quorate_ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
+use quorate_proto::peer::v1 as peer;
 
 /// How long a new leader may take to ask for the clocks of others.
 const ASK: Duration = Duration::from_millis(300);
@@ -62,7 +62,7 @@ const LARGEST_UNREPORTED_LEAD_MS: u64 = 10_000;
 
 /// The two times of a leader at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Times {
+pub struct Times {
     /// What an entry would be stamped with.
     pub log: LogTime,
     /// The time of day; never after `log`.
@@ -72,7 +72,7 @@ pub(crate) struct Times {
 impl Times {
     /// The timestamp for a new request id. Not log time: an id from the future would become the floor one day, and
     /// lock out every right clock.
-    pub(crate) fn for_request_id(self, state: &State, principal: &str) -> u64 {
+    pub fn for_request_id(self, state: &State, principal: &str) -> u64 {
         match self.locked_out_until(state, principal) {
             // At version 12 such an id would be forgotten at once, and stand in the way of the rescue by an upgrade.
             Some(first_ms) if state.version() >= FLOOR_IS_FORGOTTEN_SINCE => first_ms,

@@ -2,14 +2,14 @@
 
 use super::Times;
 use super::slew::SLOWDOWN;
-use crate::describe::span_text;
-use crate::describe::utc;
-use crate::ledger::State;
-use crate::ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
-use crate::ledger::request::WINDOW_MS;
+use quorate_describe::span_text;
+use quorate_describe::utc;
+use quorate_ledger::State;
+use quorate_ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
+use quorate_ledger::request::WINDOW_MS;
 
 #[derive(Debug, Clone, Copy)]
-pub(in crate::node) struct TimeReport {
+pub(crate) struct TimeReport {
     pub times: Times,
     pub is_clock_refused: bool,
     /// How far log time is ahead of the time of day; 0 within the tolerated clock skew.
@@ -20,7 +20,7 @@ pub(in crate::node) struct TimeReport {
 
 impl TimeReport {
     /// What is wrong, for an operator.
-    pub(in crate::node) fn problem(&self, state: &State) -> Option<String> {
+    pub(crate) fn problem(&self, state: &State) -> Option<String> {
         let mut problems = Vec::new();
         if self.is_clock_refused {
             problems.push(

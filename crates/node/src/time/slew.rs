@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::keeper::millis;
-use crate::ledger::LogTime;
-use crate::ledger::request::AHEAD_MS;
+use quorate_ledger::LogTime;
+use quorate_ledger::request::AHEAD_MS;
 
 /// Slewed time takes this many times as long.
 pub(super) const SLOWDOWN: u32 = 2;

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::snapshot_pool::Shown;
-use crate::codec::event::filter::Filter;
-use crate::codec::view;
-use crate::ledger::HoldId;
-use crate::ledger::LogTime;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::node::Error;
-use crate::proto::v1;
+use crate::Error;
+use quorate_codec::event::filter::Filter;
+use quorate_codec::view;
+use quorate_ledger::HoldId;
+use quorate_ledger::LogTime;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Revision;
+use quorate_ledger::Scope;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_proto::v1;
 
 /// The most things of one part, and the most that are looked at for it.
 const MOST: usize = 1_000;

@@ -40,11 +40,11 @@ use super::Error;
 use super::ErrorKind;
 use super::context::Context;
 use super::read::ReadPath;
-use crate::codec::event::filter::Filter;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::proto::v1;
-use crate::replica::events::OpenBlock;
+use quorate_codec::event::filter::Filter;
+use quorate_engine::replica::events::OpenBlock;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 /// How long to wait while everything is replaced by a snapshot.
 const REPLACED: Duration = Duration::from_millis(10);

@@ -8,9 +8,9 @@ use tokio::time::sleep;
 
 use super::NoEvents;
 use super::Watches;
-use crate::ledger::Revision;
-use crate::panics::Isolated;
-use crate::replica::Progress;
+use quorate_base::panics::Isolated;
+use quorate_engine::replica::Progress;
+use quorate_ledger::Revision;
 
 /// How long to let more come together before watchers are woken again.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 const PAGE: usize = 1_000;
 
 /// Follows until the node is gone.
-pub(in crate::node) async fn run(watches: Weak<Watches>) {
+pub(crate) async fn run(watches: Weak<Watches>) {
     let Some(mut progress) = watches.upgrade().map(|watches| watches.context.progress.clone()) else {
         return;
     };

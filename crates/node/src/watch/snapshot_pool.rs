@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::State;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
 
 /// For so long a state serves whoever begins to watch.
 const SERVES: Duration = Duration::from_secs(10);

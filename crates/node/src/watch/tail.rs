@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use prost::Message as _;
 
-use crate::ledger::Revision;
-use crate::proto::v1;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 /// The most bytes of events, as they are encoded.
 const MAX_BYTES: usize = 8 << 20;

@@ -12,11 +12,11 @@ use super::NoEvents;
 use super::Wanted;
 use super::Watches;
 use super::tail::Found;
-use crate::codec::event;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::node::Error;
-use crate::proto::v1;
+use crate::Error;
+use quorate_codec::event;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 /// The most events of one message.
 const MOST: usize = 1_000;

@@ -20,7 +20,7 @@ use super::queue::Pending;
 const IN_FLIGHT: u32 = 2;
 
 /// Held as long as what was taken keeps others from following.
-pub(in crate::node) type Slot = OwnedSemaphorePermit;
+pub(crate) type Slot = OwnedSemaphorePermit;
 
 /// While an entry is under way, so many commands are worth another one: each entry costs about as much as
 /// fifty of them.
@@ -32,7 +32,7 @@ const LONGEST_GATHER: Duration = Duration::from_millis(10);
 type Waiting = mpsc::UnboundedReceiver<Pending>;
 
 /// Gathers and carries until the node is gone.
-pub(in crate::node) async fn run(writes: Weak<WritePath>, mut waiting: Waiting) {
+pub(crate) async fn run(writes: Weak<WritePath>, mut waiting: Waiting) {
     let slots = Arc::new(Semaphore::new(IN_FLIGHT as usize));
     let mut under_way = JoinSet::new();
     let mut turns = FairQueue::default();

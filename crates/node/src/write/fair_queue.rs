@@ -17,23 +17,23 @@ use super::MAX_COMMANDS;
 use super::queue::Asked;
 use super::queue::Load;
 use super::queue::Pending;
-use crate::node::Error;
+use crate::Error;
 
 /// What is decided next of a group. Whatever else it has waits until that is done.
-pub(in crate::node) struct Part {
-    pub(in crate::node) group: Pending,
+pub(crate) struct Part {
+    pub(crate) group: Pending,
     /// Nothing, when the group is there for the entry alone.
-    pub(in crate::node) requests: VecDeque<Arc<Asked>>,
+    pub(crate) requests: VecDeque<Arc<Asked>>,
 }
 
 impl Part {
     /// How much its first commands are.
-    pub(in crate::node) fn load_of(&self, commands: usize) -> Load {
+    pub(crate) fn load_of(&self, commands: usize) -> Load {
         self.requests.iter().take(commands).map(|request| request.load()).sum()
     }
 
     /// Says that nothing of it was tried, and why.
-    pub(in crate::node) fn answer_untried(self, error: Error) {
+    pub(crate) fn answer_untried(self, error: Error) {
         self.group.were_not_tried(self.requests.len());
         self.group.answer(Some(error));
     }

@@ -27,24 +27,24 @@ use super::Pending;
 use super::Queue;
 use super::Slot;
 use super::WritePath;
-use crate::codec::Corrupt;
-use crate::codec::batch::Prepared;
-use crate::codec::verdict;
-use crate::ledger;
-use crate::ledger::Outcome;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::context::Context;
-use crate::node::deadline::answer_within;
-use crate::node::deadline::timed;
-use crate::node::error::answer;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::proto::peer::v1 as peer;
-use crate::proto::peer::v1::forward_reply;
-use crate::proto::peer::v1::forward_request;
-use crate::proto::peer::v1::relay_client::RelayClient;
-use crate::raft::peers::PeerChannel;
+use crate::Error;
+use crate::ErrorKind;
+use crate::context::Context;
+use crate::deadline::answer_within;
+use crate::deadline::timed;
+use crate::error::answer;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::batch::Prepared;
+use quorate_codec::verdict;
+use quorate_engine::raft::peers::PeerChannel;
+use quorate_ledger as ledger;
+use quorate_ledger::Outcome;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::forward_reply;
+use quorate_proto::peer::v1::forward_request;
+use quorate_proto::peer::v1::relay_client::RelayClient;
 
 /// Commands that come later wait so long at most for the first answer to those before them. Together they cost less;
 /// but those before them may be of somebody who has much waiting at the leader.
@@ -54,7 +54,7 @@ const LONGEST_TOGETHER: Duration = Duration::from_millis(50);
 const ON_ITS_WAY: Duration = Duration::from_secs(1);
 
 /// What the leader answers.
-pub(in crate::node) type Replies = Pin<Box<dyn Stream<Item = Result<peer::ForwardReply, Status>> + Send>>;
+pub(crate) type Replies = Pin<Box<dyn Stream<Item = Result<peer::ForwardReply, Status>> + Send>>;
 
 /// The follower's side of forwarding.
 pub(super) struct Forwarder<'a> {
@@ -179,13 +179,10 @@ fn give(Part { group, requests }: Part, decided: forward_reply::Decided) -> Opti
 }
 
 /// What one caller sent, and until when it waits.
-pub(in crate::node) type Sent = (Vec<Prepared>, Instant);
+pub(crate) type Sent = (Vec<Prepared>, Instant);
 
 /// The groups of a request that may take until a deadline.
-pub(in crate::node) fn decode(
-    groups: Vec<forward_request::Group>,
-    deadline: Instant,
-) -> Result<Vec<Sent>, Corrupt> {
+pub(crate) fn decode(groups: Vec<forward_request::Group>, deadline: Instant) -> Result<Vec<Sent>, Corrupt> {
     let group = |group: forward_request::Group| {
         let own = answer_within(Instant::now(), Duration::from_millis(group.timeout_ms)).min(deadline);
         Ok((Prepared::decode_all(group.requests)?, own))
@@ -194,7 +191,7 @@ pub(in crate::node) fn decode(
 }
 
 /// Decides groups of commands as the leader.
-pub(in crate::node) async fn decide(writes: Arc<WritePath>, groups: Vec<Sent>) -> Replies {
+pub(crate) async fn decide(writes: Arc<WritePath>, groups: Vec<Sent>) -> Replies {
     let decide = |(group, (requests, deadline))| {
         let writes = Arc::clone(&writes);
         async move { (group, writes.decide_relayed(requests, deadline).await) }
@@ -298,12 +295,12 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
-    use crate::ledger::Command;
-    use crate::ledger::Grant;
-    use crate::ledger::Granted;
-    use crate::ledger::RequestId;
-    use crate::ledger::command::Release;
-    use crate::node::write;
+    use crate::write;
+    use quorate_ledger::Command;
+    use quorate_ledger::Grant;
+    use quorate_ledger::Granted;
+    use quorate_ledger::RequestId;
+    use quorate_ledger::command::Release;
 
     fn asked(number: u64) -> Arc<Asked> {
         let (id, command) = (RequestId::made_at(number, 0), Command::Release(Release::all(1)));

@@ -53,11 +53,11 @@ use super::context::Context;
 use super::disk_space::DiskSpace;
 use super::retry::Retry;
 use super::time::LeaderClock;
-use crate::codec::batch;
-use crate::codec::batch::Prepared;
-use crate::ledger::Outcome;
-use crate::long_work::aside_if;
-use crate::raft::Payload;
+use quorate_base::long_work::aside_if;
+use quorate_codec::batch;
+use quorate_codec::batch::Prepared;
+use quorate_engine::raft::Payload;
+use quorate_ledger::Outcome;
 
 /// Most commands in one log entry, where one that is about much counts as several. Whoever comes behind them waits
 /// until all are decided and applied; with fewer, what each entry costs by itself would be felt.

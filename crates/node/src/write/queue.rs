@@ -17,10 +17,10 @@ use tokio::time::timeout_at;
 
 use super::retry_after::RetryPacer;
 use super::speed::Speed;
-use crate::codec::batch::Prepared;
-use crate::ledger::Outcome;
-use crate::node::Error;
-use crate::node::ErrorKind;
+use crate::Error;
+use crate::ErrorKind;
+use quorate_codec::batch::Prepared;
+use quorate_ledger::Outcome;
 
 /// How many commands may wait or be under way. A client that finds it full is told so at once.
 pub(super) const QUEUE: usize = 65_536;
@@ -43,7 +43,7 @@ pub(super) const MAX_COMMAND_BYTES: usize = 4 << 20;
 
 /// A command that waits.
 #[derive(Debug)]
-pub(in crate::node) struct Asked {
+pub(crate) struct Asked {
     pub prepared: Prepared,
     /// As how many small commands it counts, at least as one.
     pub effort: usize,
@@ -57,7 +57,7 @@ impl Asked {
 
 /// What became of a group.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::node) struct Decided {
+pub(crate) struct Decided {
     /// Of its first commands, in order; of all of them when there is no error. An error here is that there
     /// is no room for the command: it was not tried, and those after it were.
     pub outcomes: Vec<Result<Outcome, Error>>,
@@ -121,12 +121,12 @@ impl Drop for Waiting {
 }
 
 /// Commands of one caller that wait for their outcomes.
-pub(in crate::node) struct Pending {
+pub(crate) struct Pending {
     /// Those that were not taken out yet.
-    pub(in crate::node) requests: VecDeque<Arc<Asked>>,
+    pub(crate) requests: VecDeque<Arc<Asked>>,
     pub(super) handle: ProposalHandle,
     pub(super) came: Instant,
-    pub(in crate::node) deadline: Instant,
+    pub(crate) deadline: Instant,
     /// Its place among the groups of its actor; none as long as it has not come there.
     pub(super) number: Option<u64>,
     /// It comes from another node that took this one for the leader, or is of use to a leader only:
@@ -159,7 +159,7 @@ impl Pending {
     }
 
     /// Takes out the next commands to be tried. Nothing when nobody waits for them any more: then they must not be.
-    pub(in crate::node) fn take_out(&mut self, commands: usize) -> Option<VecDeque<Arc<Asked>>> {
+    pub(crate) fn take_out(&mut self, commands: usize) -> Option<VecDeque<Arc<Asked>>> {
         let mut told = self.handle.lock();
         if told.is_over {
             return None;
@@ -171,7 +171,7 @@ impl Pending {
 
     /// Takes what became of those that were taken out, and why the last ones have no outcome. Gives itself back when
     /// there are more: what comes after a command without an outcome must not be decided before it.
-    pub(in crate::node) fn go_on(
+    pub(crate) fn go_on(
         self,
         outcomes: impl Iterator<Item = Result<Outcome, Error>>,
         error: Option<Error>,
@@ -185,12 +185,12 @@ impl Pending {
     }
 
     /// Notes that the last commands that were taken out were not tried after all.
-    pub(in crate::node) fn were_not_tried(&self, commands: usize) {
+    pub(crate) fn were_not_tried(&self, commands: usize) {
         self.handle.lock().begun -= commands;
     }
 
     /// Says what was decided, and why the others were not.
-    pub(in crate::node) fn answer(self, error: Option<Error>) {
+    pub(crate) fn answer(self, error: Option<Error>) {
         assert!(error.is_some() || self.requests.is_empty(), "every command of a group has an outcome");
         // A caller whose deadline has passed no longer listens.
         drop(self.reply.send(error));
@@ -199,7 +199,7 @@ impl Pending {
 
 /// How much some commands are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::node) struct Load {
+pub(crate) struct Load {
     pub(super) commands: usize,
     pub(super) bytes: usize,
     /// As how many small commands they count.
@@ -277,7 +277,7 @@ impl Taken {
 /// A place in the queue for commands of one caller, given back when nobody has it any more. It stays as large as it
 /// was until all of them are decided.
 #[derive(Debug)]
-pub(in crate::node) struct Place {
+pub(crate) struct Place {
     actor: Arc<str>,
     load: Load,
     /// What had one before.
@@ -304,20 +304,20 @@ pub(super) fn lock(taken: &Mutex<Taken>) -> MutexGuard<'_, Taken> {
 }
 
 /// Where commands wait.
-pub(in crate::node) struct Queue {
+pub(crate) struct Queue {
     groups: mpsc::UnboundedSender<Pending>,
     pub(super) taken: Arc<Mutex<Taken>>,
-    pub(in crate::node) speed: Speed,
+    pub(crate) speed: Speed,
     refused: Mutex<RetryPacer>,
 }
 
-pub(in crate::node) fn queue() -> (Queue, mpsc::UnboundedReceiver<Pending>) {
+pub(crate) fn queue() -> (Queue, mpsc::UnboundedReceiver<Pending>) {
     let (groups, receiver) = mpsc::unbounded_channel();
     (Queue { groups, taken: Arc::default(), speed: Speed::default(), refused: Mutex::default() }, receiver)
 }
 
 /// Refuses a command that no log entry has room for.
-pub(in crate::node) fn check_size(request: &[u8]) -> Result<(), Error> {
+pub(crate) fn check_size(request: &[u8]) -> Result<(), Error> {
     match request.len() {
         size if size <= MAX_COMMAND_BYTES => Ok(()),
         size => Err(Error::new(
@@ -331,7 +331,7 @@ pub(in crate::node) fn check_size(request: &[u8]) -> Result<(), Error> {
 }
 
 /// How many of these commands, at least one, have a place together.
-pub(in crate::node) fn group_of(requests: &VecDeque<Arc<Asked>>) -> usize {
+pub(crate) fn group_of(requests: &VecDeque<Arc<Asked>>) -> usize {
     let mut bytes = 0;
     let fitting = requests.iter().take(GROUP).take_while(|request| {
         bytes += request.prepared.bytes.len();
@@ -342,7 +342,7 @@ pub(in crate::node) fn group_of(requests: &VecDeque<Arc<Asked>>) -> usize {
 
 impl Queue {
     /// Has commands proposed once, in order. `place` is theirs.
-    pub(in crate::node) async fn propose(
+    pub(crate) async fn propose(
         &self,
         requests: VecDeque<Arc<Asked>>,
         place: &Arc<Place>,
@@ -364,13 +364,13 @@ impl Queue {
     }
 
     /// Has a group go on of which a part was decided.
-    pub(in crate::node) fn put_back(&self, group: Pending) {
+    pub(crate) fn put_back(&self, group: Pending) {
         // Whoever waits for it is told when nobody takes it any more.
         drop(self.groups.send(group));
     }
 
     /// Has log time go on, on a leader. No queue is too full for it: there is one at a time.
-    pub(in crate::node) async fn tick(&self, deadline: Instant) -> Result<(), Error> {
+    pub(crate) async fn tick(&self, deadline: Instant) -> Result<(), Error> {
         let why = || "no majority of nodes stored the tick in time".to_owned();
         let decided = self.enqueue(VecDeque::new(), deadline, true, None, why).await;
         decided.error.map_or(Ok(()), Err)
@@ -419,7 +419,7 @@ impl Queue {
     }
 
     /// A place for commands of one caller, or why there is none.
-    pub(in crate::node) fn take_place<'a>(
+    pub(crate) fn take_place<'a>(
         &self,
         requests: impl Iterator<Item = &'a Arc<Asked>> + Clone,
     ) -> Result<Arc<Place>, Error> {
@@ -431,18 +431,13 @@ impl Queue {
     }
 
     /// Whether so many commands of an actor would have a place now, if they are small.
-    pub(in crate::node) fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
+    pub(crate) fn has_room(&self, actor: &str, commands: usize) -> Result<(), Error> {
         lock(&self.taken).check_room(actor, Load { commands, ..Load::default() })
     }
 
     /// Whether one more command of an actor is likely to be decided in time. If not, it is better told so at once:
     /// else all that come would wait until it is nearly too late, and nobody would have an answer in time.
-    pub(in crate::node) fn has_time(
-        &self,
-        actor: &str,
-        timeout: Duration,
-        waited: Duration,
-    ) -> Result<(), Error> {
+    pub(crate) fn has_time(&self, actor: &str, timeout: Duration, waited: Duration) -> Result<(), Error> {
         let before = {
             let taken = lock(&self.taken);
             // Actors take turns.
@@ -464,7 +459,7 @@ impl Queue {
 
     /// The error that a call ends with. If it is refused for too much work, that says when to come again; the call is
     /// taken to be like those that wait, since most are refused unread.
-    pub(in crate::node) fn with_retry_after(&self, actor: &str, error: Error) -> Error {
+    pub(crate) fn with_retry_after(&self, actor: &str, error: Error) -> Error {
         if error.kind != ErrorKind::Overloaded {
             return error;
         }

@@ -20,7 +20,7 @@ const PARTS: u32 = 3;
 
 /// Nothing is known, and there is time for everything, as long as there were not many at once.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Speed(Mutex<Option<Seen>>);
+pub(crate) struct Speed(Mutex<Option<Seen>>);
 
 #[derive(Debug)]
 struct Seen {
@@ -40,7 +40,7 @@ impl Seen {
 
 impl Speed {
     /// Notes that these commands were decided together, with which somebody began at a time.
-    pub(in crate::node) fn decided(&self, load: Load, begin: Instant) {
+    pub(crate) fn decided(&self, load: Load, begin: Instant) {
         let Ok(work) = u32::try_from(load.work) else { return };
         let mut seen = self.seen();
         let last = Instant::now();

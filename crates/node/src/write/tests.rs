@@ -5,15 +5,15 @@ use tokio::sync::oneshot;
 use super::fair_queue::FairQueue;
 use super::queue::*;
 use super::*;
-use crate::ledger::Command;
-use crate::ledger::Request;
-use crate::ledger::RequestId;
-use crate::node::ErrorKind;
+use crate::ErrorKind;
+use quorate_ledger::Command;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
 
 fn request(number: u64, bytes: usize) -> Request {
     let bits = u128::from(number) << 80 | 7 << 76 | 0b10 << 62;
     let id = RequestId::from_bytes(bits.to_be_bytes()).expect("a UUIDv7");
-    let command = Command::Release(crate::ledger::command::Release::all(1));
+    let command = Command::Release(quorate_ledger::command::Release::all(1));
     Request { id, fingerprint: [0; 16], actor: "x".repeat(bytes).into(), reason: "".into(), command }
 }
 
@@ -23,7 +23,7 @@ fn asked(number: u64, bytes: usize) -> Arc<Asked> {
 }
 
 fn outcome(Asked { prepared, .. }: &Asked) -> Outcome {
-    let grant = crate::ledger::Grant::plain(crate::ledger::Granted::Done);
+    let grant = quorate_ledger::Grant::plain(quorate_ledger::Granted::Done);
     Outcome { revision: prepared.request.id.time_ms(), replayed: false, verdict: Ok(grant) }
 }
 

@@ -1,11 +1,11 @@
 //! Errors for commands that have no outcome. A command that was attempted may still take effect, so its caller is
 //! never told that it did not.
 
-use crate::ledger::Outcome;
-use crate::ledger::Rejection;
-use crate::ledger::outcome::Verdict;
-use crate::node::Error;
-use crate::node::ErrorKind;
+use crate::Error;
+use crate::ErrorKind;
+use quorate_ledger::Outcome;
+use quorate_ledger::Rejection;
+use quorate_ledger::outcome::Verdict;
 
 /// What a request is answered of which an earlier attempt had no answer. That its id is too old or too new at this
 /// attempt does not say that nothing was done, or will be.
@@ -49,8 +49,8 @@ pub(super) fn errors_for_undecided(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::Grant;
-    use crate::ledger::Granted;
+    use quorate_ledger::Grant;
+    use quorate_ledger::Granted;
 
     #[test]
     fn only_what_was_tried_is_of_unknown_outcome() {
@@ -75,7 +75,7 @@ mod tests {
         let decided = |verdict| Ok(Outcome { revision: 7, replayed: false, verdict });
         let expired = Rejection::RequestIdExpired { oldest_accepted_ms: 1 };
         let no_room = Error::new(ErrorKind::NoRoom { node: 1, free_bytes: 0 }, "no room");
-        let ahead = Rejection::Malformed(crate::ledger::Malformed::new("request_id", "is ahead"));
+        let ahead = Rejection::Malformed(quorate_ledger::Malformed::new("request_id", "is ahead"));
         for refused in [decided(Err(Box::new(expired))), decided(Err(Box::new(ahead))), Err(no_room)] {
             let told = after_an_attempt(refused).expect_err("nobody knows");
             assert_eq!(told.kind, ErrorKind::Unavailable);

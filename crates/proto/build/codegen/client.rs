@@ -5,7 +5,7 @@ use super::rpc::Kind;
 use super::rpc::Rpc;
 use super::snake_case;
 
-/// These have released methods with another name or other arguments, in `src/client/methods`.
+/// These have released methods with another name or other arguments, in the client's `methods`.
 const HAND_WRITTEN: [&str; 18] = [
     "Renew",
     "Resize",

@@ -1,15 +1,16 @@
 //! Generates the Rust code that would only repeat the public protos. Part of the build script.
 //!
-//! | output | included by | content |
+//! Inherent methods go into `tables.rs`. Code for other crates becomes a macro without arguments:
+//!
+//! | macro | expanded in | content |
 //! |---|---|---|
-//! | `tables.rs` | `proto` | names of services; names and field numbers of commands and events |
-//! | `names.rs` | `codec::event::names` | the scopes, resources and holds that an event names |
-//! | `texts.rs` | `service::normalize::text` | the names and texts of a request |
-//! | `operations.rs` | `service::operation` | one operation per RPC, and its handler |
-//! | `shapes.rs` | `service::response` | the response of each command within a batch |
-//! | `grpc_routes.rs` | `api::grpc::dispatch` | the operation of each gRPC path |
-//! | `http_handlers.rs` | `api::http::rpc` | the HTTP handler of each RPC |
-//! | `client_methods.rs` | `client::methods` | the plain methods of the client |
+//! | `event_names` | `codec::event::names` | the scopes, resources and holds that an event names |
+//! | `request_texts` | `service::normalize::text` | the names and texts of a request |
+//! | `operations` | `service::operation` | one operation per RPC, and its handler |
+//! | `response_shapes` | `service::response` | the response of each command within a batch |
+//! | `grpc_routes` | `api::grpc::dispatch` | the operation of each gRPC path |
+//! | `http_handlers` | `api::http::rpc` | the HTTP handler of each RPC |
+//! | `client_methods` | `client::methods` | the plain methods of the client |
 
 mod client;
 pub mod descriptors;
@@ -32,17 +33,20 @@ pub use self::stubs::restore_stream_types;
 pub fn generate(public: &[u8], out: &Path) -> Result<(), Box<dyn Error>> {
     let pool = DescriptorPool::decode(public)?;
     let rpcs = rpc::all(&pool);
-    let files = [
-        ("tables.rs", tables::generate(&pool) + &tables::services(&pool)),
-        ("names.rs", names::generate(&pool)),
-        ("texts.rs", texts::generate(&pool, &rpcs)),
-        ("operations.rs", server::operations(&rpcs)),
-        ("shapes.rs", server::shapes(&pool, &rpcs)),
-        ("grpc_routes.rs", server::grpc_routes(&rpcs)),
-        ("http_handlers.rs", server::http_handlers(&rpcs)),
-        ("client_methods.rs", client::generate(&rpcs)),
+    std::fs::write(out.join("tables.rs"), tables::generate(&pool) + &tables::services(&pool))?;
+    let macros = [
+        ("event_names", names::generate(&pool)),
+        ("request_texts", texts::generate(&pool, &rpcs)),
+        ("operations", server::operations(&rpcs)),
+        ("response_shapes", server::shapes(&pool, &rpcs)),
+        ("grpc_routes", server::grpc_routes(&rpcs)),
+        ("http_handlers", server::http_handlers(&rpcs)),
+        ("client_methods", client::generate(&rpcs)),
     ];
-    Ok(files.into_iter().try_for_each(|(name, code)| std::fs::write(out.join(name), code))?)
+    let macros = lines(macros, |(name, code)| {
+        format!("#[doc(hidden)]\n#[macro_export]\nmacro_rules! {name} {{ () => {{\n{code}}} }}")
+    });
+    Ok(std::fs::write(out.join("macros.rs"), macros)?)
 }
 
 fn message(pool: &DescriptorPool, name: &str) -> MessageDescriptor {
@@ -70,7 +74,7 @@ fn rust_module(message: &MessageDescriptor) -> String {
 }
 
 fn parent_module(message: &MessageDescriptor) -> String {
-    message.parent_message().map_or_else(|| "crate::proto::v1".to_owned(), |parent| rust_module(&parent))
+    message.parent_message().map_or_else(|| "quorate_proto::v1".to_owned(), |parent| rust_module(&parent))
 }
 
 fn snake_case(camel: &str) -> String {

@@ -124,7 +124,7 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
             Command::Forced(forced) => shape(forced.command()),
             Command::ApplyWithGrants(command) => shape(command.plan()),
             Command::Access(_) | Command::Automation(_) => unreachable!(\"each has its RPC\"),
-                Command::CommitAndClose(commit) => shape(&Command::Commit(crate::ledger::command::Commit::all(commit.hold))),
+                Command::CommitAndClose(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
                 Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
                 Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
         }} }}\n"
@@ -147,7 +147,7 @@ pub fn grpc_routes(rpcs: &[Rpc]) -> String {
     });
     format!(
         "pub(super) fn operation_at(path: &str) -> Option<Operation> {{
-            Some(match path {{\n{paths}crate::proto::envoy::PATH => Operation::{ENVOY}, _ => return None }})
+            Some(match path {{\n{paths}quorate_proto::envoy::PATH => Operation::{ENVOY}, _ => return None }})
         }}
         impl Adapter {{
             pub(super) fn dispatch(self, operation: Operation, call: Call) -> Answer {{

@@ -16,7 +16,7 @@ pub fn generate(pool: &DescriptorPool) -> String {
 
 fn reasons(fields: &[FieldDescriptor]) -> String {
     let names: Vec<_> = fields.iter().map(FieldDescriptor::name).collect();
-    let constant = format!("pub(crate) const FIELD_NAMES: [&str; {}] = {names:?};", names.len());
+    let constant = format!("#[doc(hidden)] pub const FIELD_NAMES: [&str; {}] = {names:?};", names.len());
     format!("impl v1::rejection::Reason {{\n{constant}\n{}\n}}\n", field_name(fields))
 }
 
@@ -30,7 +30,7 @@ fn commands(fields: &[FieldDescriptor]) -> String {
             }
         });
         format!(
-            "pub(crate) fn {name}_mut(&mut self) -> Option<&mut {type_name}> {{ match self {{\n{arms}}} }}"
+            "#[doc(hidden)] pub fn {name}_mut(&mut self) -> Option<&mut {type_name}> {{ match self {{\n{arms}}} }}"
         )
     };
     let (request_id, validate_only) = (accessor("request_id", "String"), accessor("validate_only", "bool"));
@@ -52,8 +52,7 @@ fn keys(fields: &[FieldDescriptor]) -> String {
     });
     format!(
         "/// A request that takes an idempotency key.
-        #[allow(dead_code)]
-        pub(crate) trait HasKey {{ fn key_mut(&mut self) -> &mut String; }}
+        pub trait HasKey {{ fn key_mut(&mut self) -> &mut String; }}
         impl HasKey for v1::BatchRequest {{ fn key_mut(&mut self) -> &mut String {{ &mut self.key }} }}
         {implementations}"
     )
@@ -62,14 +61,14 @@ fn keys(fields: &[FieldDescriptor]) -> String {
 fn events(fields: &[FieldDescriptor]) -> String {
     let names = lines(fields, |field| format!("{:?},", field.name()));
     let constants = lines(fields, |field| {
-        format!("pub(crate) const {}: u32 = {};", field.name().to_ascii_uppercase(), field.number())
+        format!("#[doc(hidden)] pub const {}: u32 = {};", field.name().to_ascii_uppercase(), field.number())
     });
     let numbers: Vec<_> = fields.iter().map(|field| field.number().to_string()).collect();
     format!(
         "impl v1::event::Body {{
-            pub(crate) const FIELD_NAMES: [&str; {count}] = [\n{names}];
+            #[doc(hidden)] pub const FIELD_NAMES: [&str; {count}] = [\n{names}];
             {constants}
-            pub(crate) const fn is_field(number: u32) -> bool {{ matches!(number, {numbers}) }}
+            #[doc(hidden)] pub const fn is_field(number: u32) -> bool {{ matches!(number, {numbers}) }}
             {field_name}
         }}\n",
         count = fields.len(),
@@ -80,11 +79,11 @@ fn events(fields: &[FieldDescriptor]) -> String {
 
 fn field_name(fields: &[FieldDescriptor]) -> String {
     let arms = lines(fields, |field| format!("Self::{}(_) => {:?},", camel_case(field.name()), field.name()));
-    format!("pub(crate) fn field_name(&self) -> &'static str {{ match self {{\n{arms}}} }}")
+    format!("#[doc(hidden)] pub fn field_name(&self) -> &'static str {{ match self {{\n{arms}}} }}")
 }
 
 /// The full names of the public services.
 pub fn services(pool: &DescriptorPool) -> String {
     let names: Vec<_> = pool.services().map(|service| service.full_name().to_owned()).collect();
-    format!("pub(crate) const SERVICES: &[&str] = &{names:?};\n")
+    format!("pub const SERVICES: &[&str] = &{names:?};\n")
 }

@@ -13,13 +13,13 @@ use super::Channel;
 use super::message::Item;
 use super::message::Message;
 use super::transport::SendError;
-use crate::codec::automation::encode_notification;
-use crate::ledger::Command;
-use crate::ledger::Revision;
-use crate::ledger::automation::AutomationChange;
-use crate::node::Node;
-use crate::panics::Isolated;
-use crate::panics::isolate;
+use quorate_base::panics::Isolated;
+use quorate_base::panics::isolate;
+use quorate_codec::automation::encode_notification;
+use quorate_ledger::Command;
+use quorate_ledger::Revision;
+use quorate_ledger::automation::AutomationChange;
+use quorate_node::Node;
 
 /// Polling, because a wake-up for every log entry would cost the write path.
 const POLL: Duration = Duration::from_millis(100);

@@ -14,7 +14,7 @@ use reqwest::redirect::Policy;
 use ring::hmac;
 
 use super::transport::SendError;
-use crate::config::is_secure_url;
+use quorate_config::is_secure_url;
 
 const MIN_KEY_BYTES: usize = 24;
 

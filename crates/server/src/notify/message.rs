@@ -4,9 +4,9 @@ use ring::digest;
 use serde_json::Value;
 use serde_json::json;
 
-use crate::describe::utc;
-use crate::ledger::Revision;
-use crate::proto::v1;
+use quorate_describe::utc;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
 
 /// PagerDuty's limit of a summary; in Slack it keeps a group within one message.
 const MAX_SUMMARY_BYTES: usize = 1_024;

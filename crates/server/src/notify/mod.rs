@@ -25,11 +25,11 @@ use tokio::task::JoinSet;
 pub(crate) use self::health::Breaker;
 use self::health::Health;
 use self::transport::Transport;
-use crate::config::channels::ChannelSettings;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::State;
-use crate::node::Node;
+use quorate_config::channels::ChannelSettings;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_node::Node;
 
 /// So many channels are named in a node's status.
 const MAX_PROBLEMS: usize = 5;

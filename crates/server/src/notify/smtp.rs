@@ -15,8 +15,8 @@ use lettre::transport::smtp::client::TlsParameters;
 
 use super::message::Message;
 use super::transport::SendError;
-use crate::config::channels::ChannelSettings;
-use crate::config::channels::SmtpTls;
+use quorate_config::channels::ChannelSettings;
+use quorate_config::channels::SmtpTls;
 
 pub(super) struct Mailer {
     transport: AsyncSmtpTransport<Tokio1Executor>,

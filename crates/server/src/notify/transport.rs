@@ -6,9 +6,9 @@ use super::http::Endpoint;
 use super::http::Signer;
 use super::message::Message;
 use super::smtp::Mailer;
-use crate::config::channels::ChannelKind;
-use crate::config::channels::ChannelSettings;
-use crate::panics::Panicked;
+use quorate_base::panics::Panicked;
+use quorate_config::channels::ChannelKind;
+use quorate_config::channels::ChannelSettings;
 
 const PAGERDUTY_URL: &str = "https://events.pagerduty.com/v2/enqueue";
 
@@ -46,7 +46,7 @@ pub(super) enum Transport {
 impl Transport {
     pub(super) fn open(settings: &ChannelSettings) -> Result<Self, String> {
         // An error means that it is installed already.
-        drop(std::sync::Arc::unwrap_or_clone(crate::tls::provider()).install_default());
+        drop(std::sync::Arc::unwrap_or_clone(quorate_config::tls::provider()).install_default());
         let ca = settings
             .ca
             .as_ref()

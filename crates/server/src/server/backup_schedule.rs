@@ -9,12 +9,12 @@ use futures_util::TryStreamExt as _;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::backup::destination::Destination;
-use crate::backup::destination::DestinationError;
-use crate::clock::Clock;
-use crate::config::BackupSettings;
-use crate::ledger::LogTime;
-use crate::node::Node;
+use quorate_base::clock::Clock;
+use quorate_config::BackupSettings;
+use quorate_engine::backup::destination::Destination;
+use quorate_engine::backup::destination::DestinationError;
+use quorate_ledger::LogTime;
+use quorate_node::Node;
 
 /// The clock is read at least this often, since it may be set; and a failure is retried as often.
 const LOOK: Duration = Duration::from_secs(10);

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use tokio::time::MissedTickBehavior;
 
-use crate::replica::Replica;
-use crate::replica::recovery::RecoveryError;
-use crate::store::StoreError;
+use quorate_engine::replica::Replica;
+use quorate_engine::replica::recovery::RecoveryError;
+use quorate_store::StoreError;
 
 /// Goes on until the store fails. A keyframe is not made before there are so many events since the last.
 pub(super) async fn run(applied: &Replica, interval: Duration, keyframe_events: u64) -> RecoveryError {
@@ -47,10 +47,10 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::store::Space;
-    use crate::store::Store as _;
-    use crate::store::simulated::Disk;
-    use crate::store::simulated::SimulatedStore;
+    use quorate_store::Space;
+    use quorate_store::Store as _;
+    use quorate_store::simulated::Disk;
+    use quorate_store::simulated::SimulatedStore;
 
     #[tokio::test(start_paused = true)]
     async fn rows_that_somebody_else_has_written_become_durable_too() {

@@ -22,8 +22,8 @@ use tonic_health::pb::HealthCheckResponse;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server;
 
-use crate::node::Node;
-use crate::proto;
+use quorate_node::Node;
+use quorate_proto as proto;
 
 /// The pause between probes. With the timeout it bounds how long a node without a quorum stays SERVING.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);

@@ -25,8 +25,8 @@ use tokio::time::sleep;
 
 use crate::api::http::Api;
 use crate::api::http::Parts;
-use crate::net::Connection;
 use futures_util::Stream;
+use quorate_base::net::Connection;
 
 /// The request line and the headers together.
 const MAX_HEAD_BYTES: usize = 64 << 10;

@@ -16,12 +16,12 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::transport::Server;
 
-use crate::net::Connection;
-use crate::net::Listener;
-use crate::raft::peers::KEEPALIVE;
-use crate::raft::peers::WINDOW_BYTES;
-use crate::tls::Port;
-use crate::tls::Tls;
+use quorate_base::net::Connection;
+use quorate_base::net::Listener;
+use quorate_config::tls::Port;
+use quorate_config::tls::Tls;
+use quorate_engine::raft::peers::KEEPALIVE;
+use quorate_engine::raft::peers::WINDOW_BYTES;
 
 /// Most calls under way on one connection.
 const MAX_STREAMS: u32 = 4_096;
@@ -127,8 +127,8 @@ mod tests {
     use tokio::io::AsyncWriteExt as _;
 
     use super::*;
-    use crate::net::Net as _;
-    use crate::net::TcpNet;
+    use quorate_base::net::Net as _;
+    use quorate_base::net::TcpNet;
 
     #[tokio::test]
     async fn there_are_never_more_connections_than_places() {

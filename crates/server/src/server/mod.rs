@@ -34,45 +34,45 @@ use tonic_health::pb::health_server::HealthServer;
 use self::health::Health;
 use self::security::Protection;
 use crate::api;
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::config::HttpSettings;
-use crate::config::Settings;
-use crate::net::Connection;
-use crate::net::Listener;
-use crate::net::Net;
-use crate::node;
-use crate::node::Node;
-use crate::node::Retention;
-use crate::node::empty_disk_check;
-use crate::node::relay::RelayService;
 use crate::notify::Channels;
-use crate::planted;
-use crate::projection;
-use crate::proof::signed_note;
-use crate::proof::signed_note::NoteSigner;
-use crate::proto::peer::v1::raft_server::RaftServer;
-use crate::proto::peer::v1::relay_server::RelayServer;
-use crate::raft;
-use crate::raft::Log;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::Peers;
-use crate::raft::Raft;
-use crate::raft::StateMachine;
-use crate::raft::fence::Fence;
-use crate::raft::identity::Identity;
-use crate::raft::peers::MAX_MESSAGE_BYTES;
-use crate::raft::peers::Recognize;
-use crate::raft::service::RaftService;
-use crate::replica::Replica;
-use crate::rng::Rng;
 use crate::service::Metrics;
 use crate::service::Service;
-use crate::store::Opened;
-use crate::store::Store;
-use crate::store::StoreError;
-use crate::tls::Port;
+use quorate_base::clock::Clock;
+use quorate_base::net::Connection;
+use quorate_base::net::Listener;
+use quorate_base::net::Net;
+use quorate_base::planted;
+use quorate_base::rng::Rng;
+use quorate_codec::proof::signed_note;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_config::Config;
+use quorate_config::HttpSettings;
+use quorate_config::Settings;
+use quorate_config::tls::Port;
+use quorate_engine::projection;
+use quorate_engine::raft;
+use quorate_engine::raft::Log;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::Peers;
+use quorate_engine::raft::Raft;
+use quorate_engine::raft::StateMachine;
+use quorate_engine::raft::fence::Fence;
+use quorate_engine::raft::identity::Identity;
+use quorate_engine::raft::peers::MAX_MESSAGE_BYTES;
+use quorate_engine::raft::peers::Recognize;
+use quorate_engine::raft::service::RaftService;
+use quorate_engine::replica::Replica;
+use quorate_node as node;
+use quorate_node::Node;
+use quorate_node::Retention;
+use quorate_node::empty_disk_check;
+use quorate_node::relay::RelayService;
+use quorate_proto::peer::v1::raft_server::RaftServer;
+use quorate_proto::peer::v1::relay_server::RelayServer;
+use quorate_store::Opened;
+use quorate_store::Store;
+use quorate_store::StoreError;
 
 /// How long the calls of clients may take to end when the node stops.
 const DRAIN: Duration = Duration::from_secs(3);
@@ -104,7 +104,7 @@ pub enum ServerError {
     },
     /// Its data cannot be opened.
     #[error(transparent)]
-    Open(#[from] crate::store::StoreError),
+    Open(#[from] quorate_store::StoreError),
     /// The data directory is somebody else's.
     #[error(transparent)]
     Identity(#[from] raft::identity::IdentityError),
@@ -116,10 +116,10 @@ pub enum ServerError {
     Log(#[from] raft::log_store::OpenError),
     /// The state cannot be recovered.
     #[error(transparent)]
-    Recovery(#[from] crate::replica::recovery::RecoveryError),
+    Recovery(#[from] quorate_engine::replica::recovery::RecoveryError),
     /// What is made of the events cannot be taken up.
     #[error("take up the projections: {0}")]
-    Projections(#[from] crate::projection::ProjectionError),
+    Projections(#[from] quorate_engine::projection::ProjectionError),
     /// The consensus engine does not start.
     #[error(transparent)]
     Start(#[from] raft::StartError),
@@ -145,7 +145,7 @@ pub async fn run_with(
     parts: Parts,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
-    let Settings { node: config, usage, backup, http, metrics, security, channels, envoy } = settings;
+    let Settings { node: config, usage, backup, http, metrics, security, channels, envoy, .. } = settings;
     let protection = Protection::load(security, &config, http.as_ref()).map_err(ServerError::Security)?;
     let channels = Channels::open(&channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));

@@ -15,7 +15,7 @@ use tower::Service;
 use tower::util::Oneshot;
 
 use super::QUESTION_BYTES;
-use crate::proto::v1;
+use quorate_proto::v1;
 
 const COMPILED: &str = "the descriptors were compiled with the program";
 

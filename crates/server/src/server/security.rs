@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
-use crate::auth::oidc::Provider;
-use crate::config::Config;
-use crate::config::HttpSettings;
-use crate::config::Security;
-use crate::config::TlsMode;
-use crate::config::is_loopback;
-use crate::net::Net;
-use crate::node::Node;
-use crate::proto::v1;
 use crate::service::Gate;
-use crate::tls::PeerNet;
-use crate::tls::Port;
-use crate::tls::Tls;
+use quorate_base::net::Net;
+use quorate_config::Config;
+use quorate_config::HttpSettings;
+use quorate_config::Security;
+use quorate_config::TlsMode;
+use quorate_config::auth::oidc::Provider;
+use quorate_config::is_loopback;
+use quorate_config::tls::PeerNet;
+use quorate_config::tls::Port;
+use quorate_config::tls::Tls;
+use quorate_node::Node;
+use quorate_proto::v1;
 
 pub(super) struct Protection {
     pub(super) tls: Option<Arc<Tls>>,

@@ -3,10 +3,10 @@
 
 use super::normalize::text::Kind;
 use super::normalize::text::Texts as _;
-use crate::codec::rejection::shorten;
-use crate::ledger::name::MAX_NAME;
-use crate::proto::v1;
-use crate::proto::v1::rejection::Reason;
+use quorate_codec::rejection::shorten;
+use quorate_ledger::name::MAX_NAME;
+use quorate_proto::v1;
+use quorate_proto::v1::rejection::Reason;
 
 const ELLIPSIS: &str = "…";
 

@@ -11,13 +11,13 @@ use super::Operation;
 use super::Service;
 use super::identity::lacks_id;
 use super::trace::info_if;
-use crate::codec::batch::Prepared;
-use crate::ledger::Outcome;
-use crate::ledger::Revision;
-use crate::ledger::version::OLDEST;
-use crate::ledger::version::Version;
-use crate::node::Error;
-use crate::node::ErrorKind;
+use quorate_codec::batch::Prepared;
+use quorate_ledger::Outcome;
+use quorate_ledger::Revision;
+use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::Version;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
 
 impl Operation {
     /// Whether [`Service::admit`] may refuse it: the commands of schedulers. A stream has no deadline of its own and

@@ -13,21 +13,21 @@ use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::rates::quotas_on;
 use super::usage::room;
-use crate::codec::command;
-use crate::codec::command::Message;
-use crate::codec::number;
-use crate::describe;
-use crate::ledger;
-use crate::ledger::LogTime;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::State;
-use crate::ledger::rejection::Blocking;
-use crate::ledger::rejection::QuotaName;
-use crate::ledger::rejection::Rejection;
-use crate::ledger::rejection::Rule;
-use crate::proto::v1;
+use quorate_codec::command;
+use quorate_codec::command::Message;
+use quorate_codec::number;
+use quorate_describe as describe;
+use quorate_ledger as ledger;
+use quorate_ledger::LogTime;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_ledger::rejection::Blocking;
+use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::rejection::Rejection;
+use quorate_ledger::rejection::Rule;
+use quorate_proto::v1;
 
 /// The lines of a request that may give its only line as three fields of its own.
 pub(crate) struct Lines {

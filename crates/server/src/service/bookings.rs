@@ -5,12 +5,12 @@ use super::Failure;
 use super::Service;
 use super::page;
 use super::usage;
-use crate::codec::view;
-use crate::ledger::Malformed;
-use crate::ledger::Rejection;
-use crate::ledger::booking::BookedLine;
-use crate::ledger::booking::Booking;
-use crate::proto::v1;
+use quorate_codec::view;
+use quorate_ledger::Malformed;
+use quorate_ledger::Rejection;
+use quorate_ledger::booking::BookedLine;
+use quorate_ledger::booking::Booking;
+use quorate_proto::v1;
 
 impl Service {
     pub(super) async fn get_booking(
@@ -24,7 +24,7 @@ impl Service {
         let booking = state.booking(request.booking_id).map_err(unknown)?;
         let booking = caller.sight.booking(view::booking(&state, booking));
         if booking.lines.is_empty() {
-            return Err(unknown(crate::ledger::booking::unknown(request.booking_id)));
+            return Err(unknown(quorate_ledger::booking::unknown(request.booking_id)));
         }
         Ok(v1::GetBookingResponse { booking: Some(booking), revision })
     }

@@ -8,12 +8,12 @@ use super::Trace;
 use super::access::Session;
 use super::access::Sight;
 use super::normalize::text::nfc;
-use crate::ledger::Malformed;
-use crate::ledger::access::Identity;
-use crate::ledger::command::MAX_REASON;
-use crate::ledger::text::check_length;
-use crate::ledger::text::check_printable;
-use crate::proto::v1;
+use quorate_ledger::Malformed;
+use quorate_ledger::access::Identity;
+use quorate_ledger::command::MAX_REASON;
+use quorate_ledger::text::check_length;
+use quorate_ledger::text::check_printable;
+use quorate_proto::v1;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {

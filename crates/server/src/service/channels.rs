@@ -3,15 +3,15 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::State;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Rights;
 use crate::notify::Channel;
 use crate::notify::Channels;
-use crate::proto::v1;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_ledger::access::Permission;
+use quorate_ledger::access::Rights;
+use quorate_proto::v1;
 
 /// The permission is checked too, or the answer would show a tenant the channels of other subtrees.
 fn may_use(rights: &Rights, channel: &Channel, scope: &str) -> bool {

@@ -7,13 +7,13 @@ use super::Caller;
 use super::Failure;
 use super::Operation;
 use super::Service;
-use crate::codec::settings;
-use crate::ledger::settings::Setting;
-use crate::proto::v1;
+use quorate_codec::settings;
+use quorate_ledger::settings::Setting;
+use quorate_proto::v1;
 
 type Changed = Result<v1::ClusterChangeResponse, Failure>;
 
-fn changed(result: Result<(), crate::node::Error>) -> Changed {
+fn changed(result: Result<(), quorate_node::Error>) -> Changed {
     result.map(|()| v1::ClusterChangeResponse {}).map_err(Failure::from)
 }
 

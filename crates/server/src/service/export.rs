@@ -6,16 +6,16 @@ use super::Service;
 use super::automation::export_rules;
 use super::page;
 use super::size;
-use crate::codec::plan;
-use crate::ledger::Malformed;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::command::Plan;
-use crate::ledger::export;
-use crate::proto::v1;
+use quorate_codec::plan;
+use quorate_ledger::Malformed;
+use quorate_ledger::Revision;
+use quorate_ledger::Scope;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::command::Plan;
+use quorate_ledger::export;
+use quorate_proto::v1;
 
 /// Where a page begins: after so many resources and templates, and after a scope.
 #[derive(Default)]

@@ -4,20 +4,20 @@
 
 use tonic::Code;
 
-use crate::codec::rejection;
-use crate::describe;
-use crate::ledger::Malformed;
-use crate::ledger::Rejection;
-use crate::ledger::Revision;
-use crate::ledger::access;
-use crate::ledger::automation;
-use crate::ledger::booking;
-use crate::ledger::key;
-use crate::node;
-use crate::node::ErrorKind;
-use crate::node::watch::NoEvents;
-use crate::panics::Panicked;
-use crate::proto::v1;
+use quorate_base::panics::Panicked;
+use quorate_codec::rejection;
+use quorate_describe as describe;
+use quorate_ledger::Malformed;
+use quorate_ledger::Rejection;
+use quorate_ledger::Revision;
+use quorate_ledger::access;
+use quorate_ledger::automation;
+use quorate_ledger::booking;
+use quorate_ledger::key;
+use quorate_node as node;
+use quorate_node::ErrorKind;
+use quorate_node::watch::NoEvents;
+use quorate_proto::v1;
 
 const MALFORMED: &str = "MALFORMED";
 

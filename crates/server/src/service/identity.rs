@@ -8,14 +8,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Service;
-use crate::codec::batch::Prepared;
-use crate::codec::command;
-use crate::ledger::Malformed;
-use crate::ledger::RequestId;
-use crate::ledger::access::Identity;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::Times;
+use quorate_codec::batch::Prepared;
+use quorate_codec::command;
+use quorate_ledger::Malformed;
+use quorate_ledger::RequestId;
+use quorate_ledger::access::Identity;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
+use quorate_node::Times;
 
 /// How long the leader's time is reused: asking for it costs a linearizable read.
 const FRESH: Duration = Duration::from_secs(1);

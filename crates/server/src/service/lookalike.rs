@@ -8,15 +8,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Service;
-use crate::ledger::Command;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::command::Plan;
-use crate::long_work::aside_if;
-use crate::node::Read;
-use crate::panics::isolate;
+use quorate_base::long_work::aside_if;
+use quorate_base::panics::isolate;
+use quorate_ledger::Command;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::command::Plan;
+use quorate_node::Read;
 
 /// Most warnings of one response.
 const MAX_WARNINGS: usize = 32;

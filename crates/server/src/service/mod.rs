@@ -106,12 +106,12 @@ pub(crate) use self::operation::Query;
 pub(crate) use self::summary::percent;
 pub(crate) use self::trace::Trace;
 pub(crate) use self::trace::info_if;
-use crate::codec::command::sent::SentBefore;
-use crate::config::envoy::EnvoySettings;
-use crate::ledger::text::EXTENDED_SINCE;
-use crate::node::Node;
 use crate::notify::Channels;
-use crate::panics::Isolated;
+use quorate_base::panics::Isolated;
+use quorate_codec::command::sent::SentBefore;
+use quorate_config::envoy::EnvoySettings;
+use quorate_ledger::text::EXTENDED_SINCE;
+use quorate_node::Node;
 
 /// The timeout of a caller that sets none.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,7 +6,7 @@ use std::future::Future;
 use futures_util::future::Either;
 
 use super::Operation;
-use crate::long_work::Aside;
+use quorate_base::long_work::Aside;
 
 impl Operation {
     /// Wraps the whole call, since decoding and encoding can take long too. A batch offloads itself once it is

@@ -4,7 +4,7 @@ use super::Caller;
 use super::Failure;
 use super::Service;
 use super::normalize::text::Texts;
-use crate::codec::command::Message;
+use quorate_codec::command::Message;
 
 /// A request for [`Service::execute`].
 pub(crate) trait Command: Send {
@@ -40,7 +40,7 @@ pub(crate) trait Query: Texts + Clone + Send {
     ) -> impl Future<Output = Result<Self::Response, Failure>> + Send;
 }
 
-include!(concat!(env!("OUT_DIR"), "/operations.rs"));
+quorate_proto::operations!();
 
 impl Operation {
     /// Whether it changes nothing, so that its panic fails only the call.

@@ -6,15 +6,15 @@ use prost::Message;
 use super::Failure;
 use super::normalize::text::nfc;
 use super::walk::Walk;
-use crate::codec::command;
-use crate::ledger::Malformed;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::ResourceId;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::command;
+use quorate_ledger::Malformed;
+use quorate_ledger::Path;
+use quorate_ledger::Rejection;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
 
 /// Items per page when the client does not say.
 const DEFAULT: usize = 100;

@@ -5,13 +5,13 @@ use super::Failure;
 use super::Service;
 use super::page;
 use super::usage;
-use crate::codec::view;
-use crate::ledger::LogTime;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
-use crate::ledger::price::PriceKey;
-use crate::ledger::price::step_at;
-use crate::proto::v1;
+use quorate_codec::view;
+use quorate_ledger::LogTime;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_ledger::price::PriceKey;
+use quorate_ledger::price::step_at;
+use quorate_proto::v1;
 
 /// Where a page ended: "resource-scope-budget-time", without a scope for every tree.
 fn token(key: PriceKey, from: LogTime) -> String {

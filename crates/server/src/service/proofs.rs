@@ -3,10 +3,10 @@
 use super::Caller;
 use super::Failure;
 use super::Service;
-use crate::ledger::Malformed;
-use crate::node::proofs::Claim;
-use crate::proto::v1;
-use crate::proto::v1::get_proof_request::Of;
+use quorate_ledger::Malformed;
+use quorate_node::proofs::Claim;
+use quorate_proto::v1;
+use quorate_proto::v1::get_proof_request::Of;
 
 impl Service {
     pub(super) async fn get_checkpoint(

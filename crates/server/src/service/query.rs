@@ -7,22 +7,22 @@ use super::page;
 use super::projections::Wanted;
 use super::summary::has_status;
 use super::usage;
-use crate::codec::command;
-use crate::codec::view;
-use crate::ledger::Hold;
-use crate::ledger::HoldId;
-use crate::ledger::Malformed;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::ResourceId;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::Tag;
-use crate::ledger::hold::Tags;
-use crate::ledger::rejection::QuotaName;
-use crate::ledger::scope::Account;
-use crate::proto::v1;
-use crate::proto::v1::read::Kind;
+use quorate_codec::command;
+use quorate_codec::view;
+use quorate_ledger::Hold;
+use quorate_ledger::HoldId;
+use quorate_ledger::Malformed;
+use quorate_ledger::Path;
+use quorate_ledger::Rejection;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
+use quorate_ledger::Tag;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::scope::Account;
+use quorate_proto::v1;
+use quorate_proto::v1::read::Kind;
 
 /// How far the page before came: a scope, and the number of the resource there, if one was looked at:
 /// "path:number" or "path:". `None` for the first page.
@@ -162,7 +162,7 @@ impl Service {
         let id = match (request.hold_id, request.hold_key.as_str()) {
             (id, "") => id,
             (0, key) => {
-                let mut key = crate::codec::idempotency::key("hold_key", key)?;
+                let mut key = quorate_codec::idempotency::key("hold_key", key)?;
                 if !caller.session.principal.is_empty() {
                     key.own(&caller.session.principal);
                 }

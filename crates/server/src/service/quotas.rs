@@ -7,18 +7,18 @@ use super::automation::export_rules;
 use super::export::is_cut;
 use super::export::lowest_level;
 use super::page;
-use crate::codec::command;
-use crate::codec::plan;
-use crate::codec::view;
-use crate::ledger::Malformed;
-use crate::ledger::Rejection;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::command::MAX_BATCH;
-use crate::ledger::drift::drift;
-use crate::ledger::export::export_to;
-use crate::ledger::export::is_at_most;
-use crate::proto::v1;
+use quorate_codec::command;
+use quorate_codec::plan;
+use quorate_codec::view;
+use quorate_ledger::Malformed;
+use quorate_ledger::Rejection;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::drift::drift;
+use quorate_ledger::export::export_to;
+use quorate_ledger::export::is_at_most;
+use quorate_proto::v1;
 
 /// The scope at a path of a request; `None` for "".
 pub(super) fn scope_at(state: &State, path: &str) -> Result<Option<ScopeId>, Failure> {

@@ -5,13 +5,13 @@ use rust_decimal::prelude::ToPrimitive as _;
 
 use super::Caller;
 use super::Service;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Quota;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::meter::Tokens;
+use quorate_ledger::LogTime;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Quota;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
+use quorate_ledger::meter::Tokens;
 
 const MOST_RATES: usize = 4;
 

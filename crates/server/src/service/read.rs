@@ -5,16 +5,16 @@ use std::time::Duration;
 use super::Caller;
 use super::Failure;
 use super::Service;
-use crate::ledger::LogTime;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Revision;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::Read;
-use crate::node::View;
-use crate::proto::v1;
-use crate::proto::v1::read::Kind;
+use quorate_ledger::LogTime;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Revision;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
+use quorate_node::Read;
+use quorate_node::View;
+use quorate_proto::v1;
+use quorate_proto::v1::read::Kind;
 
 fn decode(read: Option<v1::Read>) -> Read {
     match read.and_then(|read| read.kind) {

@@ -6,12 +6,12 @@ use super::ErrorDetail;
 use super::Failure;
 use super::command::CommandResult;
 use super::size;
-use crate::codec::number;
-use crate::codec::rejection;
-use crate::ledger::Command;
-use crate::ledger::Granted;
-use crate::proto::v1;
-use crate::proto::v1::batch_result::Result as Answer;
+use quorate_codec::number;
+use quorate_codec::rejection;
+use quorate_ledger::Command;
+use quorate_ledger::Granted;
+use quorate_proto::v1;
+use quorate_proto::v1::batch_result::Result as Answer;
 
 /// Most bytes that the events of a preview take. With as many warnings as there may be, an answer
 /// stays below the 4 MiB that clients take.
@@ -197,7 +197,7 @@ impl From<CommandResult> for v1::QuotaChangeResponse {
     }
 }
 
-fn booking(grant: &crate::ledger::Grant) -> Option<u64> {
+fn booking(grant: &quorate_ledger::Grant) -> Option<u64> {
     if let Granted::Booking(id) = grant.what { Some(id) } else { None }
 }
 
@@ -281,7 +281,7 @@ impl From<CommandResult> for v1::ApplyPlanResponse {
 /// Makes the answer to a command of a batch out of what was done.
 pub(super) type Shape = fn(CommandResult) -> Answer;
 
-include!(concat!(env!("OUT_DIR"), "/shapes.rs"));
+quorate_proto::response_shapes!();
 
 /// The result of a command of a batch that was carried out; its warnings take about `bytes`.
 pub(super) fn done(tag: u64, shape: Shape, mut done: CommandResult, bytes: usize) -> v1::BatchResult {

@@ -11,9 +11,9 @@ use super::command::CommandResult;
 use super::response;
 use super::response::Shape;
 use super::size;
-use crate::codec::fields::Writer;
-use crate::ledger::Granted;
-use crate::proto::v1;
+use quorate_codec::fields::Writer;
+use quorate_ledger::Granted;
+use quorate_proto::v1;
 
 /// The field of `BatchResponse` with a result, and that of `BatchResult` with a reservation.
 const RESULTS: u32 = 1;
@@ -92,9 +92,9 @@ impl Results {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::Grant;
-    use crate::ledger::outcome::Details;
-    use crate::proto::v1::batch_result::Result as Answer;
+    use quorate_ledger::Grant;
+    use quorate_ledger::outcome::Details;
+    use quorate_proto::v1::batch_result::Result as Answer;
 
     #[test]
     fn results_are_the_bytes_of_their_messages() {

@@ -4,8 +4,8 @@
 use prost::Message;
 
 use super::abbreviate;
-use crate::proto::v1;
-use crate::proto::v1::batch_result::Result as Answer;
+use quorate_proto::v1;
+use quorate_proto::v1::batch_result::Result as Answer;
 
 /// The default receive limit of gRPC clients.
 const CLIENT_LIMIT_BYTES: usize = 4 << 20;
@@ -72,7 +72,7 @@ fn make_brief(result: &mut v1::BatchResult) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::command::MAX_BATCH;
+    use quorate_ledger::command::MAX_BATCH;
 
     #[test]
     fn a_full_batch_of_the_largest_rejections_fits() {

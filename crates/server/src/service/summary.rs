@@ -3,16 +3,16 @@
 use rust_decimal::Decimal;
 
 use super::Service;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::meter::Standing;
-use crate::ledger::scope::Account;
-use crate::proto::v1;
-use crate::proto::v1::QuotaStatus;
-use crate::values::quota_id;
+use quorate_base::values::quota_id;
+use quorate_ledger::LogTime;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
+use quorate_ledger::meter::Standing;
+use quorate_ledger::scope::Account;
+use quorate_proto::v1;
+use quorate_proto::v1::QuotaStatus;
 
 /// Cut to two decimals, so that only a full quota shows 100.
 pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {

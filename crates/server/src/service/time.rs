@@ -8,10 +8,10 @@ use tokio::time::sleep;
 use super::Caller;
 use super::Failure;
 use super::Service;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::Times;
-use crate::proto::v1;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
+use quorate_node::Times;
+use quorate_proto::v1;
 
 const TIME_POLL: Duration = Duration::from_millis(20);
 

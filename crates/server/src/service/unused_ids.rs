@@ -8,13 +8,13 @@ use tokio::time::Instant;
 
 use super::Failure;
 use super::Service;
-use crate::codec::command;
-use crate::ledger::Revision;
-use crate::ledger::request::AHEAD_MS;
-use crate::ledger::version::UnusedIds;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::proto::v1;
+use quorate_codec::command;
+use quorate_ledger::Revision;
+use quorate_ledger::request::AHEAD_MS;
+use quorate_ledger::version::UnusedIds;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
+use quorate_proto::v1;
 
 /// How many events are read at once.
 const PAGE: u64 = 1_024;
@@ -95,7 +95,7 @@ impl Search {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::RequestId;
+    use quorate_ledger::RequestId;
 
     const HOUR: u64 = 3_600_000;
     const FLOOR: u64 = 17 * HOUR;

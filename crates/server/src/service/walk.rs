@@ -4,10 +4,10 @@
 use std::collections::btree_map::Range;
 use std::ops::Bound;
 
-use crate::ledger::Path;
-use crate::ledger::Scope;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
+use quorate_ledger::Path;
+use quorate_ledger::Scope;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
 
 /// The scopes of one subtree, each before those below it.
 pub(super) struct Walk<'a> {
@@ -66,13 +66,13 @@ impl<'a> Iterator for Walk<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::Command;
-    use crate::ledger::Labels;
-    use crate::ledger::Request;
-    use crate::ledger::RequestId;
-    use crate::ledger::apply::Stamp;
-    use crate::ledger::apply::apply;
-    use crate::ledger::command::CreateScope;
+    use quorate_ledger::Command;
+    use quorate_ledger::Labels;
+    use quorate_ledger::Request;
+    use quorate_ledger::RequestId;
+    use quorate_ledger::apply::Stamp;
+    use quorate_ledger::apply::apply;
+    use quorate_ledger::command::CreateScope;
 
     fn path(text: &str) -> Path {
         Path::parse(text).expect("a path")

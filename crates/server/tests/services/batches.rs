@@ -1,6 +1,6 @@
 //! Many commands at once: a batch, of which each is on its own or all are one, and a stream.
 
-use quorate::store::Space;
+use quorate_store::Space;
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! Exports: pages that are cut from the blocks of log entries, wherever these begin and end.
 
-use quorate::codec::block;
-use quorate::proto::v1;
-use quorate::proto::v1::batch_command::Command;
+use quorate_codec::block;
+use quorate_proto::v1;
+use quorate_proto::v1::batch_command::Command;
 use tonic::Code;
 
 use crate::Bench;

@@ -4,24 +4,24 @@
 use std::sync::Mutex;
 
 use bytes::Bytes;
-use quorate::store::Batch;
-use quorate::store::Done;
-use quorate::store::Durability;
-use quorate::store::Health;
-use quorate::store::LogStore;
-use quorate::store::Medium;
-use quorate::store::Op;
-use quorate::store::Opened;
-use quorate::store::Read;
-use quorate::store::Received;
-use quorate::store::Snapshot;
-use quorate::store::SnapshotFile;
-use quorate::store::SnapshotReceiver;
-use quorate::store::Space;
-use quorate::store::StateStore;
-use quorate::store::StoreError;
-use quorate::store::StoreFuture;
-use quorate::store::VisitAll;
+use quorate_store::Batch;
+use quorate_store::Done;
+use quorate_store::Durability;
+use quorate_store::Health;
+use quorate_store::LogStore;
+use quorate_store::Medium;
+use quorate_store::Op;
+use quorate_store::Opened;
+use quorate_store::Read;
+use quorate_store::Received;
+use quorate_store::Snapshot;
+use quorate_store::SnapshotFile;
+use quorate_store::SnapshotReceiver;
+use quorate_store::Space;
+use quorate_store::StateStore;
+use quorate_store::StoreError;
+use quorate_store::StoreFuture;
+use quorate_store::VisitAll;
 
 use super::*;
 

@@ -1,10 +1,10 @@
 //! Forecasts, anomalies, trends and recommendations, after days that pass on a clock of the test.
 
-use quorate::config::Settings;
-use quorate::config::UsageSettings;
-use quorate::proto::v1::RecommendationKind as Kind;
-use quorate::proto::v1::insight_client::InsightClient;
-use quorate::store::rocks::RocksStore;
+use quorate_config::Settings;
+use quorate_config::UsageSettings;
+use quorate_proto::v1::RecommendationKind as Kind;
+use quorate_proto::v1::insight_client::InsightClient;
+use quorate_store::rocks::RocksStore;
 
 use super::*;
 

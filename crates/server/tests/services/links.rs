@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 
 use hyper_util::rt::TokioIo;
-use quorate::net::Net as _;
+use quorate_base::net::Net as _;
 use tokio::time::sleep;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;

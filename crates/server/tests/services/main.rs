@@ -4,7 +4,7 @@ mod batches;
 mod cost;
 mod export;
 mod faults;
-#[path = "../cluster/free_port.rs"]
+#[path = "../../../../tests/cluster/free_port.rs"]
 mod free_port;
 mod insight;
 mod links;
@@ -24,29 +24,29 @@ use std::time::Duration;
 
 use futures_util::stream;
 use prost::Message as _;
-use quorate::clock::Clock;
-use quorate::clock::SystemClock;
-use quorate::config::ClientSettings;
-use quorate::config::Config;
-use quorate::config::LogSettings;
-use quorate::config::Member;
-use quorate::config::PeerSettings;
-use quorate::config::RaftSettings;
-use quorate::net::TcpNet;
-use quorate::proto::v1;
-use quorate::proto::v1::batch_command::Command;
-use quorate::proto::v1::cluster_client::ClusterClient;
-use quorate::proto::v1::events_client::EventsClient;
-use quorate::proto::v1::ledger_client::LedgerClient;
-use quorate::proto::v1::query_client::QueryClient;
-use quorate::proto::v1::quotas_client::QuotasClient;
-use quorate::rng::Rng as _;
-use quorate::rng::SystemRng;
-use quorate::server;
-use quorate::server::ServerError;
-use quorate::store::Store;
-use quorate::store::simulated::Disk;
-use quorate::store::simulated::SimulatedStore;
+use quorate_base::clock::Clock;
+use quorate_base::clock::SystemClock;
+use quorate_base::net::TcpNet;
+use quorate_base::rng::Rng as _;
+use quorate_base::rng::SystemRng;
+use quorate_config::ClientSettings;
+use quorate_config::Config;
+use quorate_config::LogSettings;
+use quorate_config::Member;
+use quorate_config::PeerSettings;
+use quorate_config::RaftSettings;
+use quorate_proto::v1;
+use quorate_proto::v1::batch_command::Command;
+use quorate_proto::v1::cluster_client::ClusterClient;
+use quorate_proto::v1::events_client::EventsClient;
+use quorate_proto::v1::ledger_client::LedgerClient;
+use quorate_proto::v1::query_client::QueryClient;
+use quorate_proto::v1::quotas_client::QuotasClient;
+use quorate_server::server;
+use quorate_server::server::ServerError;
+use quorate_store::Store;
+use quorate_store::simulated::Disk;
+use quorate_store::simulated::SimulatedStore;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -130,7 +130,7 @@ fn reason(status: &Status) -> String {
 }
 
 fn rejection(status: &Status) -> v1::Rejection {
-    quorate::client::rejection_of(status).expect("a rejection in the details")
+    quorate_client::rejection_of(status).expect("a rejection in the details")
 }
 
 fn config(max_message_bytes: usize) -> Config {
@@ -275,7 +275,7 @@ async fn a_denial_says_in_words_when_it_fits() {
     let held = v1::ReserveRequest { ttl_ms: Some(600_000), ..reserve("6") };
     let held = bench.ledger.reserve(held).await.expect("room").into_inner();
     let denied = bench.ledger.reserve(reserve("6")).await.expect_err("no room");
-    let at = quorate::client::tell::utc(held.expires_at_ms);
+    let at = quorate_client::tell::utc(held.expires_at_ms);
     let said =
         format!("acme/ml  instances  hard limit 10, used 0, held 6, requested 6: short by 2; fits at {at}");
     assert!(denied.message().starts_with("denied: ") && denied.message().contains(&said), "{denied:?}");

@@ -1,7 +1,7 @@
 //! Plans in parts and exports in pages, over plain gRPC.
 
 use futures_util::stream;
-use quorate::proto::v1;
+use quorate_proto::v1;
 use tonic::Status;
 
 use crate::Bench;

@@ -1,6 +1,6 @@
 //! No response exceeds the 4 MiB that clients receive by default, and nothing is lost for it.
 
-use quorate::codec::block;
+use quorate_codec::block;
 use v1::batch_result::Result as Answer;
 use v1::watch_request::Start;
 use v1::watch_response::Item;

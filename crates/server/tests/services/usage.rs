@@ -240,9 +240,9 @@ async fn an_event_can_be_proven_as_soon_as_it_is_acknowledged() {
 
 #[tokio::test]
 async fn a_node_proves_its_events_also_while_the_tree_is_made_anew() {
-    use quorate::codec::block;
-    use quorate::codec::merkle;
-    use quorate::codec::merkle::Hash;
+    use quorate_codec::block;
+    use quorate_codec::proof::merkle;
+    use quorate_codec::proof::merkle::Hash;
     use v1::get_proof_request::Of;
     let mut bench = Bench::new().await;
     for round in 0..20 {

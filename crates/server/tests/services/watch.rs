@@ -1,7 +1,7 @@
 //! Watching one node, and finding events on it.
 
-use quorate::proto::v1::watch_request::Start;
-use quorate::proto::v1::watch_response::Item;
+use quorate_proto::v1::watch_request::Start;
+use quorate_proto::v1::watch_response::Item;
 use tokio::task::JoinSet;
 use tonic::Streaming;
 

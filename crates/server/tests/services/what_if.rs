@@ -1,6 +1,6 @@
 //! Recorded requests, decided again by one node.
 
-use quorate::client::v1::what_if_client::WhatIfClient;
+use quorate_client::v1::what_if_client::WhatIfClient;
 use serde_json::Value;
 use serde_json::json;
 

@@ -7,9 +7,9 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate::net::Connection;
-use quorate::net::Listener;
-use quorate::net::Net;
+use quorate_base::net::Connection;
+use quorate_base::net::Listener;
+use quorate_base::net::Net;
 use tokio::io::AsyncRead;
 use tokio::io::AsyncReadExt as _;
 use tokio::io::AsyncWrite;

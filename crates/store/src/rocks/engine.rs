@@ -26,12 +26,12 @@ use super::folder::DirectoryLock;
 use super::options;
 use super::options::Shared;
 use super::records;
-use crate::store::Batch;
-use crate::store::LOG_SPACES;
-use crate::store::Op;
-use crate::store::STATE_SPACES;
-use crate::store::Space;
-use crate::store::StoreError;
+use crate::Batch;
+use crate::LOG_SPACES;
+use crate::Op;
+use crate::STATE_SPACES;
+use crate::Space;
+use crate::StoreError;
 
 /// Which of the two instances of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,9 +9,9 @@ use std::path::Path;
 use rocksdb::ErrorKind;
 
 use super::background::LOG;
-use crate::store::DAMAGED;
-use crate::store::StoreError;
-use crate::store::WITHOUT_QUORUM;
+use crate::DAMAGED;
+use crate::StoreError;
+use crate::WITHOUT_QUORUM;
 
 /// How the operating system says that nothing more fits: on the disk, into what this user may take of it,
 /// into a file. RocksDB tells an error of the system by its words alone.

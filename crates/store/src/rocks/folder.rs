@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::explain::failed;
-use crate::store::StoreError;
+use crate::StoreError;
 
 /// The right to use a data directory. Whatever touches the directory keeps it alive, so that a
 /// second open can never clean away what is still in use.
@@ -82,11 +82,7 @@ pub(super) fn sync_folder(action: &'static str, path: &Path) -> Result<(), Store
 }
 
 /// Replaces the file at `path`: after a crash it has its old content or the new one, never a mix.
-pub(crate) fn replace_file(
-    action: &'static str,
-    path: &Path,
-    content: impl AsRef<[u8]>,
-) -> Result<(), StoreError> {
+pub fn replace_file(action: &'static str, path: &Path, content: impl AsRef<[u8]>) -> Result<(), StoreError> {
     let fresh = path.with_extension("new");
     let mut file = File::create(&fresh).map_err(failed(action, &fresh))?;
     file.write_all(content.as_ref()).map_err(failed(action, &fresh))?;

@@ -11,7 +11,7 @@ use super::explain::damaged;
 use super::folder::read_file;
 use super::folder::remove_entries;
 use super::folder::replace_file;
-use crate::store::StoreError;
+use crate::StoreError;
 
 // Not "CURRENT", which is a file of RocksDB with another meaning.
 const POINTER: &str = "POINTER";

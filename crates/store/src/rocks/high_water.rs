@@ -16,7 +16,7 @@ use std::path::PathBuf;
 
 use super::explain::failed;
 use super::folder::replace_file;
-use crate::store::StoreError;
+use crate::StoreError;
 
 pub(super) const FILE: &str = "HIGH_WATER";
 

@@ -14,13 +14,13 @@ use rocksdb::WriteOptions;
 use super::engine::Engine;
 use super::engine::room_for;
 use super::high_water::HighWater;
-use crate::store::Batch;
-use crate::store::Done;
-use crate::store::Durability;
-use crate::store::LogStore;
-use crate::store::Read;
-use crate::store::Space;
-use crate::store::StoreError;
+use crate::Batch;
+use crate::Done;
+use crate::Durability;
+use crate::LogStore;
+use crate::Read;
+use crate::Space;
+use crate::StoreError;
 
 const APPEND: &str = "append to the log";
 

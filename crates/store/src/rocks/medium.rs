@@ -11,9 +11,9 @@ use rustix::fs::statvfs;
 use super::explain::failed;
 use super::log::RocksLog;
 use super::state::RocksState;
-use crate::store::Health;
-use crate::store::Medium;
-use crate::store::StoreError;
+use crate::Health;
+use crate::Medium;
+use crate::StoreError;
 
 const LOOK: &str = "look at the disk";
 

@@ -19,7 +19,7 @@
 mod background;
 mod engine;
 mod explain;
-pub(crate) mod folder;
+pub mod folder;
 mod fullfsync;
 mod generation;
 mod high_water;

@@ -13,8 +13,8 @@ use rocksdb::LogLevel;
 use rocksdb::Options;
 
 use super::engine::Instance;
-use crate::store::Space;
-use crate::store::StoreError;
+use crate::Space;
+use crate::StoreError;
 
 const MIB: usize = 1 << 20;
 

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 use super::explain::damaged;
 use super::explain::failed;
-use crate::store::StoreError;
+use crate::StoreError;
 
 /// A record is split into fragments, none of which crosses a block.
 const BLOCK_BYTES: usize = 32 << 10;

@@ -19,7 +19,7 @@ use super::options::Shared;
 use super::records;
 use super::records::Scanned;
 use super::records::Tail;
-use crate::store::StoreError;
+use crate::StoreError;
 
 const OPEN: &str = "open the log";
 

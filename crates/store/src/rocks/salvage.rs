@@ -11,8 +11,8 @@ use super::folder::sync_folder;
 use super::high_water;
 use super::high_water::Found;
 use super::high_water::Mark;
-use crate::store::Opened;
-use crate::store::StoreError;
+use crate::Opened;
+use crate::StoreError;
 
 const KEEP: &str = "keep a copy of the damaged log";
 
@@ -32,7 +32,8 @@ impl RocksStore {
     ///
     /// The log is then a prefix of what was written, so it may end before the state. An ordinary open goes on refusing
     /// the directory until the first synced write to this log, by which the caller accepts the loss.
-    pub(crate) fn salvage(&self) -> Result<(Opened, Option<String>), StoreError> {
+    #[doc(hidden)]
+    pub fn salvage(&self) -> Result<(Opened, Option<String>), StoreError> {
         self.open_with(OnLoss::Salvage)
     }
 }
@@ -73,10 +74,10 @@ mod tests {
 
     use super::super::records;
     use super::*;
-    use crate::store::Batch;
-    use crate::store::Durability;
-    use crate::store::Space;
-    use crate::store::Store as _;
+    use crate::Batch;
+    use crate::Durability;
+    use crate::Space;
+    use crate::Store as _;
 
     fn append(opened: &Opened, key: &str) {
         let mut batch = Batch::default();

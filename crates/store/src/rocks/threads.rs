@@ -13,8 +13,8 @@ use std::thread::JoinHandle;
 
 use tokio::sync::oneshot;
 
-use crate::store::StoreError;
-use crate::store::StoreFuture;
+use crate::StoreError;
+use crate::StoreFuture;
 
 /// Those that were started. Dropping it waits for them.
 #[derive(Default)]

@@ -20,16 +20,16 @@ use super::medium::Table;
 use super::medium::Tables;
 use super::medium::table;
 use super::random::SplitMix;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::store::Batch;
-use crate::store::Done;
-use crate::store::Durability;
-use crate::store::LOG_SPACES;
-use crate::store::STATE_SPACES;
-use crate::store::Space;
-use crate::store::StoreError;
-use crate::store::WITHOUT_QUORUM;
+use crate::Batch;
+use crate::Done;
+use crate::Durability;
+use crate::LOG_SPACES;
+use crate::STATE_SPACES;
+use crate::Space;
+use crate::StoreError;
+use crate::WITHOUT_QUORUM;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// How much is free when nobody said otherwise: what is written takes nothing of it.
 const SIZE_BYTES: u64 = 1 << 40;

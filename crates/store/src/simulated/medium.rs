@@ -10,12 +10,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::random::SplitMix;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::store::Batch;
-use crate::store::Op;
-use crate::store::Space;
-use crate::store::StoreError;
+use crate::Batch;
+use crate::Op;
+use crate::Space;
+use crate::StoreError;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
 
 /// The content of one space.
 pub(super) type Table = BTreeMap<Vec<u8>, Bytes>;

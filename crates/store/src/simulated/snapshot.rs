@@ -12,15 +12,15 @@ use bytes::BytesMut;
 
 use super::medium::Table;
 use super::medium::Tables;
-use crate::store::Received;
-use crate::store::STATE_SPACES;
-use crate::store::Snapshot;
-use crate::store::SnapshotFile;
-use crate::store::SnapshotReceiver;
-use crate::store::Space;
-use crate::store::StoreError;
-use crate::store::StoreFuture;
-use crate::store::transfer::Transfer;
+use crate::Received;
+use crate::STATE_SPACES;
+use crate::Snapshot;
+use crate::SnapshotFile;
+use crate::SnapshotReceiver;
+use crate::Space;
+use crate::StoreError;
+use crate::StoreFuture;
+use crate::transfer::Transfer;
 
 const RECEIVE: &str = "receive a snapshot";
 

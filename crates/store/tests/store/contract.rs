@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::Mutex;
 
 use bytes::Bytes;
-use quorate::store::Batch;
-use quorate::store::Durability;
-use quorate::store::Received;
-use quorate::store::SnapshotFile;
-use quorate::store::Space;
+use quorate_store::Batch;
+use quorate_store::Durability;
+use quorate_store::Received;
+use quorate_store::SnapshotFile;
+use quorate_store::Space;
 
 use crate::support::*;
 

@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::path::PathBuf;
 
-use quorate::store::Batch;
-use quorate::store::Durability;
-use quorate::store::Opened;
-use quorate::store::Space;
-use quorate::store::Store as _;
-use quorate::store::StoreError;
-use quorate::store::rocks::RocksStore;
+use quorate_store::Batch;
+use quorate_store::Durability;
+use quorate_store::Opened;
+use quorate_store::Space;
+use quorate_store::Store as _;
+use quorate_store::StoreError;
+use quorate_store::rocks::RocksStore;
 use tempfile::TempDir;
 
 use crate::support::*;

@@ -9,12 +9,12 @@ use std::sync::mpsc;
 use std::thread;
 
 use bytes::Bytes;
-use quorate::store::Durability;
-use quorate::store::Opened;
-use quorate::store::Space;
-use quorate::store::Store;
-use quorate::store::StoreError;
-use quorate::store::rocks::RocksStore;
+use quorate_store::Durability;
+use quorate_store::Opened;
+use quorate_store::Space;
+use quorate_store::Store;
+use quorate_store::StoreError;
+use quorate_store::rocks::RocksStore;
 use rocksdb::DB;
 use tempfile::TempDir;
 
@@ -326,7 +326,7 @@ async fn a_received_snapshot_that_lacks_a_space_is_refused() {
     let files = names
         .into_iter()
         .zip(&contents)
-        .map(|(name, content)| quorate::store::SnapshotFile { name, size: content.len() as u64 });
+        .map(|(name, content)| quorate_store::SnapshotFile { name, size: content.len() as u64 });
     let mut receiver = state.receive(files.collect()).unwrap();
     for (position, content) in contents.iter().enumerate() {
         receiver.append(position, content).unwrap();

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate::store::Batch;
-use quorate::store::Durability;
-use quorate::store::Opened;
-use quorate::store::Space;
-use quorate::store::Store;
-use quorate::store::simulated::Disk;
-use quorate::store::simulated::SimulatedStore;
+use quorate_store::Batch;
+use quorate_store::Durability;
+use quorate_store::Opened;
+use quorate_store::Space;
+use quorate_store::Store;
+use quorate_store::simulated::Disk;
+use quorate_store::simulated::SimulatedStore;
 
 use crate::support::*;
 

@@ -1,18 +1,18 @@
 //! An abridged block against the events in full. `tests/ledger_model` does the same with random commands of all kinds.
 
 use super::*;
-use crate::codec::batch;
-use crate::codec::batch::Prepared;
-use crate::codec::block;
-use crate::codec::command;
-use crate::codec::command::Message;
-use crate::codec::event::Position;
-use crate::codec::event::stored::Stored;
-use crate::codec::event::write_entry;
-use crate::ledger;
-use crate::ledger::RequestId;
-use crate::ledger::State;
-use crate::proto::v1;
+use crate::batch;
+use crate::batch::Prepared;
+use crate::block;
+use crate::command;
+use crate::command::Message;
+use crate::event::Position;
+use crate::event::stored::Stored;
+use crate::event::write_entry;
+use quorate_ledger as ledger;
+use quorate_ledger::RequestId;
+use quorate_ledger::State;
+use quorate_proto::v1;
 
 const NOW: u64 = 1_767_225_600_000;
 
@@ -124,7 +124,7 @@ fn varied() -> (Vec<u8>, Vec<u8>) {
 
 #[test]
 fn a_block_that_was_stored_once_gives_the_same_events_for_ever() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/corpus/event_block");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fuzz/corpus/event_block");
     let kept = |name| std::fs::read(folder.join(name)).expect("a kept block");
     // Both are kept: what writes numbers is shared with whatever they could be compared with today.
     assert_eq!(block::in_full(&kept("abridged")).expect("a block"), kept("abridged-in-full"));

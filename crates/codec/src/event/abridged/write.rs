@@ -9,20 +9,20 @@ use super::Counters;
 use super::IN_FULL;
 use super::NEW;
 use super::WITH_HOLD_OFFSET;
-use crate::codec::event::Position;
-use crate::codec::event::write;
-use crate::codec::event::write::Answered;
-use crate::codec::event::write::Unwritten;
-use crate::codec::fields::Writer;
-use crate::ledger::Amount;
-use crate::ledger::Body;
-use crate::ledger::Cause;
-use crate::ledger::Event;
-use crate::ledger::LogTime;
-use crate::ledger::Request;
-use crate::ledger::Revision;
-use crate::ledger::event::Touched;
-use crate::ledger::quota::Clocks;
+use crate::event::Position;
+use crate::event::write;
+use crate::event::write::Answered;
+use crate::event::write::Unwritten;
+use crate::fields::Writer;
+use quorate_ledger::Amount;
+use quorate_ledger::Body;
+use quorate_ledger::Cause;
+use quorate_ledger::Event;
+use quorate_ledger::LogTime;
+use quorate_ledger::Request;
+use quorate_ledger::Revision;
+use quorate_ledger::event::Touched;
+use quorate_ledger::quota::Clocks;
 
 /// About so many bytes a reservation takes, at an account that is not known yet.
 pub(super) const USUAL: usize = 128;
@@ -65,7 +65,8 @@ impl AbridgedEntry {
     }
 
     /// In an epoch whose hold ids exceed their revisions by so much.
-    pub(crate) fn with_hold_offset(mut self, offset: u64) -> Self {
+    #[doc(hidden)]
+    pub fn with_hold_offset(mut self, offset: u64) -> Self {
         self.known.hold_offset = offset;
         self
     }

@@ -5,13 +5,13 @@ use rust_decimal::Decimal;
 use super::Happened;
 use super::Origin;
 use super::Stored;
-use crate::codec::fields::Writer;
-use crate::ledger::HoldId;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
+use crate::fields::Writer;
+use quorate_ledger::HoldId;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
 
 /// What is seen of an event in its bytes is what its message says.
-pub(in crate::codec) fn look_into(message: &v1::Event, bytes: &[u8]) {
+pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
     // What a newer version adds is passed over.
     let mut bytes = bytes.to_vec();
     Writer(&mut bytes).number(9_999, 1u64);

@@ -7,13 +7,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-pub(crate) use self::plan::Plan;
+pub use self::plan::Plan;
 use super::BackupError;
 use super::restore;
-use crate::config::Config;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::proto::v1;
 use crate::raft::Log;
 use crate::raft::Member;
 use crate::raft::NodeId;
@@ -23,15 +19,19 @@ use crate::raft::bootstrap::Stopped;
 use crate::raft::bootstrap::Survey;
 use crate::raft::identity::Identity;
 use crate::replica::Replica;
-use crate::store::Opened;
-use crate::store::rocks::RocksStore;
+use quorate_config::Config;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_store::Opened;
+use quorate_store::rocks::RocksStore;
 
 /// Marks a directory until its recovery is complete.
 const VERB: &str = "quorate recover";
 
 /// A stopped node, locked against being started. Until [`Survivor::recover`] nothing is changed, but that a damaged
 /// log is copied aside and cut at the damage.
-pub(crate) struct Survivor {
+pub struct Survivor {
     node: Stopped,
     stores: Opened,
     me: (NodeId, Member),
@@ -44,7 +44,7 @@ pub(crate) struct Survivor {
 
 /// How far a survivor has come.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Standing {
+pub struct Standing {
     pub revision: Revision,
     /// Of the last entry of its log.
     pub time: LogTime,
@@ -56,7 +56,7 @@ pub(crate) struct Standing {
 }
 
 impl Survivor {
-    pub(crate) async fn open(config: &Config) -> Result<Self, BackupError> {
+    pub async fn open(config: &Config) -> Result<Self, BackupError> {
         let refused = |problem: &str| {
             BackupError::Refused(format!("the data directory {} {problem}", config.data_dir.display()))
         };
@@ -89,16 +89,16 @@ impl Survivor {
     }
 
     /// The other members, as far as it knows.
-    pub(crate) fn others(&self) -> impl Iterator<Item = (NodeId, &str)> {
+    pub fn others(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.others.iter().map(|(id, member)| (*id, member.client_address.as_str()))
     }
 
     /// Whether these nodes can elect a leader by themselves.
-    pub(crate) fn is_quorum(&self, nodes: impl Iterator<Item = NodeId>) -> bool {
+    pub fn is_quorum(&self, nodes: impl Iterator<Item = NodeId>) -> bool {
         nodes.filter(|id| self.voters.contains(id)).count() * 2 > self.voters.len()
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub fn standing(&self) -> Standing {
         let replica = &self.node.replica;
         let (time, unapplied) = (self.time.max(replica.log_time()), self.node.unapplied().count() as u64);
         let last_log = self.node.log.last_position();
@@ -107,7 +107,7 @@ impl Survivor {
     }
 
     /// Returns where the old epoch ends. If it is interrupted, the node does not start until it is run again.
-    pub(crate) async fn recover(self, plan: &Plan) -> Result<Standing, BackupError> {
+    pub async fn recover(self, plan: &Plan) -> Result<Standing, BackupError> {
         bootstrap::begin(&self.stores, VERB).await?;
         let after = self.node.apply(plan.kept.clone()).await.map_err(BackupError::failed)?;
         let standing = Standing { time: self.node.replica.log_time(), ..self.standing() };

@@ -4,18 +4,18 @@ use std::ops::Range;
 
 use super::Survivor;
 use crate::backup::BackupError;
-use crate::describe::utc;
-use crate::ledger::Event;
 use crate::replica::summary::EntrySummary;
 use crate::replica::summary::abridge;
 use crate::replica::trial::Trial;
+use quorate_describe::utc;
+use quorate_ledger::Event;
 
 /// The epoch's event names the commands of this many entries.
 const ENTRIES_RECORDED: usize = 8;
 
 /// A recovery that has succeeded in memory.
 #[derive(Debug)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// The indexes of the entries to apply.
     pub kept: Range<u64>,
     pub left_out: Vec<EntrySummary>,
@@ -41,12 +41,7 @@ struct EntryFailure {
 impl Survivor {
     /// Plans to keep the whole log, or the entries before the index `before`. Leaving out more than necessary takes
     /// `force`. Writes nothing.
-    pub(crate) async fn plan(
-        &self,
-        before: Option<u64>,
-        force: bool,
-        clock_ms: u64,
-    ) -> Result<Plan, BackupError> {
+    pub async fn plan(&self, before: Option<u64>, force: bool, clock_ms: u64) -> Result<Plan, BackupError> {
         let log = self.node.unapplied();
         let end = before.map_or(Ok(log.end), |index| check_index(index, &log))?;
         let (mut trial, failure) = self.try_entries(log.clone()).await?;

@@ -26,18 +26,18 @@ use super::Projection;
 use super::ProjectionError;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::event::stored::Happened;
-use crate::codec::local;
-use crate::codec::sum::Sum;
-use crate::ledger::HoldId;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::ledger::price::COST;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
-use crate::store::Space;
+use quorate_codec::Corrupt;
+use quorate_codec::event::stored::Happened;
+use quorate_codec::local;
+use quorate_codec::sum::Sum;
+use quorate_ledger::HoldId;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_ledger::price::COST;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
+use quorate_store::Space;
 
 /// What it is.
 pub const ABOUT: About = About {

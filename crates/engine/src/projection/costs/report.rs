@@ -12,18 +12,18 @@ use super::WHAT;
 use super::key;
 use super::number_in;
 use super::parent;
-use crate::codec::Corrupt;
-use crate::codec::local;
-use crate::codec::sum::Sum;
-use crate::ledger::LogTime;
-use crate::ledger::Path;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
 use crate::projection::ProjectionError;
 use crate::projection::views::Views;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
-use crate::store::StateStore;
+use quorate_codec::Corrupt;
+use quorate_codec::local;
+use quorate_codec::sum::Sum;
+use quorate_ledger::LogTime;
+use quorate_ledger::Path;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Revision;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_store::StateStore;
 
 /// What a row of a report is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,7 +104,8 @@ impl<'a> Report<'a> {
         Ok(self.exact_sums(by, span)?.into_iter().map(|(group, sum)| (group, sum.approximate())).collect())
     }
 
-    pub(crate) fn exact_sums(
+    #[doc(hidden)]
+    pub fn exact_sums(
         &self,
         by: &Grouping,
         (from, to): (LogTime, LogTime),

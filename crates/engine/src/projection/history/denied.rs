@@ -5,13 +5,13 @@
 
 use super::WHAT;
 use super::search;
-use crate::codec::Corrupt;
-use crate::codec::local;
-use crate::ledger::Revision;
 use crate::projection::ProjectionError;
 use crate::projection::views::Views;
-use crate::proto::v1;
-use crate::store::StateStore;
+use quorate_codec::Corrupt;
+use quorate_codec::local;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_store::StateStore;
 
 /// After every stretch, and before the backlog.
 const MOVES: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 6];
@@ -25,7 +25,7 @@ pub(super) fn move_key(revision: Revision) -> Vec<u8> {
 }
 
 /// As [`super::revisions`], of the requests that a quota denied, for lack of headroom or by a lock.
-pub(crate) fn revisions(
+pub fn revisions(
     store: &dyn StateStore,
     quota: &v1::QuotaName,
     newest_first: bool,

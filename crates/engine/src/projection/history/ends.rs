@@ -5,14 +5,14 @@
 use super::WHAT;
 use super::key_at;
 use super::within;
-use crate::codec::Corrupt;
-use crate::codec::local;
-use crate::ledger::HoldId;
-use crate::ledger::Revision;
 use crate::projection::ProjectionError;
 use crate::projection::views::ViewBatch;
 use crate::projection::views::Views;
-use crate::proto::storage::v1 as storage;
+use quorate_codec::Corrupt;
+use quorate_codec::local;
+use quorate_ledger::HoldId;
+use quorate_ledger::Revision;
+use quorate_proto::storage::v1 as storage;
 
 /// Those of a stretch that are not written yet, in the order of their events.
 #[derive(Debug, Default)]

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use super::Run;
 use super::job_prefix;
-use crate::ledger::Revision;
 use crate::projection::views::ViewBatch;
+use quorate_ledger::Revision;
 
 #[derive(Debug, Default)]
 pub(super) struct Jobs {

@@ -13,7 +13,7 @@
 //! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` that the quota denied (`denied`) |
 //! | 0xff, 4 times; 6; revision, 8 bytes | `ScopeMoved`, its paths only |
 
-pub(crate) mod denied;
+pub mod denied;
 mod ends;
 mod jobs;
 
@@ -35,21 +35,21 @@ use super::backlog::Tally;
 use super::denials;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::event::stored::Happened;
-use crate::codec::fields::Fields;
-use crate::codec::fields::Writer;
-use crate::codec::local;
-use crate::ledger::HoldId;
-use crate::ledger::ResourceId;
-use crate::ledger::Revision;
-use crate::ledger::ScopeId;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::proto::storage::v1 as storage;
-use crate::proto::v1;
-use crate::store::Space;
-use crate::store::StateStore;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::event::stored::Happened;
+use quorate_codec::fields::Fields;
+use quorate_codec::fields::Writer;
+use quorate_codec::local;
+use quorate_ledger::HoldId;
+use quorate_ledger::ResourceId;
+use quorate_ledger::Revision;
+use quorate_ledger::ScopeId;
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 /// What it is.
 pub const ABOUT: About = About {
@@ -87,7 +87,8 @@ pub enum Subject {
 }
 
 impl Subject {
-    pub(crate) fn hold(&self) -> Option<HoldId> {
+    #[doc(hidden)]
+    pub fn hold(&self) -> Option<HoldId> {
         match self {
             Self::Hold(hold) => Some(*hold),
             Self::Quota(..) | Self::Job(_) => None,
@@ -303,7 +304,7 @@ pub fn revisions(
 }
 
 /// As [`revisions`], in any epoch: `made` is the revision that created a hold.
-pub(crate) fn revisions_since(
+pub fn revisions_since(
     store: &dyn StateStore,
     subject: &Subject,
     made: Option<Revision>,

@@ -24,15 +24,15 @@ use super::Projection;
 use super::ProjectionError;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::event::stored;
-use crate::codec::event::stored::Happened;
-use crate::ledger::Path;
-use crate::ledger::ResourceId;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::store::Space;
-use crate::store::StateStore;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::event::stored;
+use quorate_codec::event::stored::Happened;
+use quorate_ledger::Path;
+use quorate_ledger::ResourceId;
+use quorate_store::Space;
+use quorate_store::StateStore;
 
 /// What it is.
 pub const ABOUT: About = About {

@@ -9,13 +9,13 @@ use std::iter::Peekable;
 
 use super::Amounts;
 use super::WHAT;
-use crate::codec::Corrupt;
-use crate::codec::fields::Fields;
-use crate::codec::fields::Writer;
-use crate::codec::local;
 use crate::projection::ProjectionError;
 use crate::projection::views::ViewBatch;
 use crate::projection::views::Views;
+use quorate_codec::Corrupt;
+use quorate_codec::fields::Fields;
+use quorate_codec::fields::Writer;
+use quorate_codec::local;
 
 /// The key of the last page, behind that of any sum, and one behind that.
 const LAST: &[u8] = &[0xFF; 5];
@@ -210,11 +210,11 @@ mod tests {
     use super::*;
     use crate::projection::holders::ABOUT;
     use crate::projection::holders::Changes;
-    use crate::proto::storage::v1::HolderAmounts;
-    use crate::store::Batch;
-    use crate::store::Store as _;
-    use crate::store::simulated::Disk;
-    use crate::store::simulated::SimulatedStore;
+    use quorate_proto::storage::v1::HolderAmounts;
+    use quorate_store::Batch;
+    use quorate_store::Store as _;
+    use quorate_store::simulated::Disk;
+    use quorate_store::simulated::SimulatedStore;
 
     /// Many are the same, begin alike for long, or differ in zeros at their end.
     fn keys() -> impl Strategy<Value = Vec<u8>> {

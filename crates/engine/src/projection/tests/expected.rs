@@ -203,7 +203,7 @@ pub(super) fn check_denials(source: &Source) {
                 }
             }
             _ => {
-                let label = crate::describe::label(rejection).to_owned();
+                let label = quorate_describe::label(rejection).to_owned();
                 *expected.entry((label, String::new())).or_default() += 1;
             }
         }

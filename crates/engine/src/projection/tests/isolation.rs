@@ -1,7 +1,7 @@
 //! A projection that panics fails alone.
 
 use super::*;
-use crate::panics::tests::plant;
+use quorate_base::panics::planting::plant;
 
 /// The name of the method that panics; "" for none.
 type Trigger = Arc<Mutex<&'static str>>;

@@ -41,14 +41,14 @@ impl Source {
             let command: Command = command::decode(message).expect("a command");
             Request {
                 id: RequestId::made_at(time, (u128::from(index) << 16) + number as u128),
-                fingerprint: crate::codec::batch::fingerprint(&command),
+                fingerprint: quorate_codec::batch::fingerprint(&command),
                 actor: actor.into(),
                 reason: "".into(),
                 command,
             }
         };
         let requests: Vec<_> = commands.into_iter().enumerate().map(request).collect();
-        let commands = crate::codec::batch::commands(&requests);
+        let commands = quorate_codec::batch::commands(&requests);
         let applied = ledger::apply(&mut self.state.lock().unwrap(), time, &requests);
         let Some(first) = applied.events.first() else { return };
         let position = Position { term: 1, index };

@@ -13,7 +13,7 @@
 //! | 0xFE; period, 1 byte | how many segments are kept, and the oldest that is whole; not while the retention has always been the default |
 
 mod retention;
-mod series;
+pub mod series;
 mod slopes;
 
 use std::cmp::Ordering;
@@ -22,10 +22,10 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use self::retention::Kept;
-pub(crate) use self::retention::Retention;
+pub use self::retention::Retention;
 pub use self::series::Bucket;
 pub use self::series::series;
-pub(crate) use self::series::series_of_all;
+pub use self::series::series_of_all;
 use self::slopes::Slopes;
 use super::About;
 use super::Account;
@@ -36,14 +36,14 @@ use super::backlog::Backlog;
 use super::backlog::Tally;
 use super::views::ViewBatch;
 use super::views::Views;
-use crate::codec::Corrupt;
-use crate::codec::fields::Fields;
-use crate::codec::fields::Writer;
-use crate::codec::local;
-use crate::ledger::LogTime;
-use crate::planted::Bug;
-use crate::planted::planted;
-use crate::store::Space;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_codec::Corrupt;
+use quorate_codec::fields::Fields;
+use quorate_codec::fields::Writer;
+use quorate_codec::local;
+use quorate_ledger::LogTime;
+use quorate_store::Space;
 
 /// What it is.
 pub const ABOUT: About = About {

@@ -5,16 +5,16 @@
 
 use super::Period;
 use super::WHAT;
-use crate::codec::fields::Fields;
-use crate::codec::local;
-use crate::ledger::LogTime;
 use crate::projection::ProjectionError;
 use crate::projection::views::ViewBatch;
 use crate::projection::views::Views;
+use quorate_codec::fields::Fields;
+use quorate_codec::local;
+use quorate_ledger::LogTime;
 
 /// The least time for which minutes, hours and days are kept, in milliseconds; 0 is for ever.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Retention(pub [u64; 3]);
+pub struct Retention(pub [u64; 3]);
 
 impl Default for Retention {
     /// Part of the format: it holds where none is stored.

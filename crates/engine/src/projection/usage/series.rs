@@ -12,14 +12,14 @@ use super::Periods;
 use super::add;
 use super::read_head;
 use super::read_segment;
-use crate::ledger::LogTime;
-use crate::ledger::ResourceId;
-use crate::ledger::ScopeId;
 use crate::projection::Account;
 use crate::projection::ProjectionError;
 use crate::projection::backlog;
 use crate::projection::views::Views;
-use crate::store::StateStore;
+use quorate_ledger::LogTime;
+use quorate_ledger::ResourceId;
+use quorate_ledger::ScopeId;
+use quorate_store::StateStore;
 
 /// What was taken in one period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub fn series(
 }
 
 /// The [`series`] of each of several different accounts. Neighbours share one pass over their backlog.
-pub(crate) fn series_of_all(
+pub fn series_of_all(
     store: &dyn StateStore,
     accounts: &[(ScopeId, ResourceId)],
     period: Period,

@@ -1,9 +1,9 @@
 //! API keys, grants and roles, for people.
 
-use quorate::ledger::access::AccessChange;
-use quorate::ledger::access::Assignment;
-use quorate::ledger::access::Principal;
-use quorate::ledger::*;
+use quorate_ledger::access::AccessChange;
+use quorate_ledger::access::Assignment;
+use quorate_ledger::access::Principal;
+use quorate_ledger::*;
 
 use super::joined;
 use super::time;
@@ -29,7 +29,6 @@ pub fn change(change: &AccessChange) -> String {
             format!("role {name} has {}", joined(permissions.names(), String::from))
         }
         AccessChange::DeleteRole(name) => format!("role {name} deleted"),
-        other => unreachable!("no script asks for {other:?}"),
     }
 }
 

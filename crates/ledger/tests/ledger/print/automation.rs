@@ -1,9 +1,9 @@
 //! Rules, autoscaling and alerts in words.
 
-use quorate::ledger::Amount;
-use quorate::ledger::Scope;
-use quorate::ledger::State;
-use quorate::ledger::automation::*;
+use quorate_ledger::Amount;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
+use quorate_ledger::automation::*;
 
 use super::super::arguments::duration_text;
 use super::joined;

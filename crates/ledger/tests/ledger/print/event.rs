@@ -2,16 +2,16 @@
 
 use std::fmt::Write;
 
-use quorate::ledger::access::Identity;
-use quorate::ledger::event::EventLine;
-use quorate::ledger::event::HoldAfter;
-use quorate::ledger::event::Overrun;
-use quorate::ledger::event::OverrunReason;
-use quorate::ledger::event::Touched;
-use quorate::ledger::event::TransferSide;
-use quorate::ledger::quota::ClockKind;
-use quorate::ledger::scope::Account;
-use quorate::ledger::*;
+use quorate_ledger::access::Identity;
+use quorate_ledger::event::EventLine;
+use quorate_ledger::event::HoldAfter;
+use quorate_ledger::event::Overrun;
+use quorate_ledger::event::OverrunReason;
+use quorate_ledger::event::Touched;
+use quorate_ledger::event::TransferSide;
+use quorate_ledger::quota::ClockKind;
+use quorate_ledger::scope::Account;
+use quorate_ledger::*;
 
 use super::super::Result;
 use super::access;

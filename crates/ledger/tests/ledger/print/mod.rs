@@ -20,18 +20,18 @@ mod show;
 
 use std::fmt::Write;
 
-use quorate::ledger::hold::Tags;
-use quorate::ledger::quota::Clock;
-use quorate::ledger::quota::ClockKind;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::quota::Planned;
-use quorate::ledger::quota::PolicyField;
-use quorate::ledger::quota::Scheduled;
-use quorate::ledger::scope::Account;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::tree::TreeRules;
-use quorate::ledger::*;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::quota::Clock;
+use quorate_ledger::quota::ClockKind;
+use quorate_ledger::quota::Enforcement;
+use quorate_ledger::quota::OnReduce;
+use quorate_ledger::quota::Planned;
+use quorate_ledger::quota::PolicyField;
+use quorate_ledger::quota::Scheduled;
+use quorate_ledger::scope::Account;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::tree::TreeRules;
+use quorate_ledger::*;
 
 use super::arguments::duration_text;
 pub use event::event;

@@ -3,12 +3,12 @@
 use std::fmt::Display;
 use std::fmt::Write;
 
-use quorate::ledger::rejection::Blocking;
-use quorate::ledger::rejection::Mismatch;
-use quorate::ledger::rejection::QuotaName;
-use quorate::ledger::rejection::Rule;
-use quorate::ledger::rejection::Taken;
-use quorate::ledger::*;
+use quorate_ledger::rejection::Blocking;
+use quorate_ledger::rejection::Mismatch;
+use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::rejection::Rule;
+use quorate_ledger::rejection::Taken;
+use quorate_ledger::*;
 
 use super::super::Result;
 use super::super::arguments::duration_text;

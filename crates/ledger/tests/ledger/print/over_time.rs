@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use quorate::ledger::billing::CostKey;
-use quorate::ledger::calendar::Window;
-use quorate::ledger::event::Annotated;
-use quorate::ledger::event::Spend;
-use quorate::ledger::rejection::BookingConflict;
-use quorate::ledger::timing::Timing;
-use quorate::ledger::*;
+use quorate_ledger::billing::CostKey;
+use quorate_ledger::calendar::Window;
+use quorate_ledger::event::Annotated;
+use quorate_ledger::event::Spend;
+use quorate_ledger::rejection::BookingConflict;
+use quorate_ledger::timing::Timing;
+use quorate_ledger::*;
 
 use super::super::arguments::duration_text;
 use super::joined;

@@ -2,14 +2,14 @@
 
 use std::fmt::Write;
 
-use quorate::ledger::drift::Drift;
-use quorate::ledger::drift::QuotaDrift;
-use quorate::ledger::drift::drift;
-use quorate::ledger::holders::Holder;
-use quorate::ledger::rows::Row;
-use quorate::ledger::template::Template;
-use quorate::ledger::transfer::Transfer;
-use quorate::ledger::*;
+use quorate_ledger::drift::Drift;
+use quorate_ledger::drift::QuotaDrift;
+use quorate_ledger::drift::drift;
+use quorate_ledger::holders::Holder;
+use quorate_ledger::rows::Row;
+use quorate_ledger::template::Template;
+use quorate_ledger::transfer::Transfer;
+use quorate_ledger::*;
 
 use super::super::Result;
 use super::super::arguments::Arguments;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use quorate::ledger::access::SYSTEM;
+use quorate_ledger::access::SYSTEM;
 
 use super::wish::Caller;
 use super::wish::Grant;

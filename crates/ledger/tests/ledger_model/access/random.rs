@@ -1,6 +1,6 @@
 //! Callers and wishes at random.
 
-use quorate::ledger::access::SYSTEM;
+use quorate_ledger::access::SYSTEM;
 use rand::RngExt;
 use rand::rngs::StdRng;
 

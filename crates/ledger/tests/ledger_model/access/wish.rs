@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use quorate::codec::command;
-use quorate::codec::command::Message;
-use quorate::ledger::Command;
-use quorate::ledger::access::Identity;
-use quorate::proto::v1;
+use quorate_codec::command;
+use quorate_codec::command::Message;
+use quorate_ledger::Command;
+use quorate_ledger::access::Identity;
+use quorate_proto::v1;
 
 pub const TOP: &str = "/";
 

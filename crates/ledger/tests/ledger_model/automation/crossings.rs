@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use quorate::codec::command::Message;
-use quorate::ledger;
-use quorate::ledger::Event;
-use quorate::ledger::Name;
-use quorate::ledger::Rejection;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::automation::AutomationEvent;
-use quorate::ledger::automation::MAX_BACKLOG;
-use quorate::ledger::automation::Notice;
-use quorate::ledger::automation::Severity;
-use quorate::proto::v1;
+use quorate_codec::command::Message;
+use quorate_ledger as ledger;
+use quorate_ledger::Event;
+use quorate_ledger::Name;
+use quorate_ledger::Rejection;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::automation::AutomationEvent;
+use quorate_ledger::automation::MAX_BACKLOG;
+use quorate_ledger::automation::Notice;
+use quorate_ledger::automation::Severity;
+use quorate_proto::v1;
 
 use super::run::Run;
 use super::run::automatic;

@@ -12,7 +12,7 @@
 /// A command with some fields of its request.
 macro_rules! message {
     ($variant:ident $type:ident { $($fields:tt)* }) => {
-        quorate::codec::command::Message::$variant(quorate::proto::v1::$type { $($fields)*, ..Default::default() }.into())
+        quorate_codec::command::Message::$variant(quorate_proto::v1::$type { $($fields)*, ..Default::default() }.into())
     };
 }
 

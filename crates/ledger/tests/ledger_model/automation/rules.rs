@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate::codec::command::Message;
-use quorate::ledger::Rejection;
-use quorate::ledger::automation::Source;
-use quorate::proto::v1;
+use quorate_codec::command::Message;
+use quorate_ledger::Rejection;
+use quorate_ledger::automation::Source;
+use quorate_proto::v1;
 
 use super::run::Run;
 use super::run::is_below;

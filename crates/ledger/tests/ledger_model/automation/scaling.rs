@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate::codec::command::Message;
-use quorate::ledger::Event;
-use quorate::ledger::automation::AutomationEvent;
-use quorate::ledger::automation::Direction;
-use quorate::ledger::automation::LimitScaled;
-use quorate::proto::v1;
+use quorate_codec::command::Message;
+use quorate_ledger::Event;
+use quorate_ledger::automation::AutomationEvent;
+use quorate_ledger::automation::Direction;
+use quorate_ledger::automation::LimitScaled;
+use quorate_proto::v1;
 
 use super::run::Run;
 use super::run::automatic;

@@ -1,6 +1,6 @@
 //! Autoscaling does not oscillate.
 
-use quorate::proto::v1;
+use quorate_proto::v1;
 
 use super::run::Run;
 use super::run::reserve;

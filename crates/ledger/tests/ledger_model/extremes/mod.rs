@@ -12,14 +12,14 @@ use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::panic::catch_unwind;
 
-use quorate::ledger;
-use quorate::ledger::Amount;
-use quorate::ledger::Body;
-use quorate::ledger::Cause;
-use quorate::ledger::Event;
-use quorate::ledger::Limit;
-use quorate::ledger::State;
-use quorate::ledger::epoch::EpochCause;
+use quorate_ledger as ledger;
+use quorate_ledger::Amount;
+use quorate_ledger::Body;
+use quorate_ledger::Cause;
+use quorate_ledger::Event;
+use quorate_ledger::Limit;
+use quorate_ledger::State;
+use quorate_ledger::epoch::EpochCause;
 
 use self::commands::KINDS;
 use self::commands::kind_of;

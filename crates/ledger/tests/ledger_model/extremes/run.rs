@@ -1,20 +1,20 @@
 //! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
 
-use quorate::codec::batch;
-use quorate::ledger::Command;
-use quorate::ledger::LogTime;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::State;
-use quorate::ledger::access::Identity;
-use quorate::ledger::access::SYSTEM;
-use quorate::ledger::command;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::OLDEST;
-use quorate::ledger::version::UpgradeCluster;
+use quorate_codec::batch;
+use quorate_ledger::Command;
+use quorate_ledger::LogTime;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Request;
+use quorate_ledger::RequestId;
+use quorate_ledger::State;
+use quorate_ledger::access::Identity;
+use quorate_ledger::access::SYSTEM;
+use quorate_ledger::command;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::version::NEWEST;
+use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::UpgradeCluster;
 use rand::RngExt;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;

@@ -1,15 +1,15 @@
 //! Prices and bookings together, against the same ledger reloaded from its rows, rolled back, and folded from its
 //! encoded events.
 
-use quorate::codec::command::Message;
-use quorate::codec::digest::StateDigest;
-use quorate::codec::event;
-use quorate::ledger;
-use quorate::ledger::Body;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::State;
-use quorate::proto::v1;
+use quorate_codec::command::Message;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::event;
+use quorate_ledger as ledger;
+use quorate_ledger::Body;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_proto::v1;
 
 use super::run::GPUS;
 use super::run::MINUTE;

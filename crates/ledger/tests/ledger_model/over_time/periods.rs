@@ -1,7 +1,7 @@
 //! Periods and rates against arithmetic that takes every step of time.
 
-use quorate::codec::command::Message;
-use quorate::proto::v1;
+use quorate_codec::command::Message;
+use quorate_proto::v1;
 
 use super::run::LEVELS;
 use super::run::Run;

@@ -1,20 +1,20 @@
 //! A ledger with a small tree, a clock and a source of random numbers.
 
-use quorate::codec::batch::Prepared;
-use quorate::codec::command::Message;
-use quorate::codec::command::decode;
-use quorate::codec::event;
-use quorate::codec::rows;
-use quorate::ledger;
-use quorate::ledger::Amount;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::RequestId;
-use quorate::ledger::ResourceId;
-use quorate::ledger::State;
-use quorate::ledger::meter::Standing;
-use quorate::ledger::rejection::QuotaName;
-use quorate::proto::v1;
+use quorate_codec::batch::Prepared;
+use quorate_codec::command::Message;
+use quorate_codec::command::decode;
+use quorate_codec::event;
+use quorate_codec::rows;
+use quorate_ledger as ledger;
+use quorate_ledger::Amount;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::RequestId;
+use quorate_ledger::ResourceId;
+use quorate_ledger::State;
+use quorate_ledger::meter::Standing;
+use quorate_ledger::rejection::QuotaName;
+use quorate_proto::v1;
 use rand::RngExt;
 use rand::SeedableRng;
 use rand::rngs::StdRng;

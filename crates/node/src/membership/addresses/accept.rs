@@ -14,13 +14,13 @@ use super::probe::duplicate;
 use super::probe::keys_agree;
 use super::succession::Credentials;
 use super::succession::log_id;
-use crate::proto::peer::v1 as peer;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::address_book::Route;
-use crate::raft::types::LogId;
-use crate::raft::types::StoredMembership;
-use crate::raft::wire;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::address_book::Route;
+use quorate_engine::raft::types::LogId;
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::wire;
+use quorate_proto::peer::v1 as peer;
 
 /// How long the old process must have been silent: it may be able to call although it cannot be called.
 const QUIET: Duration = Duration::from_secs(1);
@@ -67,10 +67,7 @@ enum Objection {
 }
 
 impl Addresses {
-    pub(in crate::node) async fn answer(
-        &self,
-        mut request: peer::GreetRequest,
-    ) -> Result<peer::GreetReply, Status> {
+    pub(crate) async fn answer(&self, mut request: peer::GreetRequest) -> Result<peer::GreetReply, Status> {
         self.take_membership(request.committed.take());
         let greeter = Greeter::try_from(request)?;
         let membership = self.membership();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::raft::NodeId;
+use quorate_engine::raft::NodeId;
 
 /// Whether `me` may, given the voters that have `accepted` it there, and the nodes that have `moved` themselves.
 ///

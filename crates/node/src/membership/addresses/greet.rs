@@ -18,11 +18,11 @@ use super::clearance::is_cleared;
 use super::probe::duplicate;
 use super::probe::is_key_of;
 use super::probe::other_data;
-use crate::proto::peer::v1 as peer;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::types::StoredMembership;
-use crate::raft::wire;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::wire;
+use quorate_proto::peer::v1 as peer;
 
 /// Between two rounds of greetings.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ const STARTUP_HOLD: Duration = Duration::from_millis(500);
 const GREET_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Greets until the node is gone.
-pub(in crate::node) async fn run(addresses: Weak<Addresses>) {
+pub(crate) async fn run(addresses: Weak<Addresses>) {
     let Some((raft, wake)) = addresses.upgrade().map(|it| (it.context.raft.clone(), Arc::clone(&it.wake)))
     else {
         return;

@@ -23,7 +23,7 @@
 
 mod accept;
 mod clearance;
-pub(in crate::node) mod greet;
+pub(crate) mod greet;
 mod probe;
 mod relocate;
 mod succession;
@@ -38,16 +38,16 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::sync::Notify;
 
 pub(super) use self::probe::explain;
-use crate::node::context::Context;
-use crate::proto::v1;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::address_book::AddressBook;
-use crate::raft::types::StoredMembership;
-use crate::raft::wire::encode_member;
+use crate::context::Context;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::address_book::AddressBook;
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::wire::encode_member;
+use quorate_proto::v1;
 
 /// Keeps this node's address book right.
-pub(in crate::node) struct Addresses {
+pub(crate) struct Addresses {
     context: Arc<Context>,
     key: String,
     state: Mutex<State>,
@@ -75,7 +75,7 @@ struct State {
 
 impl Addresses {
     /// From now on this process takes no part in Raft until [`greet::run`] or a call admits it.
-    pub(in crate::node) fn new(context: Arc<Context>, key: String) -> Self {
+    pub(crate) fn new(context: Arc<Context>, key: String) -> Self {
         context.peers.address_book().attach(&context.raft, context.rng.next_u64());
         let own = context.configured_members.iter().find(|(id, _)| *id == context.id);
         let claim = own.map(|(_, own)| Member { verifier_key: key.clone(), ..own.clone() });
@@ -114,7 +114,7 @@ impl Addresses {
     }
 
     /// The members, for clients.
-    pub(in crate::node) fn list(&self) -> v1::ListMembersResponse {
+    pub(crate) fn list(&self) -> v1::ListMembersResponse {
         v1::ListMembersResponse {
             members: self.membership().nodes().map(|(id, member)| encode_member(*id, member)).collect(),
             verifier_key: self.key.clone(),

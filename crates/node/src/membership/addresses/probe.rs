@@ -10,16 +10,16 @@ use tonic::Status;
 use super::Addresses;
 use super::succession::Credentials;
 use super::succession::log_id;
-use crate::proto::peer::v1 as peer;
-use crate::proto::peer::v1::relay_client::RelayClient;
-use crate::proto::v1;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::address_book::Incarnation;
-use crate::raft::peers::PeerChannel;
-use crate::raft::peers::Purpose;
-use crate::raft::types::LogId;
-use crate::raft::wire;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::address_book::Incarnation;
+use quorate_engine::raft::peers::PeerChannel;
+use quorate_engine::raft::peers::Purpose;
+use quorate_engine::raft::types::LogId;
+use quorate_engine::raft::wire;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::relay_client::RelayClient;
+use quorate_proto::v1;
 
 /// How long a process may take to say who it is.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -122,10 +122,7 @@ impl Addresses {
         explain(status)
     }
 
-    pub(in crate::node) fn identify(
-        &self,
-        request: peer::IdentifyRequest,
-    ) -> Result<peer::IdentifyReply, Status> {
+    pub(crate) fn identify(&self, request: peer::IdentifyRequest) -> Result<peer::IdentifyReply, Status> {
         if let Some(rival) = request.rival {
             self.yield_to(&rival.try_into()?);
         }
@@ -163,7 +160,7 @@ pub(super) fn duplicate(id: NodeId, address: &str) -> String {
 }
 
 /// Why a call to another node failed: its refusal, or the root cause of a transport error.
-pub(in crate::node::membership) fn explain(status: &Status) -> String {
+pub(in crate::membership) fn explain(status: &Status) -> String {
     let Some(cause) = std::iter::successors(status.source(), |&error| error.source()).last() else {
         return status.message().to_owned();
     };

@@ -10,21 +10,21 @@ use super::Addresses;
 use super::probe::Found;
 use super::probe::PROBE_TIMEOUT;
 use super::probe::explain;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::membership::changes::check_addresses;
-use crate::proto::peer::v1 as peer;
-use crate::proto::v1;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::wire::decode_member;
-use crate::raft::wire::encode_member;
+use crate::Error;
+use crate::ErrorKind;
+use crate::membership::changes::check_addresses;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::wire::decode_member;
+use quorate_engine::raft::wire::encode_member;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::v1;
 
 const POLL: Duration = Duration::from_millis(20);
 
 impl Addresses {
     /// Returns once this node has seen the move committed. It needs no leader to begin, as it may bring one back.
-    pub(in crate::node) async fn move_node(
+    pub(crate) async fn move_node(
         &self,
         request: v1::MoveNodeRequest,
         deadline: Instant,
@@ -101,10 +101,7 @@ impl Addresses {
     }
 
     /// This node is the one that moves.
-    pub(in crate::node) fn relocate(
-        &self,
-        request: peer::RelocateRequest,
-    ) -> Result<peer::RelocateReply, Error> {
+    pub(crate) fn relocate(&self, request: peer::RelocateRequest) -> Result<peer::RelocateReply, Error> {
         let member = request.member.ok_or_else(|| Error::new(ErrorKind::Invalid, "member is missing"))?;
         let (id, claim) = decode_member(member);
         if id != self.context.id || claim.verifier_key != self.key {

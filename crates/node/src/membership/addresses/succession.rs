@@ -13,13 +13,13 @@ use super::Addresses;
 use super::probe::Found;
 use super::probe::duplicate;
 use super::probe::is_key_of;
-use crate::proto::peer::v1 as peer;
-use crate::proto::storage::v1 as storage;
-use crate::raft::NodeId;
-use crate::raft::address_book::Incarnation;
-use crate::raft::types::LogId;
-use crate::raft::types::StoredMembership;
-use crate::raft::wire;
+use quorate_engine::raft::NodeId;
+use quorate_engine::raft::address_book::Incarnation;
+use quorate_engine::raft::types::LogId;
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::wire;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::storage::v1 as storage;
 
 /// What one process of a member has of the membership, in its own data directory.
 pub(super) struct Credentials {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::slew::Line;
 use super::slew::Slew;
-use crate::ledger::LogTime;
-use crate::planted::Bug;
-use crate::planted::planted;
+use quorate_base::planted::Bug;
+use quorate_base::planted::planted;
+use quorate_ledger::LogTime;
 
 /// The count is drawn toward the own clock this often, …
 const CORRECTION: Duration = Duration::from_secs(60);

@@ -19,9 +19,9 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::load_shed::Admission;
-use crate::node::Error;
-use crate::node::ErrorKind;
 use crate::service::Failure;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
 
 /// How many bytes all such messages may take together. Some of the largest that can be allowed fit in.
 const MOST_BYTES: usize = 256 << 20;

@@ -22,11 +22,6 @@ use tower::service_fn;
 use super::body_limit::Bounded;
 use super::size_limit;
 use crate::api::metadata;
-use crate::node::deadline::deadline;
-use crate::proto::Codec;
-use crate::proto::Undecoded;
-use crate::proto::envoy;
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Command;
 use crate::service::DEFAULT_TIMEOUT;
@@ -36,6 +31,11 @@ use crate::service::Operation;
 use crate::service::Query;
 use crate::service::Service;
 use crate::service::Session;
+use quorate_node::deadline::deadline;
+use quorate_proto::Codec;
+use quorate_proto::Undecoded;
+use quorate_proto::envoy;
+use quorate_proto::v1;
 
 type Call = http::Request<Bounded>;
 
@@ -47,7 +47,7 @@ pub(super) struct Adapter {
     pub max_message_bytes: usize,
 }
 
-include!(concat!(env!("OUT_DIR"), "/grpc_routes.rs"));
+quorate_proto::grpc_routes!();
 
 impl Adapter {
     fn execute<C>(self, call: Call) -> Answer

@@ -10,11 +10,11 @@ use tonic::codegen::http::HeaderMap;
 use tonic::codegen::http::HeaderValue;
 
 use crate::api::metadata;
-use crate::node::deadline::timeout;
-use crate::proto::v1;
 use crate::service::DEFAULT_TIMEOUT;
 use crate::service::Service;
 use crate::service::Session;
+use quorate_node::deadline::timeout;
+use quorate_proto::v1;
 
 /// A sheddable call that has not been decoded yet.
 pub(super) struct Admission {

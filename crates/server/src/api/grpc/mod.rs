@@ -36,14 +36,14 @@ use self::dispatch::Adapter;
 use self::dispatch::Answer;
 use self::load_shed::Admission;
 use super::metadata;
-use crate::long_work::Aside;
-use crate::node::Node;
-use crate::node::deadline::Came;
-use crate::panics::Isolated;
 use crate::service;
 use crate::service::Failure;
 use crate::service::Operation;
 use crate::service::Session;
+use quorate_base::long_work::Aside;
+use quorate_base::panics::Isolated;
+use quorate_node::Node;
+use quorate_node::deadline::Came;
 
 /// All services that clients may call.
 #[derive(Clone)]

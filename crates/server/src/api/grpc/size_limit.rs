@@ -7,8 +7,8 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::Response;
 
-use crate::ledger::Malformed;
 use crate::service::Failure;
+use quorate_ledger::Malformed;
 
 /// The same answer, which says so when a message is too large.
 pub(super) fn explained(answer: Response<Body>, max_message_bytes: usize) -> Response<Body> {

@@ -14,20 +14,20 @@ use tonic::Status;
 use tonic_types::ErrorDetails;
 use tonic_types::StatusExt as _;
 
-use crate::codec::rejection::encode_blocking;
-use crate::describe;
-use crate::ledger::Malformed;
-use crate::ledger::Rejection;
-use crate::ledger::rejection::Blocking;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::node::watch::NoEvents;
-use crate::proto::unreadable;
-use crate::proto::v1::ERROR_DOMAIN as DOMAIN;
 use crate::service::ErrorDetail;
 use crate::service::Failure;
 use crate::service::abbreviate;
 use crate::service::truncate;
+use quorate_codec::rejection::encode_blocking;
+use quorate_describe as describe;
+use quorate_ledger::Malformed;
+use quorate_ledger::Rejection;
+use quorate_ledger::rejection::Blocking;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
+use quorate_node::watch::NoEvents;
+use quorate_proto::unreadable;
+use quorate_proto::v1::ERROR_DOMAIN as DOMAIN;
 
 const REJECTION: &str = "type.googleapis.com/quorate.v1.Rejection";
 

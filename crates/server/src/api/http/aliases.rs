@@ -4,10 +4,10 @@ use prost_reflect::DynamicMessage;
 use prost_reflect::ReflectMessage as _;
 use prost_reflect::Value;
 
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
+use quorate_proto::v1;
 
 const ALIASES: [(&str, &str); 4] =
     [("cpu", "vcpus"), ("memory", "memory_gb"), ("storage", "storage_gb"), ("gpu", "concurrent_gpus")];

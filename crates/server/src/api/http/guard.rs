@@ -15,8 +15,8 @@ use tower_http::cors::CorsLayer;
 use super::Problem;
 use super::REQUEST_ID;
 use super::rate_limit;
-use crate::config::Config;
-use crate::config::HttpSettings;
+use quorate_config::Config;
+use quorate_config::HttpSettings;
 
 pub(super) struct Guard {
     hosts: Vec<String>,

@@ -50,11 +50,11 @@ use self::body::BodyLimits;
 use self::guard::Guard;
 use self::problem::Problem;
 use super::metadata;
-use crate::config::Config;
-use crate::config::HttpSettings;
 use crate::service::Service;
 use crate::service::Trace;
 use crate::service::info_if;
+use quorate_config::Config;
+use quorate_config::HttpSettings;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 

@@ -20,10 +20,10 @@ use super::no_route;
 use super::openapi;
 use super::problem::Problem;
 use super::sign_in;
-use crate::long_work::aside;
-use crate::panics::Isolated;
 use crate::service::Caller;
 use crate::service::DEFAULT_TIMEOUT;
+use quorate_base::long_work::aside;
+use quorate_base::panics::Isolated;
 
 const DASHBOARD_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
@@ -35,11 +35,15 @@ const SWAGGER_POLICY: &str = "default-src 'none'; script-src 'self'; style-src '
 
 /// Built by `scripts/web.sh build` and committed, so that `cargo install` needs no Node.js.
 const DASHBOARD: [(&str, &str, &[u8]); 5] = [
-    ("/", "text/html; charset=utf-8", include_bytes!("../../../web/dist/index.html")),
-    ("/assets/app.js", "text/javascript; charset=utf-8", include_bytes!("../../../web/dist/app.js")),
-    ("/assets/app.css", "text/css; charset=utf-8", include_bytes!("../../../web/dist/app.css")),
-    ("/assets/icon.svg", "image/svg+xml", include_bytes!("../../../web/dist/icon.svg")),
-    ("/assets/licenses.txt", "text/plain; charset=utf-8", include_bytes!("../../../web/dist/licenses.txt")),
+    ("/", "text/html; charset=utf-8", include_bytes!("../../../../../web/dist/index.html")),
+    ("/assets/app.js", "text/javascript; charset=utf-8", include_bytes!("../../../../../web/dist/app.js")),
+    ("/assets/app.css", "text/css; charset=utf-8", include_bytes!("../../../../../web/dist/app.css")),
+    ("/assets/icon.svg", "image/svg+xml", include_bytes!("../../../../../web/dist/icon.svg")),
+    (
+        "/assets/licenses.txt",
+        "text/plain; charset=utf-8",
+        include_bytes!("../../../../../web/dist/licenses.txt"),
+    ),
 ];
 
 static OPENAPI: LazyLock<String> = LazyLock::new(|| openapi::document().to_string());

@@ -12,7 +12,7 @@ use super::json::names;
 use super::json::names::Named;
 use super::json::read::Scalar;
 use super::json::read::scalar;
-use crate::ledger::Malformed;
+use quorate_ledger::Malformed;
 
 /// The fields of a request whose own fields are parameters.
 fn groups(request: &MessageDescriptor) -> impl Iterator<Item = (FieldDescriptor, MessageDescriptor)> {

@@ -9,14 +9,14 @@ use axum::response::Response;
 use tonic::Code;
 
 use super::json;
-use crate::ledger::Malformed;
-use crate::node::ErrorKind;
-use crate::node::watch::NoEvents;
-use crate::panics::Panicked;
-use crate::proto::rest::v1 as rest;
-use crate::proto::v1;
 use crate::service::ErrorDetail;
 use crate::service::Failure;
+use quorate_base::panics::Panicked;
+use quorate_ledger::Malformed;
+use quorate_node::ErrorKind;
+use quorate_node::watch::NoEvents;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::v1;
 
 /// Of the text for people; the rejection has everything.
 const DETAIL_CHARACTERS: usize = 4_096;

@@ -12,8 +12,8 @@ use prost_reflect::MethodDescriptor;
 use super::call::Handler;
 use super::rest;
 use super::rpc;
-use crate::proto;
 use crate::service::Operation;
+use quorate_proto as proto;
 
 const COMPILED: &str = "the descriptors were compiled with the program";
 

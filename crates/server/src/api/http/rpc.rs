@@ -19,14 +19,14 @@ use super::call::Answer;
 use super::call::Call;
 use super::call::Handler;
 use super::json::write;
-use crate::proto::v1;
 use crate::service::Command;
 use crate::service::EncodedBatch;
 use crate::service::Failure;
 use crate::service::Operation;
 use crate::service::Query;
+use quorate_proto::v1;
 
-include!(concat!(env!("OUT_DIR"), "/http_handlers.rs"));
+quorate_proto::http_handlers!();
 
 async fn execute<C: Command<Response: Name> + Message + Default>(call: Call) -> Answer {
     Ok(write::response(&call.service().execute(&call.caller, call.request::<C>()).await?))

@@ -15,12 +15,12 @@ use super::call::Call;
 use super::json::write;
 use super::problem::Problem;
 use crate::api::metadata;
-use crate::ledger::access::UNAUTHENTICATED;
-use crate::net::Origin;
-use crate::proto::rest::v1 as rest;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::Session;
+use quorate_base::net::Origin;
+use quorate_ledger::access::UNAUTHENTICATED;
+use quorate_proto::rest::v1 as rest;
 
 /// A browser cannot give a WebSocket a header, so it offers this subprotocol and `bearer.TOKEN`.
 pub(super) const SUBPROTOCOL: &str = "quorate";

@@ -1,13 +1,13 @@
 //! Completes the requests that make a token.
 
-use crate::auth::token;
-use crate::codec::command::Message;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Permissions;
-use crate::ledger::access::Rights;
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::command::CommandResult;
+use quorate_codec::command::Message;
+use quorate_config::auth::token;
+use quorate_ledger::access::Permission;
+use quorate_ledger::access::Permissions;
+use quorate_ledger::access::Rights;
+use quorate_proto::v1;
 
 /// What the response says of the key.
 #[derive(Debug, Default)]

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::config::AuthSettings;
-use crate::node::Error;
-use crate::node::ErrorKind;
+use quorate_config::AuthSettings;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
 
 /// The token bucket of calls holds what it refills in this time.
 const BURST: Duration = Duration::from_secs(1);
@@ -131,7 +131,9 @@ mod tests {
     use super::*;
 
     fn limits() -> Limits {
-        Limits::new(AuthSettings { max_watches: 2, max_calls_per_second: 10, ..AuthSettings::default() })
+        let mut settings = AuthSettings::default();
+        (settings.max_watches, settings.max_calls_per_second) = (2, 10);
+        Limits::new(settings)
     }
 
     #[tokio::test(start_paused = true)]

@@ -32,13 +32,13 @@ pub(super) use self::sight::Sight;
 use super::Caller;
 use super::Failure;
 use super::Service;
-use crate::auth::oidc::Provider;
-use crate::codec::access;
-use crate::config::AuthSettings;
-use crate::ledger::Rejection;
-use crate::ledger::access::ANONYMOUS;
-use crate::ledger::access::TokenHash;
-use crate::node::Node;
+use quorate_codec::access;
+use quorate_config::AuthSettings;
+use quorate_config::auth::oidc::Provider;
+use quorate_ledger::Rejection;
+use quorate_ledger::access::ANONYMOUS;
+use quorate_ledger::access::TokenHash;
+use quorate_node::Node;
 
 /// What one node knows of its callers besides the ledger.
 pub(crate) struct Gate {

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use super::Sight;
-use crate::codec::access::TOP;
-use crate::codec::command;
-use crate::ledger::Rejection;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Permissions;
-use crate::ledger::access::Rights;
-use crate::ledger::access::permission_denied;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Operation;
 use crate::service::Service;
 use crate::service::operation::ledger_commands;
+use quorate_codec::access::TOP;
+use quorate_codec::command;
+use quorate_ledger::Rejection;
+use quorate_ledger::access::Permission;
+use quorate_ledger::access::Permissions;
+use quorate_ledger::access::Rights;
+use quorate_ledger::access::permission_denied;
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service) enum Need {

@@ -1,26 +1,26 @@
 //! The reads of the service `Auth`.
 
-use crate::codec::access;
-use crate::ledger::Path;
-use crate::ledger::State;
-use crate::ledger::access::ANONYMOUS;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Permissions;
-use crate::ledger::access::Principal;
-use crate::ledger::access::SHIPPED_ROLES;
-use crate::ledger::access::credential_of;
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::page;
+use quorate_codec::access;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_ledger::access::ANONYMOUS;
+use quorate_ledger::access::Permission;
+use quorate_ledger::access::Permissions;
+use quorate_ledger::access::Principal;
+use quorate_ledger::access::SHIPPED_ROLES;
+use quorate_ledger::access::credential_of;
+use quorate_proto::v1;
 
 fn grants(
     state: &State,
     principal: &Principal,
     is_shown: impl Fn(Option<&Path>) -> bool,
 ) -> Vec<v1::RoleGrant> {
-    let grant = |(scope, role): (_, &crate::ledger::Name)| v1::RoleGrant {
+    let grant = |(scope, role): (_, &quorate_ledger::Name)| v1::RoleGrant {
         principal: principal.name.to_string(),
         role: role.to_string(),
         scope: access::encode_scope(scope),

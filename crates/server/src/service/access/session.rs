@@ -11,23 +11,23 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Sight;
-use crate::auth::oidc::Refusal;
-use crate::auth::recovery;
-use crate::auth::token;
-use crate::ledger::LogTime;
-use crate::ledger::State;
-use crate::ledger::access;
-use crate::ledger::access::ANONYMOUS;
-use crate::ledger::access::Identity;
-use crate::ledger::access::PrincipalName;
-use crate::ledger::access::Rights;
-use crate::ledger::access::TokenHash;
-use crate::net::Origin;
-use crate::node::Error;
-use crate::node::ErrorKind;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
+use quorate_base::net::Origin;
+use quorate_config::auth::oidc::Refusal;
+use quorate_config::auth::recovery;
+use quorate_config::auth::token;
+use quorate_ledger::LogTime;
+use quorate_ledger::State;
+use quorate_ledger::access;
+use quorate_ledger::access::ANONYMOUS;
+use quorate_ledger::access::Identity;
+use quorate_ledger::access::PrincipalName;
+use quorate_ledger::access::Rights;
+use quorate_ledger::access::TokenHash;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
 
 /// For so long a signature is not looked at again.
 const CACHED_FOR: Duration = Duration::from_secs(1);

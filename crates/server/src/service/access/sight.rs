@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::ledger::Grant;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::access::Rights;
-use crate::ledger::outcome::Details;
-use crate::ledger::outcome::Verdict;
-use crate::ledger::rejection::Blocking;
-use crate::ledger::rejection::BookingConflict;
-use crate::ledger::rejection::QuotaName;
-use crate::ledger::rejection::Rule;
+use quorate_ledger::Grant;
+use quorate_ledger::Path;
+use quorate_ledger::Rejection;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::access::Rights;
+use quorate_ledger::outcome::Details;
+use quorate_ledger::outcome::Verdict;
+use quorate_ledger::rejection::Blocking;
+use quorate_ledger::rejection::BookingConflict;
+use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::rejection::Rule;
 
 /// The subtrees that exist for a caller.
 #[derive(Debug, Clone)]

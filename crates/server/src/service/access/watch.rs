@@ -10,17 +10,17 @@ use tokio::time::timeout;
 use super::Need;
 use super::Sight;
 use super::limits::Slot;
-use crate::ledger::Revision;
-use crate::ledger::access::Permission;
-use crate::ledger::access::Permissions;
-use crate::node::Read;
-use crate::proto::v1;
-use crate::proto::v1::watch_response::Item;
 use crate::service::Caller;
 use crate::service::DEFAULT_TIMEOUT;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::Watched;
+use quorate_ledger::Revision;
+use quorate_ledger::access::Permission;
+use quorate_ledger::access::Permissions;
+use quorate_node::Read;
+use quorate_proto::v1;
+use quorate_proto::v1::watch_response::Item;
 
 /// How often a silent watch looks at its permission.
 const POLL: Duration = Duration::from_millis(200);

@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 
 use super::Listing;
-use crate::codec::automation::encode_alert;
-use crate::codec::automation::encode_notice;
-use crate::codec::automation::encode_notification;
-use crate::codec::command::Message;
-use crate::ledger::Malformed;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::ledger::State;
-use crate::ledger::access::Permission;
-use crate::ledger::automation::Named;
-use crate::ledger::automation::Notice;
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
+use quorate_codec::automation::encode_alert;
+use quorate_codec::automation::encode_notice;
+use quorate_codec::automation::encode_notification;
+use quorate_codec::command::Message;
+use quorate_ledger::Malformed;
+use quorate_ledger::Path;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
+use quorate_ledger::access::Permission;
+use quorate_ledger::automation::Named;
+use quorate_ledger::automation::Notice;
+use quorate_proto::v1;
 
 impl Service {
     /// Channels are in the configuration, which the ledger does not know.

@@ -7,22 +7,22 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio::time::sleep;
 
-use crate::ledger::Command;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::ledger::Scope;
-use crate::ledger::automation::AlertKind;
-use crate::ledger::automation::AutomationChange;
-use crate::ledger::automation::ConditionKey;
-use crate::ledger::automation::Monitor;
-use crate::ledger::automation::Named;
-use crate::ledger::automation::Placed;
-use crate::ledger::rejection::QuotaName;
-use crate::panics::Isolated;
-use crate::panics::isolate;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::page;
+use quorate_base::panics::Isolated;
+use quorate_base::panics::isolate;
+use quorate_ledger::Command;
+use quorate_ledger::Path;
+use quorate_ledger::Revision;
+use quorate_ledger::Scope;
+use quorate_ledger::automation::AlertKind;
+use quorate_ledger::automation::AutomationChange;
+use quorate_ledger::automation::ConditionKey;
+use quorate_ledger::automation::Monitor;
+use quorate_ledger::automation::Named;
+use quorate_ledger::automation::Placed;
+use quorate_ledger::rejection::QuotaName;
 
 /// How soon a new or changed alert is noticed.
 const POLL: Duration = Duration::from_secs(2);

@@ -10,9 +10,9 @@ pub(crate) use self::findings::watch_findings;
 pub(super) use self::rules::export_rules;
 use super::Failure;
 use super::page;
-use crate::ledger::Path;
-use crate::ledger::Revision;
-use crate::ledger::State;
+use quorate_ledger::Path;
+use quorate_ledger::Revision;
+use quorate_ledger::State;
 
 /// A request for a page of things that are ordered by revision and lie in a subtree.
 struct Listing {

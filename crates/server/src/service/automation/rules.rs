@@ -1,22 +1,22 @@
 //! Lists rules, and explains them for a scope.
 
 use super::Listing;
-use crate::codec::automation::encode_rule;
-use crate::codec::automation::encode_source;
-use crate::codec::command;
-use crate::codec::policy;
-use crate::ledger::Scope;
-use crate::ledger::State;
-use crate::ledger::automation::AssignmentRule;
-use crate::ledger::automation::Named;
-use crate::ledger::automation::Placed;
-use crate::ledger::automation::Source;
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::page;
 use crate::service::size;
+use quorate_codec::automation::encode_rule;
+use quorate_codec::automation::encode_source;
+use quorate_codec::command;
+use quorate_codec::policy;
+use quorate_ledger::Scope;
+use quorate_ledger::State;
+use quorate_ledger::automation::AssignmentRule;
+use quorate_ledger::automation::Named;
+use quorate_ledger::automation::Placed;
+use quorate_ledger::automation::Source;
+use quorate_proto::v1;
 
 const MAX_CANDIDATES: usize = 1000;
 

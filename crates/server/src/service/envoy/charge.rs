@@ -2,20 +2,20 @@
 
 use rust_decimal::Decimal;
 
-use crate::ledger::Command;
-use crate::ledger::LogTime;
-use crate::ledger::Malformed;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::Rejection;
-use crate::ledger::command::Batch;
-use crate::ledger::command::Consume;
-use crate::ledger::command::HoldAmount;
-use crate::ledger::command::Refund;
-use crate::ledger::hold::Tags;
-use crate::ledger::rejection::Blocking;
-use crate::ledger::rejection::QuotaName;
 use crate::service::Failure;
+use quorate_ledger::Command;
+use quorate_ledger::LogTime;
+use quorate_ledger::Malformed;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::Rejection;
+use quorate_ledger::command::Batch;
+use quorate_ledger::command::Consume;
+use quorate_ledger::command::HoldAmount;
+use quorate_ledger::command::Refund;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::rejection::Blocking;
+use quorate_ledger::rejection::QuotaName;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Action {

@@ -1,16 +1,16 @@
 //! The limit, the remainder and the reset time that a status shows, from this node's replica.
 
 use super::charge::Charge;
-use crate::codec::view;
-use crate::ledger::Amount;
-use crate::ledger::LogTime;
-use crate::ledger::State;
-use crate::ledger::calendar::Every;
-use crate::proto::envoy::Limit;
-use crate::proto::envoy::Seconds;
-use crate::proto::envoy::Status;
-use crate::proto::envoy::Unit;
 use crate::service::access::Sight;
+use quorate_codec::view;
+use quorate_ledger::Amount;
+use quorate_ledger::LogTime;
+use quorate_ledger::State;
+use quorate_ledger::calendar::Every;
+use quorate_proto::envoy::Limit;
+use quorate_proto::envoy::Seconds;
+use quorate_proto::envoy::Status;
+use quorate_proto::envoy::Unit;
 
 /// A budget or a rate.
 pub(super) struct Bound {

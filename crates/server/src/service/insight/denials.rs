@@ -7,16 +7,16 @@ use rust_decimal::Decimal;
 
 use super::survey::Subject;
 use super::survey::Survey;
-use crate::codec::number;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::projection::denials;
-use crate::proto::v1;
-use crate::proto::v1::rejection::Reason;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::access::Sight;
 use crate::service::page;
+use quorate_codec::number;
+use quorate_engine::projection::denials;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_proto::v1::rejection::Reason;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Denied {

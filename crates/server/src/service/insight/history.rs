@@ -5,15 +5,15 @@ use std::ops::Range;
 use super::float;
 use super::survey::Subject;
 use super::survey::Survey;
-use crate::describe::utc;
-use crate::insight::series::HOUR_MS;
-use crate::ledger::LogTime;
-use crate::ledger::Revision;
-use crate::projection::usage;
-use crate::projection::usage::Bucket;
-use crate::projection::usage::Period;
 use crate::service::Failure;
 use crate::service::Service;
+use quorate_describe::utc;
+use quorate_engine::projection::usage;
+use quorate_engine::projection::usage::Bucket;
+use quorate_engine::projection::usage::Period;
+use quorate_insight::series::HOUR_MS;
+use quorate_ledger::LogTime;
+use quorate_ledger::Revision;
 
 /// Accounts per read. A read starts again when the projection is flushed meanwhile, so it must be short.
 const AT_ONCE: usize = 32;

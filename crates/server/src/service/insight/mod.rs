@@ -26,7 +26,7 @@ use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
 
 use super::size;
-use crate::insight::series::DAY_MS;
+use quorate_insight::series::DAY_MS;
 
 const MONTH_MS: u64 = 30 * DAY_MS;
 

@@ -11,21 +11,21 @@ use super::history::within;
 use super::survey::MOST_QUOTAS;
 use super::survey::Selection;
 use super::survey::Subject;
-use crate::insight::anomalies;
-use crate::insight::anomalies::MEMORY_MS;
-use crate::insight::series::HOUR_MS;
-use crate::insight::series::Sample;
-use crate::insight::statistics::rounded;
-use crate::insight::trend::LEAST_DAYS;
-use crate::insight::trend::Trend;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::long_work::Aside;
-use crate::proto::v1;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
+use quorate_base::long_work::Aside;
+use quorate_insight::anomalies;
+use quorate_insight::anomalies::MEMORY_MS;
+use quorate_insight::series::HOUR_MS;
+use quorate_insight::series::Sample;
+use quorate_insight::statistics::rounded;
+use quorate_insight::trend::LEAST_DAYS;
+use quorate_insight::trend::Trend;
+use quorate_ledger::LogTime;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_proto::v1;
 
 #[derive(Default)]
 pub(super) struct Anomalies {

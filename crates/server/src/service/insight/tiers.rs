@@ -14,17 +14,17 @@ use super::recommend::per_month;
 use super::survey::Survey;
 use super::survey::period_ms;
 use super::survey::template_of;
-use crate::codec::number;
-use crate::ledger::Amount;
-use crate::ledger::Limit;
-use crate::ledger::Policy;
-use crate::ledger::ScopeId;
-use crate::ledger::State;
-use crate::ledger::calendar::Every;
-use crate::ledger::price::COST;
-use crate::ledger::template::Template;
-use crate::proto::v1;
 use crate::service::page;
+use quorate_codec::number;
+use quorate_ledger::Amount;
+use quorate_ledger::Limit;
+use quorate_ledger::Policy;
+use quorate_ledger::ScopeId;
+use quorate_ledger::State;
+use quorate_ledger::calendar::Every;
+use quorate_ledger::price::COST;
+use quorate_ledger::template::Template;
+use quorate_proto::v1;
 
 /// So many of the cheapest are tried.
 const MOST_TIERS: usize = 64;

@@ -4,8 +4,8 @@ use prometheus::Registry;
 
 use super::gauge;
 use super::gauges;
-use crate::ledger::State;
-use crate::ledger::automation::Severity;
+use quorate_ledger::State;
+use quorate_ledger::automation::Severity;
 
 pub(super) fn collect(registry: &Registry, state: &State) {
     let counts = [

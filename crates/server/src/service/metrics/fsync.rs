@@ -7,13 +7,13 @@ use prometheus::Histogram;
 use tokio::time::Instant;
 
 use super::Metrics;
-use crate::store::Batch;
-use crate::store::Done;
-use crate::store::Durability;
-use crate::store::LogStore;
-use crate::store::Read;
-use crate::store::Space;
-use crate::store::StoreError;
+use quorate_store::Batch;
+use quorate_store::Done;
+use quorate_store::Durability;
+use quorate_store::LogStore;
+use quorate_store::Read;
+use quorate_store::Space;
+use quorate_store::StoreError;
 
 struct Timed {
     log: Arc<dyn LogStore>,

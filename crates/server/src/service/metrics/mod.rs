@@ -31,14 +31,14 @@ use self::quotas::Violations;
 use super::Operation;
 use super::Service;
 use super::envoy;
-use crate::config::MetricsSettings;
-use crate::ledger::Outcome;
-use crate::ledger::Rejection;
-use crate::long_work::aside;
-use crate::node::Error;
-use crate::node::ErrorKind;
-use crate::panics::isolated_count;
-use crate::proto::v1;
+use quorate_base::long_work::aside;
+use quorate_base::panics::isolated_count;
+use quorate_config::MetricsSettings;
+use quorate_ledger::Outcome;
+use quorate_ledger::Rejection;
+use quorate_node::Error;
+use quorate_node::ErrorKind;
+use quorate_proto::v1;
 
 /// Upper bounds, in seconds.
 const BUCKETS: [f64; 15] =

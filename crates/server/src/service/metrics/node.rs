@@ -4,8 +4,8 @@ use prometheus::Registry;
 
 use super::gauge;
 use super::gauges;
-use crate::node::Node;
-use crate::proto::v1::Role;
+use quorate_node::Node;
+use quorate_proto::v1::Role;
 
 pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms: Option<u64>) {
     let status = node.own_status(false).await;

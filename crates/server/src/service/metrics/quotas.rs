@@ -13,14 +13,14 @@ use super::counters;
 use super::gauge;
 use super::gauges;
 use super::register;
-use crate::config::MetricsSettings;
-use crate::ledger::Amount;
-use crate::ledger::LogTime;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::ledger::State;
-use crate::ledger::rejection::Blocking;
 use crate::service::summary::percent;
+use quorate_config::MetricsSettings;
+use quorate_ledger::Amount;
+use quorate_ledger::LogTime;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_ledger::State;
+use quorate_ledger::rejection::Blocking;
 
 const LABELS: [&str; 3] = ["entity_id", "resource_type", "level"];
 
@@ -48,7 +48,7 @@ pub(super) struct Selection {
 
 pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> Selection {
     let now = now.max(state.time());
-    let MetricsSettings { max_depth, max_quotas } = settings;
+    let MetricsSettings { max_depth, max_quotas, .. } = settings;
     let most_scopes = if max_depth == 0 { 0 } else { max_quotas * SCOPES_PER_QUOTA };
     let mut queue: VecDeque<_> = state.trees().take(most_scopes).map(|root| (root.id, 1)).collect();
     let (mut samples, mut complete) = (Vec::new(), 0);

@@ -9,15 +9,15 @@ use std::fmt;
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::is_nfc;
 
-use crate::codec::batch::fingerprint;
-use crate::codec::command;
-use crate::codec::command::Message;
-use crate::ledger::Command;
-use crate::ledger::Malformed;
-use crate::ledger::text::EXTENDED_SINCE;
-use crate::ledger::text::check_printable;
-use crate::proto::v1;
 use crate::service::Service;
+use quorate_codec::batch::fingerprint;
+use quorate_codec::command;
+use quorate_codec::command::Message;
+use quorate_ledger::Command;
+use quorate_ledger::Malformed;
+use quorate_ledger::text::EXTENDED_SINCE;
+use quorate_ledger::text::check_printable;
+use quorate_proto::v1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -46,7 +46,7 @@ pub(crate) trait Texts {
     }
 }
 
-include!(concat!(env!("OUT_DIR"), "/texts.rs"));
+quorate_proto::request_texts!();
 
 fn within(field: fmt::Arguments<'_>, error: Malformed) -> Malformed {
     let dot = if error.field.is_empty() { "" } else { "." };
@@ -154,8 +154,8 @@ impl Service {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::describe::escape::is_unprintable;
-    use crate::ledger::text::unprintable_class;
+    use quorate_describe::escape::is_unprintable;
+    use quorate_ledger::text::unprintable_class;
 
     #[test]
     fn the_ledger_refuses_the_characters_that_output_escapes() {

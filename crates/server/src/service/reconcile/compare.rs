@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
-use crate::codec::number;
-use crate::ledger::HoldId;
-use crate::ledger::Name;
-use crate::ledger::Path;
-use crate::proto::v1;
-use crate::proto::v1::HoldDriftKind;
-use crate::proto::v1::RepairOutcome;
+use quorate_codec::number;
+use quorate_ledger::HoldId;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
+use quorate_proto::v1;
+use quorate_proto::v1::HoldDriftKind;
+use quorate_proto::v1::RepairOutcome;
 
 /// Amounts by scope and resource. A list, since most have one or two lines.
 #[derive(Debug, Clone, Default, PartialEq)]

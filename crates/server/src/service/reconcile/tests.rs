@@ -7,8 +7,8 @@ use super::compare::Skip;
 use super::compare::Step;
 use super::compare::base_key;
 use super::compare::compare;
-use crate::ledger::Name;
-use crate::ledger::Path;
+use quorate_ledger::Name;
+use quorate_ledger::Path;
 
 /// From words like `cpu=4 ram=8`.
 fn amounts(text: &str) -> Amounts {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use quorate::ledger::booking::BookingEnd;
+use quorate_ledger::booking::BookingEnd;
 
 use crate::over_time::run::Place;
 use crate::over_time::run::is_within;

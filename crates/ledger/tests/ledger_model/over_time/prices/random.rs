@@ -1,7 +1,7 @@
 //! Random commands about cost, and their messages.
 
-use quorate::codec::command::Message;
-use quorate::proto::v1;
+use quorate_codec::command::Message;
+use quorate_proto::v1;
 use rust_decimal::Decimal;
 
 use super::TICK;

@@ -22,10 +22,10 @@ use super::MAX_VALUES;
 use super::Shape;
 use super::names;
 use super::names::Named;
-use crate::ledger::Malformed;
 use crate::service::truncate;
-use crate::values::duration;
-use crate::values::time;
+use quorate_base::values::duration;
+use quorate_base::values::time;
+use quorate_ledger::Malformed;
 
 /// Reads a body into an empty message, and returns the numbers of the fields that it names. Fields that only
 /// `read_only` has are passed over.

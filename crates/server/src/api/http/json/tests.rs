@@ -7,7 +7,7 @@ use super::*;
 use crate::api::http::parameters;
 use crate::api::http::routes;
 use crate::api::http::routes::POOL;
-use crate::proto::v1;
+use quorate_proto::v1;
 
 fn read<M: prost::Name + Default>(body: &str, query: &str) -> Result<M, String> {
     let mut message = DynamicMessage::new(POOL.get_message_by_name(&M::full_name()).unwrap());

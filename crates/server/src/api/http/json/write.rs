@@ -19,7 +19,7 @@ use super::LARGE_BYTES;
 use super::Shape;
 use super::names;
 use crate::api::http::routes::POOL;
-use crate::long_work::aside_if;
+use quorate_base::long_work::aside_if;
 
 /// On one line.
 pub(in crate::api::http) fn text<M: prost::Name>(message: &M) -> String {

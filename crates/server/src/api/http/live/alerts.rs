@@ -3,12 +3,12 @@
 use rust_decimal::Decimal;
 
 use super::messages::about;
-use crate::ledger::price::COST;
-use crate::proto::rest::v1::LiveData;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
 use crate::service::Service;
 use crate::service::percent;
+use quorate_ledger::price::COST;
+use quorate_proto::rest::v1::LiveData;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
 
 /// In percent of the limit, ascending.
 const THRESHOLDS: [u32; 2] = [80, 100];

@@ -13,18 +13,18 @@ use tokio::time::timeout_at;
 
 use super::alerts;
 use super::messages;
-use crate::ledger::Malformed;
-use crate::panics::isolate_stream;
-use crate::proto::rest::v1 as rest;
-use crate::proto::rest::v1::LiveType;
-use crate::proto::v1;
-use crate::proto::v1::watch_request::Start;
-use crate::proto::v1::watch_response::Item;
 use crate::service::Caller;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::Watched;
 use crate::service::normalize_names;
+use quorate_base::panics::isolate_stream;
+use quorate_ledger::Malformed;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::rest::v1::LiveType;
+use quorate_proto::v1;
+use quorate_proto::v1::watch_request::Start;
+use quorate_proto::v1::watch_response::Item;
 
 const MAX_COALESCE_MS: u64 = 10_000;
 

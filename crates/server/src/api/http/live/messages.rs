@@ -2,17 +2,17 @@
 
 use rust_decimal::Decimal;
 
-use crate::codec::number;
-use crate::describe;
-use crate::proto::rest::v1 as rest;
-use crate::proto::rest::v1::LiveData;
-use crate::proto::rest::v1::LiveType;
-use crate::proto::v1;
-use crate::proto::v1::event::Body;
-use crate::proto::v1::rejection::Reason;
 use crate::service::Service;
 use crate::service::percent;
-use crate::values::quota_id;
+use quorate_base::values::quota_id;
+use quorate_codec::number;
+use quorate_describe as describe;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::rest::v1::LiveData;
+use quorate_proto::rest::v1::LiveType;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
+use quorate_proto::v1::rejection::Reason;
 
 fn text(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())

@@ -32,10 +32,10 @@ use super::Problem;
 use super::call::Answer;
 use super::call::Call;
 use super::json::write;
-use crate::ledger::Malformed;
-use crate::ledger::access::PERMISSION_DENIED;
-use crate::ledger::access::UNAUTHENTICATED;
-use crate::proto::rest::v1 as rest;
+use quorate_ledger::Malformed;
+use quorate_ledger::access::PERMISSION_DENIED;
+use quorate_ledger::access::UNAUTHENTICATED;
+use quorate_proto::rest::v1 as rest;
 
 /// A reader has nothing to say but pings.
 const MAX_INCOMING_BYTES: usize = 1 << 10;

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::comments;
 use crate::api::http::json::Shape;
 use crate::api::http::json::names;
-use crate::values::quota_id;
+use quorate_base::values::quota_id;
 
 /// Input takes more forms than output has.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -7,11 +7,11 @@ use crate::api::http::Problem;
 use crate::api::http::call::Answer;
 use crate::api::http::call::Call;
 use crate::api::http::json::write;
-use crate::ledger::Malformed;
-use crate::proto::rest::v1 as rest;
-use crate::proto::v1;
 use crate::service::Lines;
 use crate::service::truncate;
+use quorate_ledger::Malformed;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::v1;
 
 fn hold_id(id: &str) -> Result<u64, Problem> {
     let detail = || format!("{:?} is no id of an allocation", truncate(id, 100));

@@ -16,12 +16,12 @@ use crate::api::http::call::Answer;
 use crate::api::http::call::Call;
 use crate::api::http::json::write;
 use crate::api::http::routes::POOL;
-use crate::ledger::Malformed;
-use crate::proto::FieldMask;
-use crate::proto::rest::v1 as rest;
-use crate::proto::v1;
 use crate::service::Failure;
 use crate::service::normalize_names;
+use quorate_ledger::Malformed;
+use quorate_proto::FieldMask;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::v1;
 
 /// The ledger has no default for it.
 const DEFAULT_MAX_BURST_MS: u64 = 5 * 60_000;

@@ -9,11 +9,11 @@ use axum::response::Response;
 use crate::api::http::call::Answer;
 use crate::api::http::call::Call;
 use crate::api::http::json::write;
-use crate::ledger::Malformed;
-use crate::proto::rest::v1 as rest;
-use crate::proto::v1;
-use crate::proto::v1::UsagePeriod;
 use crate::service::Failure;
+use quorate_ledger::Malformed;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::v1;
+use quorate_proto::v1::UsagePeriod;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;

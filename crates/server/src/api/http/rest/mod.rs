@@ -25,8 +25,8 @@ use super::call::Call;
 use super::call::Handler;
 use super::json::write;
 use super::live;
-use crate::proto::rest::v1 as rest;
 use crate::service::Operation;
+use quorate_proto::rest::v1 as rest;
 
 /// The handler of an RPC, and the operation that it is admitted and scheduled as.
 pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {

@@ -10,13 +10,13 @@ use crate::api::http::Problem;
 use crate::api::http::call::Answer;
 use crate::api::http::call::Call;
 use crate::api::http::json::write;
-use crate::proto::rest::v1 as rest;
-use crate::proto::v1;
 use crate::service::Failure;
 use crate::service::Service;
 use crate::service::percent;
 use crate::service::truncate;
-use crate::values::quota_id;
+use quorate_base::values::quota_id;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::v1;
 
 /// What an id stands for.
 pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {

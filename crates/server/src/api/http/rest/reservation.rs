@@ -4,9 +4,9 @@ use super::created;
 use crate::api::http::call::Answer;
 use crate::api::http::call::Call;
 use crate::api::http::json::write;
-use crate::proto::rest::v1 as rest;
-use crate::proto::v1;
 use crate::service::Failure;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::v1;
 
 /// Names the fields of a booking as a flat request has them.
 fn flat(failure: Failure) -> Failure {
