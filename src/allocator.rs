@@ -1,8 +1,7 @@
 //! The program's allocator, jemalloc, and its settings. A module of the binary: a library must not choose the
 //! allocator of its users.
 
-use std::ffi::CStr;
-use std::ffi::c_char;
+use std::ffi::{CStr, c_char};
 use std::sync::atomic::AtomicPtr;
 
 #[global_allocator]

@@ -2,16 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::ClientOptions;
-use quorate_client::new_request_id;
-use quorate_client::v1;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate_client::{Client, ClientError, ClientOptions, new_request_id, v1};
 use rand::rngs::SmallRng;
-use tokio::time::Instant;
-use tokio::time::MissedTickBehavior;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::{Instant, MissedTickBehavior};
 
 const ROOT: &str = "demo";
 

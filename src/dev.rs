@@ -3,29 +3,17 @@
 //! The node is the one of `quorate start`, and is formed through the public API like any other.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::io::Write as _;
-use std::net::Ipv4Addr;
-use std::net::SocketAddr;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use std::{fs, io};
 
-use quorate_base::net::Connection;
-use quorate_base::net::Listener;
-use quorate_base::net::Net;
-use quorate_base::net::TcpNet;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::ClientOptions;
-use quorate_config::Config;
-use quorate_config::DevArgs;
-use quorate_config::HttpSettings;
-use quorate_config::Settings;
+use quorate_base::net::{Connection, Listener, Net, TcpNet};
+use quorate_client::{Client, ClientError, ClientOptions};
+use quorate_config::{Config, DevArgs, HttpSettings, Settings};
 use quorate_engine::raft::identity::IdentityError;
 use quorate_server::server::ServerError;
 

@@ -38,8 +38,5 @@ pub use self::released::*;
 
 /// Known bugs for the simulation to catch; in no ordinary build.
 pub mod planted {
-    pub use quorate_base::planted::Bug;
-    pub use quorate_base::planted::POSSIBLE;
-    pub use quorate_base::planted::choose;
-    pub use quorate_base::planted::planted;
+    pub use quorate_base::planted::{Bug, POSSIBLE, choose, planted};
 }

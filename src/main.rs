@@ -6,31 +6,23 @@ mod dev;
 
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate::cli;
 use quorate::cli::Command;
 use quorate_base::clock::SystemClock;
-use quorate_base::net::Net;
-use quorate_base::net::TcpNet;
-use quorate_base::panics;
-use quorate_base::planted;
+use quorate_base::net::{Net, TcpNet};
 use quorate_base::rng::SystemRng;
+use quorate_base::{panics, planted};
 use quorate_config as config;
-use quorate_config::Config;
-use quorate_config::Settings;
-use quorate_config::StartArgs;
-use quorate_config::telemetry;
+use quorate_config::{Config, Settings, StartArgs, telemetry};
 use quorate_server::server;
 use quorate_server::server::ServerError;
 use quorate_store::rocks::RocksStore;
-use signal_hook::consts::SIGINT;
-use signal_hook::consts::SIGTERM;
+use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag::register_conditional_shutdown;
 use tokio::runtime::Runtime;
-use tokio::signal::unix::SignalKind;
-use tokio::signal::unix::signal;
+use tokio::signal::unix::{SignalKind, signal};
 
 fn main() -> ExitCode {
     if planted::POSSIBLE {

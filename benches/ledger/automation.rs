@@ -4,11 +4,7 @@ use quorate::codec::command::Message;
 use quorate::ledger::Path;
 use quorate::proto::v1;
 
-use crate::over_time::GPUS;
-use crate::over_time::Ledger;
-use crate::over_time::median_ratio;
-use crate::over_time::reserve;
-use crate::over_time::user;
+use crate::over_time::{GPUS, Ledger, median_ratio, reserve, user};
 
 pub fn measure(quick: bool) {
     let (users, entries) = if quick { (100, 1) } else { (1_000, 300) };

@@ -4,23 +4,15 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use quorate::ledger::Amount;
-use quorate::ledger::Hold;
-use quorate::ledger::Limit;
-use quorate::ledger::Name;
-use quorate::ledger::Policy;
-use quorate::ledger::Quota;
-use quorate::ledger::State;
 use quorate::ledger::hold::HoldLine;
 use quorate::ledger::quota::Terms;
 use quorate::ledger::resource::ResourceId;
 use quorate::ledger::rows::Row;
-use quorate::ledger::scope::Account;
-use quorate::ledger::scope::ScopeId;
+use quorate::ledger::scope::{Account, ScopeId};
 use quorate::ledger::tree::TreeRules;
+use quorate::ledger::{Amount, Hold, Limit, Name, Policy, Quota, State};
 
-use crate::tree::RESOURCE;
-use crate::tree::teams_of;
+use crate::tree::{RESOURCE, teams_of};
 
 /// Tells this program to answer instead of asking.
 pub const FLAG: &str = "--memory";

@@ -5,12 +5,9 @@
 use std::time::Duration;
 
 use quorate::codec::batch;
-use quorate::codec::command::Message;
-use quorate::codec::command::decode;
+use quorate::codec::command::{Message, decode};
 use quorate::codec::event::Position;
-use quorate::ledger::RequestId;
-use quorate::ledger::Stamp;
-use quorate::ledger::State;
+use quorate::ledger::{RequestId, Stamp, State};
 use quorate::proto::v1;
 use quorate::raft::decide::decide;
 

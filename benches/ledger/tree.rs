@@ -3,27 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate::ledger::Applied;
-use quorate::ledger::Command;
-use quorate::ledger::Granted;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::State;
-use quorate::ledger::apply;
-use quorate::ledger::command::CreateScope;
-use quorate::ledger::command::Line;
-use quorate::ledger::command::Mode;
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::command::Release;
-use quorate::ledger::command::Reserve;
-use quorate::ledger::command::SetQuota;
+use quorate::ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Release, Reserve, SetQuota};
 use quorate::ledger::request::CAPACITY;
 use quorate::ledger::tree::ChildPolicy;
-use rustix::time::ClockId;
-use rustix::time::clock_gettime;
+use quorate::ledger::{Applied, Command, Granted, Name, Path, Request, RequestId, State, apply};
+use rustix::time::{ClockId, clock_gettime};
 
 pub const RESOURCE: &str = "concurrent_gpus";
 pub const ENTRY: usize = 1_000;

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use uuid::Uuid;
-
-use super::times::span;
 use quorate_base::values::quantity;
 use quorate_base::values::quantity::Quantity;
 use quorate_client::v1;
+use uuid::Uuid;
+
+use super::times::span;
 
 const LINE_FORM: &str = "write SCOPE:RESOURCE=AMOUNT[@SEQUENCE], for example acme/ml:memory_gb=16; \
     with --partial the amount may be LEAST..MOST, for example 8..16";

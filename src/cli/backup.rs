@@ -1,37 +1,25 @@
 //! The verbs of backups: making one online, and verifying and restoring one offline.
 
-use std::fs;
 use std::fs::File;
-use std::io;
-use std::io::IsTerminal as _;
-use std::io::Write;
-use std::path::Path;
-use std::path::PathBuf;
+use std::io::{IsTerminal as _, Write};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use clap::Args;
-use clap::Subcommand;
-use serde_json::json;
-
-use super::Context;
-use super::Failure;
-use super::audit::named;
-use super::audit::open;
-use super::output::Output;
-use super::output::fields;
-use super::times::Bound;
-use super::times::utc;
-use quorate_base::rng::Rng as _;
-use quorate_base::rng::SystemRng;
+use clap::{Args, Subcommand};
+use quorate_base::rng::{Rng as _, SystemRng};
 use quorate_client::Backup;
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_config as config;
 use quorate_config::StartArgs;
-use quorate_engine::backup::restore::Restored;
-use quorate_engine::backup::restore::restore;
-use quorate_engine::backup::roll_forward::RollForward;
-use quorate_engine::backup::roll_forward::Target;
-use quorate_engine::backup::verify::Verified;
-use quorate_engine::backup::verify::verify;
+use quorate_engine::backup::restore::{Restored, restore};
+use quorate_engine::backup::roll_forward::{RollForward, Target};
+use quorate_engine::backup::verify::{Verified, verify};
+use serde_json::json;
+
+use super::audit::{named, open};
+use super::output::{Output, fields};
+use super::times::{Bound, utc};
+use super::{Context, Failure};
 
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {

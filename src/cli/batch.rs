@@ -7,29 +7,20 @@ use std::path::PathBuf;
 
 use clap::Args;
 use prost::Message as _;
+use quorate_client::v1::batch_result::Result as Answer;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, code_name, number_commands, v1};
+use quorate_describe as describe;
 use tonic::Code;
 use uuid::Uuid;
 
-use super::Context;
-use super::Failure;
 use super::claim::Claim;
-use super::document;
 use super::document::Commands;
-use super::failure::rejected_code;
-use super::failure::worst;
-use super::output::name_warnings;
-use super::output::one_line;
-use super::output::replayed;
+use super::failure::{rejected_code, worst};
+use super::output::{name_warnings, one_line, replayed};
 use super::preview::changes;
 use super::reserve::granted;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::code_name;
-use quorate_client::number_commands;
-use quorate_client::v1;
-use quorate_client::v1::batch_result::Result as Answer;
-use quorate_client::v1::rejection::Reason;
-use quorate_describe as describe;
+use super::{Context, Failure, document};
 
 /// How many commands of an independent batch are sent at once.
 const CHUNK: usize = 1_000;

@@ -1,27 +1,15 @@
 //! The verbs of bookings.
 
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::{Client, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::output::fields;
-use super::output::table;
-use super::output::text_or_dash;
-use super::pages::Extent;
-use super::pages::Page;
-use super::preview::Preview;
-use super::preview::Told;
+use super::output::{fields, table, text_or_dash};
+use super::pages::{Extent, Page};
+use super::preview::{Preview, Told};
 use super::read::ReadArgs;
 use super::spend::lines_text;
-use super::times::Moment;
-use super::times::span;
-use super::times::span_text;
-use super::times::utc;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::times::{Moment, span, span_text, utc};
+use super::{Context, Failure, arguments};
 
 #[derive(Debug, Subcommand)]
 pub enum BookingCommand {

@@ -5,12 +5,10 @@
 
 use std::fmt::Write as _;
 
-use super::Failure;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::new_request_id;
-use quorate_client::v1;
+use quorate_client::{Client, ClientError, new_request_id, v1};
 use quorate_codec::sha256::sha256;
+
+use super::Failure;
 
 pub(super) struct Claim {
     key: String,

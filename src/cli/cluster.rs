@@ -2,18 +2,12 @@
 //!
 //! Knows nothing of what the ledger holds.
 
-use clap::Args;
-use clap::Subcommand;
-
-use super::Context;
-use super::Failure;
-use super::failure::CONFLICT;
-use super::output::or_dash;
-use super::output::table;
-use super::output::text_or_dash;
-use super::provision;
-use super::settings;
+use clap::{Args, Subcommand};
 use quorate_client::v1;
+
+use super::failure::CONFLICT;
+use super::output::{or_dash, table, text_or_dash};
+use super::{Context, Failure, provision, settings};
 
 /// Enough of a digest for a person to compare.
 const DIGEST_SHOWN: usize = 12;

@@ -3,24 +3,18 @@
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use std::path::PathBuf;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use serde::Deserialize;
-use serde::Serialize;
+use quorate_client::{Client, ClientOptions};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::Global;
 use super::credentials::CredentialArgs;
 use super::failure::Failure;
-use super::output::Output;
-use super::output::table;
-use super::secret_file;
-use quorate_client::Client;
-use quorate_client::ClientOptions;
+use super::output::{Output, table};
+use super::{Global, secret_file};
 
 #[derive(Debug, Clone, Subcommand)]
 #[command(after_help = "The file is $QUORATE_CONTEXTS, or else ~/.config/quorate/contexts.toml.")]

@@ -2,16 +2,13 @@
 
 use std::io;
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::v1;
 
-use super::Context;
-use super::Failure;
 use super::output::table;
 use super::read::ReadArgs;
-use super::times::Bound;
-use super::times::utc;
-use quorate_client::v1;
+use super::times::{Bound, utc};
+use super::{Context, Failure};
 
 #[derive(Debug, Subcommand)]
 pub enum CostCommand {

@@ -1,16 +1,14 @@
 //! Where a verb gets its endpoints, token and certificates: flags, the environment, or a named context.
 
 use std::fmt;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_client::Credentials;
 
 use super::Global;
-use super::contexts::Contexts;
-use super::contexts::Named;
+use super::contexts::{Contexts, Named};
 use super::failure::Failure;
-use quorate_client::Credentials;
 
 #[derive(Clone, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Credentials")]

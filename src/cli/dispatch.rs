@@ -2,25 +2,15 @@
 
 use std::time::Duration;
 
-use super::Command;
-use super::CompletionsArgs;
-use super::Context;
-use super::Failure;
-use super::Format;
-use super::Global;
+use quorate_client::{Client, ClientError, ClientOptions, new_request_id};
+use quorate_config::is_loopback;
+
 use super::auth::AuthCommand;
 use super::backup::BackupCommand;
 use super::cluster::ClusterCommand;
 use super::credentials::CredentialArgs;
-use super::definition;
-use super::hold;
 use super::output::Output;
-use super::spelling;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::ClientOptions;
-use quorate_client::new_request_id;
-use quorate_config::is_loopback;
+use super::{Command, CompletionsArgs, Context, Failure, Format, Global, definition, hold, spelling};
 
 pub(super) async fn carry_out(
     global: &Global,

@@ -2,19 +2,16 @@
 //!
 //! Knows nothing of what follows from an event.
 
-use super::automation;
-use super::event_text_time;
-use super::output::one_line;
-use super::output::text_or_dash;
-use super::policy::change_text;
-use super::policy::limit_text;
-use super::policy::policy_text;
-use super::times::utc;
 use quorate_client::v1;
 use quorate_client::v1::event::Body;
 use quorate_client::v1::scheduled::Plan;
 use quorate_describe as describe;
 use quorate_describe::over_text;
+
+use super::output::{one_line, text_or_dash};
+use super::policy::{change_text, limit_text, policy_text};
+use super::times::utc;
+use super::{automation, event_text_time};
 
 /// One event in one line: revision, time, actor, what happened, and why.
 pub(super) fn line(event: &v1::Event) -> String {

@@ -1,13 +1,11 @@
 //! How the events of spending, prices and bookings read in one line.
 
-use super::booking::ids_text;
-use super::booking::window_text;
-use super::event_text::changed;
-use super::event_text::overruns;
-use super::event_text::quota;
-use super::times::utc;
 use quorate_client::v1;
 use quorate_client::v1::event::Body;
+
+use super::booking::{ids_text, window_text};
+use super::event_text::{changed, overruns, quota};
+use super::times::utc;
 
 pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
     let used = |lines: &[v1::EventLine]| lines_text(lines, |line| &line.used);

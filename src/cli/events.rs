@@ -2,22 +2,17 @@
 //!
 //! Knows nothing of how each event is put into words.
 
-use clap::Args;
-use clap::Subcommand;
-use uuid::Uuid;
-
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::audit;
-use super::event_text::line;
-use super::read::ReadArgs;
-use super::spelling;
-use super::times::Bound;
+use clap::{Args, Subcommand};
 use quorate_client::v1;
 use quorate_client::v1::watch_request::Start;
 use quorate_client::v1::watch_response::Item;
 use quorate_codec::event::filter::KINDS;
+use uuid::Uuid;
+
+use super::event_text::line;
+use super::read::ReadArgs;
+use super::times::Bound;
+use super::{Context, Failure, arguments, audit, spelling};
 
 /// The most that the server gives at once.
 const LARGEST_PAGE: u64 = 1_000;
@@ -230,13 +225,11 @@ fn shows_an_epoch(message: &v1::WatchResponse) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use prost_reflect::DescriptorPool;
-    use prost_reflect::DynamicMessage;
-    use prost_reflect::Value;
-
-    use super::*;
+    use prost_reflect::{DescriptorPool, DynamicMessage, Value};
     use quorate_codec::event::filter::Filter;
     use quorate_describe::label;
+
+    use super::*;
 
     #[test]
     fn every_rejection_is_found_by_the_word_that_it_is_printed_with() {

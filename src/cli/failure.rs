@@ -4,23 +4,20 @@
 
 use std::io;
 
+use quorate_audit::AuditError;
+use quorate_bench::BenchError;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{ClientError, code_name, v1};
+use quorate_describe as describe;
+use quorate_describe::escape;
+use quorate_engine::backup::BackupError;
 use serde_json::json;
 use thiserror::Error;
 use tonic::Code;
 use uuid::Uuid;
 
 use super::flags;
-use super::output::json_value;
-use super::output::one_line;
-use quorate_audit::AuditError;
-use quorate_bench::BenchError;
-use quorate_client::ClientError;
-use quorate_client::code_name;
-use quorate_client::v1;
-use quorate_client::v1::rejection::Reason;
-use quorate_describe as describe;
-use quorate_describe::escape;
-use quorate_engine::backup::BackupError;
+use super::output::{json_value, one_line};
 
 pub(super) const ERROR: u8 = 1;
 pub(super) const USAGE: u8 = 2;
@@ -327,9 +324,7 @@ mod tests {
     use tonic::Status;
 
     use super::*;
-    use crate::cli::samples::denied;
-    use crate::cli::samples::quota;
-    use crate::cli::samples::rejection;
+    use crate::cli::samples::{denied, quota, rejection};
 
     fn rejected(code: Code, rejection: Option<v1::Rejection>) -> Failure {
         Failure::Client(ClientError::Rejected {

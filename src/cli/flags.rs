@@ -1,11 +1,10 @@
 //! Names the user's own flag or argument where a node names a field of its request.
 
-use clap::Arg;
-use clap::ArgMatches;
-
-use super::definition_for;
+use clap::{Arg, ArgMatches};
 use quorate_client::v1;
 use quorate_describe::problem_text;
+
+use super::definition_for;
 
 /// The arguments that a field can come from, where that is not just its name without `_ms`.
 const ALIASES: &[(&str, &[&str])] = &[

@@ -2,26 +2,17 @@
 //!
 //! Knows nothing of how a reservation is made.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::{Client, v1};
+use quorate_describe::hold_state;
 
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::output::table;
-use super::output::text_or_dash;
-use super::pages::Extent;
-use super::pages::Page;
-use super::preview::Preview;
-use super::preview::Told;
+use super::output::{table, text_or_dash};
+use super::pages::{Extent, Page};
+use super::preview::{Preview, Told};
 use super::read::ReadArgs;
 use super::reserve::warnings;
-use super::times::span;
-use super::times::utc;
-use super::times::utc_and_distance;
-use quorate_client::Client;
-use quorate_client::v1;
-use quorate_describe::hold_state;
+use super::times::{span, utc, utc_and_distance};
+use super::{Context, Failure, arguments};
 
 #[derive(Debug, Args)]
 pub(super) struct HoldName {

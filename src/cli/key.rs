@@ -3,12 +3,11 @@
 //! `--key` cannot be a global option, since `verify` and others have a `--key` of their own. It is added to the
 //! definition of every verb that changes the ledger.
 
-use clap::Arg;
-use clap::ArgMatches;
-
-use super::Failure;
+use clap::{Arg, ArgMatches};
 use quorate_codec::idempotency;
 use quorate_codec::idempotency::MAX_KEY_BYTES;
+
+use super::Failure;
 
 const ID: &str = "idempotency_key";
 

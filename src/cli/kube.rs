@@ -1,28 +1,17 @@
 //! `quorate kube`: its flags, and the life of its process.
 
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use tokio::signal::unix::SignalKind;
-use tokio::signal::unix::signal;
-
-use super::Context;
-use super::Failure;
-use super::document;
-use super::times;
-use quorate_base::net::Net;
-use quorate_base::net::TcpNet;
-use quorate_config::TlsSettings;
-use quorate_config::telemetry;
+use quorate_base::net::{Net, TcpNet};
 use quorate_config::tls::Tls;
-use quorate_kube::Access;
-use quorate_kube::ConfigFile;
-use quorate_kube::Error;
-use quorate_kube::Kube;
-use quorate_kube::Settings;
+use quorate_config::{TlsSettings, telemetry};
+use quorate_kube::{Access, ConfigFile, Error, Kube, Settings};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::{Context, Failure, document, times};
 
 /// The longest call to the ledger: above a failover, and below the time that the API server waits.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(4);

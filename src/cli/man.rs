@@ -1,9 +1,7 @@
 //! Manual pages, generated from the definition of the command line.
 
-use std::fs;
-use std::io;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use clap::Args;
 use clap_mangen::Man;

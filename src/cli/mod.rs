@@ -68,26 +68,17 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::Args;
-use clap::CommandFactory;
-use clap::FromArgMatches;
-use clap::Parser;
-use clap::Subcommand;
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use quorate_client::{Client, new_request_id, request_time_ms};
+use quorate_config::{DevArgs, StartArgs};
+use quorate_describe::escape;
 use uuid::Uuid;
 
 use self::backup::BackupCommand;
-pub use self::document::command_from_json;
-pub use self::document::plan_from_document;
-pub use self::document::plan_to_document;
+pub use self::document::{command_from_json, plan_from_document, plan_to_document};
 use self::failure::Failure;
 pub use self::output::Format;
 use self::output::Output;
-use quorate_client::Client;
-use quorate_client::new_request_id;
-use quorate_client::request_time_ms;
-use quorate_config::DevArgs;
-use quorate_config::StartArgs;
-use quorate_describe::escape;
 
 const DEFAULT_ENDPOINTS: &str = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103";
 

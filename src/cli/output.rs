@@ -9,19 +9,12 @@ use std::io::Write;
 use std::sync::LazyLock;
 
 use clap::ValueEnum;
-use comfy_table::Cell;
-use comfy_table::CellAlignment;
-use comfy_table::Table;
-use comfy_table::presets;
+use comfy_table::{Cell, CellAlignment, Table, presets};
 use prost::Name;
-use prost_reflect::DescriptorPool;
-use prost_reflect::DynamicMessage;
-use prost_reflect::MessageDescriptor;
-use prost_reflect::SerializeOptions;
-use serde_json::Value;
-
+use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, SerializeOptions};
 use quorate_client::v1;
 use quorate_describe::escape;
+use serde_json::Value;
 
 /// How answers are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -237,8 +230,7 @@ pub(super) fn replayed(replayed: bool) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-    use std::sync::Mutex;
+    use std::sync::{Arc, Mutex};
 
     use super::*;
 

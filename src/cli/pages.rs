@@ -5,7 +5,6 @@
 use std::future::Future;
 
 use clap::Args;
-
 use quorate_client::ClientError;
 
 /// The most that the server gives at once.

@@ -3,15 +3,13 @@
 use std::cmp::Reverse;
 
 use clap::Args;
+use quorate_client::v1;
 
-use super::Context;
-use super::Failure;
-use super::arguments;
 use super::failure::DENIED;
 use super::output::table;
 use super::read::ReadArgs;
 use super::times::span;
-use quorate_client::v1;
+use super::{Context, Failure, arguments};
 
 const EXAMPLES: &str = "\
 Examples:

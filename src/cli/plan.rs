@@ -4,25 +4,17 @@
 
 use clap::Args;
 use prost::Message as _;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
 use super::automation::text::is_bookkeeping;
 use super::claim::Claim;
-use super::document;
-use super::document::LoadedPlan;
-use super::document::PlanFiles;
+use super::document::{LoadedPlan, PlanFiles};
 use super::failure::DIFFERS;
-use super::output::name_warnings;
-use super::output::replayed;
+use super::output::{name_warnings, replayed};
 use super::preview::changes;
 use super::read::ReadArgs;
-use super::rollout;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_client::v1::rejection::Reason;
+use super::{Context, Failure, arguments, document, rollout};
 
 const PLAN_HELP: &str = "\
 A plan names resources, templates, scopes with their quotas, grants and rules; what it does not name stays as it is:
@@ -258,8 +250,9 @@ pub(super) fn without_defaults(mut plan: v1::Plan) -> v1::Plan {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_client::v1::event::Body;
+
+    use super::*;
 
     #[test]
     fn an_export_leaves_out_what_is_so_without_saying() {

@@ -2,17 +2,14 @@
 //!
 //! Knows nothing of what a policy does.
 
-use clap::Args;
-use clap::ValueEnum;
+use clap::{Args, ValueEnum};
+use quorate_client::v1;
+use quorate_client::v1::limit::Limit;
 
 use super::arguments;
 use super::automation::text::autoscale_text;
-use super::policy_time::TimeArgs;
-use super::policy_time::period_text;
-use super::policy_time::rate_text;
+use super::policy_time::{TimeArgs, period_text, rate_text};
 use super::times::span_text;
-use quorate_client::v1;
-use quorate_client::v1::limit::Limit;
 
 /// What a policy says besides its limit.
 #[derive(Debug, Default, Args)]

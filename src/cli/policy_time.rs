@@ -6,9 +6,9 @@ use std::convert::Infallible;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_client::v1;
 
 use super::arguments;
-use quorate_client::v1;
 
 #[derive(Debug, Default, Args)]
 #[group(id = "policy_time")]

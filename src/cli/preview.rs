@@ -3,15 +3,13 @@
 //! Knows nothing of the command that is asked about.
 
 use clap::Args;
-
-use super::Context;
-use super::Failure;
-use super::automation::text::is_bookkeeping;
-use super::event_text::happened;
-use super::output::one_line;
-use super::output::replayed;
 use quorate_client::v1;
 use quorate_client::v1::event::Body;
+
+use super::automation::text::is_bookkeeping;
+use super::event_text::happened;
+use super::output::{one_line, replayed};
+use super::{Context, Failure};
 
 #[derive(Debug, Default, Clone, Copy, Args)]
 pub(super) struct Preview {

@@ -1,24 +1,14 @@
 //! The verbs of prices.
 
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::{Client, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::output::one_line;
-use super::output::table;
-use super::pages::Extent;
-use super::pages::Page;
-use super::preview::Preview;
-use super::preview::Told;
-use super::preview::was_unchanged;
+use super::output::{one_line, table};
+use super::pages::{Extent, Page};
+use super::preview::{Preview, Told, was_unchanged};
 use super::read::ReadArgs;
-use super::times::Moment;
-use super::times::utc;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::times::{Moment, utc};
+use super::{Context, Failure, arguments};
 
 #[derive(Debug, Subcommand)]
 pub enum PriceCommand {

@@ -2,22 +2,19 @@
 
 use std::fmt::Write;
 use std::net::Ipv6Addr;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
-use serde_json::json;
-
-use super::contexts::Contexts;
-use super::contexts::Named;
-use super::failure::Failure;
-use super::now_ms;
-use super::output::Output;
-use super::secret_file;
 use quorate_config::auth::token;
 use quorate_config::is_loopback;
 use quorate_config::tls::authority;
 use quorate_config::tls::authority::Issued;
+use serde_json::json;
+
+use super::contexts::{Contexts, Named};
+use super::failure::Failure;
+use super::output::Output;
+use super::{now_ms, secret_file};
 
 const FIRST_PORT: u16 = 7101;
 /// From the client port to the peer port, and on to the HTTP port.

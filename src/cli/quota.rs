@@ -2,25 +2,16 @@
 //!
 //! Knows nothing of reservations, nor of how a quota is shown.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::{Client, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
 use super::automation::autoscale::AutoscaleArgs;
 use super::booking::ids_text;
-use super::policy::PolicyArgs;
-use super::policy::limit_text;
-use super::preview::Preview;
-use super::preview::Told;
-use super::preview::was_unchanged;
-use super::quota_view;
-use super::quota_view::GetQuotaArgs;
-use super::quota_view::ListQuotasArgs;
+use super::policy::{PolicyArgs, limit_text};
+use super::preview::{Preview, Told, was_unchanged};
+use super::quota_view::{GetQuotaArgs, ListQuotasArgs};
 use super::times::Moment;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::{Context, Failure, arguments, quota_view};
 
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {

@@ -3,30 +3,19 @@
 //! Knows nothing of how they are changed.
 
 use clap::Args;
-
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::automation::text::autoscale_text;
-use super::output::fields;
-use super::output::or_dash;
-use super::output::table;
-use super::pages::Extent;
-use super::pages::Page;
-use super::policy;
-use super::policy::change_text;
-use super::policy::limit_text;
-use super::policy_time::period_text;
-use super::policy_time::rate_text;
-use super::quota::QuotaName;
-use super::read::ReadArgs;
-use super::times::distance;
-use super::times::span_text;
-use super::times::utc_and_distance;
 use quorate_client::v1;
 use quorate_client::v1::scheduled::Plan;
-use quorate_describe::lock_text;
-use quorate_describe::rule_text;
+use quorate_describe::{lock_text, rule_text};
+
+use super::automation::text::autoscale_text;
+use super::output::{fields, or_dash, table};
+use super::pages::{Extent, Page};
+use super::policy::{change_text, limit_text};
+use super::policy_time::{period_text, rate_text};
+use super::quota::QuotaName;
+use super::read::ReadArgs;
+use super::times::{distance, span_text, utc_and_distance};
+use super::{Context, Failure, arguments, policy};
 
 #[derive(Debug, Args)]
 pub struct GetQuotaArgs {

@@ -6,12 +6,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_client::{Client, Read};
 
 use super::Context;
-use super::times::Moment;
-use super::times::span;
-use quorate_client::Client;
-use quorate_client::Read;
+use super::times::{Moment, span};
 
 /// Without any of these an answer shows everything that was acknowledged before.
 #[derive(Debug, Clone, Copy, Default, Args)]

@@ -1,18 +1,13 @@
 //! `reconcile`: the drift between holds and an inventory, and its repair.
 
 use clap::Args;
-
-use super::Context;
-use super::Failure;
-use super::document::DocumentArgs;
-use super::failure::CONFLICT;
-use super::failure::DIFFERS;
-use super::output::one_line;
-use super::output::table;
-use super::output::text_or_dash;
 use quorate_client::v1;
-use quorate_client::v1::HoldDriftKind;
-use quorate_client::v1::RepairOutcome;
+use quorate_client::v1::{HoldDriftKind, RepairOutcome};
+
+use super::document::DocumentArgs;
+use super::failure::{CONFLICT, DIFFERS};
+use super::output::{one_line, table, text_or_dash};
+use super::{Context, Failure};
 
 const HELP: &str = "\
 Read the revision first (quorate scope get SCOPE --output json), then list what exists:

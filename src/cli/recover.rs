@@ -1,33 +1,24 @@
 //! `quorate recover`: says what may be lost, asks, and makes a cluster of one surviving node.
 
 use std::io;
-use std::io::IsTerminal as _;
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
-use serde_json::Value;
-use serde_json::json;
-
-use super::Failure;
-use super::output::Output;
-use super::output::one_line;
-use super::times::utc;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::ClientOptions;
-use quorate_client::Credentials;
-use quorate_client::v1;
+use quorate_client::{Client, ClientError, ClientOptions, Credentials, v1};
 use quorate_config as config;
-use quorate_config::Config;
-use quorate_config::StartArgs;
+use quorate_config::{Config, StartArgs};
 use quorate_engine::backup::BackupError;
-use quorate_engine::backup::recover::Plan;
-use quorate_engine::backup::recover::Survivor;
+use quorate_engine::backup::recover::{Plan, Survivor};
 use quorate_proto::storage::v1::request::Command as Logged;
 use quorate_store::rocks::folder::replace_file;
+use serde_json::{Value, json};
 use tonic::Code;
+
+use super::Failure;
+use super::output::{Output, one_line};
+use super::times::utc;
 
 /// How long another member may take to show that it lives.
 const PROBE: Duration = Duration::from_secs(1);

@@ -2,33 +2,20 @@
 //!
 //! Knows nothing of the checks.
 
-use std::fs;
 use std::fs::File;
-use std::io;
-use std::io::BufReader;
-use std::io::PipeWriter;
-use std::io::Write;
-use std::path::Path;
-use std::path::PathBuf;
+use std::io::{BufReader, PipeWriter, Write};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
-
-use super::Context;
-use super::Failure;
-use super::audit;
-use super::audit::ExportForm;
-use super::now_ms;
-use super::output::Output;
-use super::output::fields;
-use super::output::table;
-use super::times::Bound;
+use clap::{Args, Subcommand, ValueEnum};
 use quorate_audit::compliance;
-use quorate_audit::compliance::Query;
-use quorate_audit::compliance::Report;
-use quorate_audit::compliance::ReportError;
+use quorate_audit::compliance::{Query, Report, ReportError};
 use quorate_codec::proof::signed_note::NoteVerifier;
+
+use super::audit::ExportForm;
+use super::output::{Output, fields, table};
+use super::times::Bound;
+use super::{Context, Failure, audit, now_ms};
 
 const COMPLIANCE_HELP: &str = "\
 The checks: every scope governed, time over a limit, forced grants, enforcement, changes of limits,

@@ -1,17 +1,11 @@
 //! The request id of a verb, and the times that count from it. The clock of this machine may be wrong.
 
+use quorate_client::{Client, ClientError, request_time_ms, v1};
+use quorate_proto::tables::HasKey;
 use uuid::Uuid;
 
-use super::Context;
-use super::Failure;
-use super::times::Moment;
-use super::times::span_text;
-use super::times::utc;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::request_time_ms;
-use quorate_client::v1;
-use quorate_proto::tables::HasKey;
+use super::times::{Moment, span_text, utc};
+use super::{Context, Failure};
 
 /// Log time may be this far ahead of the time of day through ordinary clock skew.
 const SKEW_MS: u64 = 60_000;

@@ -3,17 +3,12 @@
 //! Knows nothing of policy: a denial is put into words elsewhere.
 
 use clap::Args;
-
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::output::one_line;
-use super::output::replayed;
-use super::times::span;
-use super::times::utc_and_distance;
-use quorate_client::Client;
-use quorate_client::v1;
+use quorate_client::{Client, v1};
 use quorate_describe::over_text;
+
+use super::output::{one_line, replayed};
+use super::times::{span, utc_and_distance};
+use super::{Context, Failure, arguments};
 
 const EXAMPLES: &str = "\
 Examples:

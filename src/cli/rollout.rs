@@ -2,21 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::io::IsTerminal as _;
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 
-use indicatif::ProgressBar;
-use indicatif::ProgressStyle;
-
-use super::Context;
-use super::Failure;
-use super::automation::text::is_bookkeeping;
-use super::output::Output;
-use super::output::json_value;
-use super::preview::changes;
-use quorate_client::Rollout;
-use quorate_client::v1;
+use indicatif::{ProgressBar, ProgressStyle};
 use quorate_client::v1::event::Body;
+use quorate_client::{Rollout, v1};
+
+use super::automation::text::is_bookkeeping;
+use super::output::{Output, json_value};
+use super::preview::changes;
+use super::{Context, Failure};
 
 /// A difference of more changes than one command holds is summarised, …
 pub(super) const MOST_LISTED: usize = 8_192;

@@ -2,27 +2,17 @@
 //!
 //! Knows nothing of quotas.
 
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::{Client, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
 use super::automation::default_rule::DefaultRuleArgs;
 use super::event_text::child_policy_text;
-use super::output::name_warnings;
-use super::output::table;
-use super::output::text_or_dash;
-use super::pages::Extent;
-use super::pages::Page;
-use super::preview::Preview;
-use super::preview::Told;
-use super::preview::was_unchanged;
+use super::output::{name_warnings, table, text_or_dash};
+use super::pages::{Extent, Page};
+use super::preview::{Preview, Told, was_unchanged};
 use super::read::ReadArgs;
 use super::reserve::warnings;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::{Context, Failure, arguments};
 
 #[derive(Debug, Subcommand)]
 pub enum ScopeCommand {

@@ -1,18 +1,13 @@
 //! `cluster settings`, and what `cluster status` says of the tables that they bound.
 
 use clap::Args;
-
-use super::Context;
-use super::Failure;
-use super::output::fields;
-use super::preview::Preview;
-use super::preview::Told;
-use super::preview::was_unchanged;
-use super::times::span;
-use super::times::span_text;
-use quorate_client::Client;
-use quorate_client::v1;
+use quorate_client::{Client, v1};
 use quorate_codec::settings::Setting;
+
+use super::output::fields;
+use super::preview::{Preview, Told, was_unchanged};
+use super::times::{span, span_text};
+use super::{Context, Failure};
 
 #[derive(Debug, Args)]
 pub struct SettingsArgs {

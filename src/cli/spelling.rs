@@ -4,14 +4,11 @@
 
 use std::time::Duration;
 
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, v1};
 use tokio::time::timeout;
 
-use super::Context;
-use super::Failure;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_client::v1::rejection::Reason;
+use super::{Context, Failure};
 
 const PATIENCE: Duration = Duration::from_secs(1);
 

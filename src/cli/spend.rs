@@ -1,17 +1,12 @@
 //! The verbs that spend a budget without a hold, and take a spend back.
 
 use clap::Args;
+use quorate_client::{Client, request_time_ms, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
-use super::preview::Preview;
-use super::preview::Told;
+use super::preview::{Preview, Told};
 use super::reserve::warnings;
 use super::times::Bound;
-use quorate_client::Client;
-use quorate_client::request_time_ms;
-use quorate_client::v1;
+use super::{Context, Failure, arguments};
 
 #[derive(Debug, Args)]
 struct Spend {

@@ -1,7 +1,6 @@
 //! The flag `--http-listen` of `quorate start`. Programs build `StartArgs` field by field, so it is none of them.
 
-use clap::Arg;
-use clap::ArgMatches;
+use clap::{Arg, ArgMatches};
 
 use super::Command;
 

@@ -2,26 +2,18 @@
 //!
 //! Knows nothing of how a document is written.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::{Client, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
 use super::document::DocumentArgs;
 use super::failure::DIFFERS;
 use super::insight::recommend::TierArgs;
-use super::output::one_line;
-use super::output::table;
-use super::pages::Extent;
-use super::pages::Page;
+use super::output::{one_line, table};
+use super::pages::{Extent, Page};
 use super::policy::policy_text;
-use super::preview::Preview;
-use super::preview::Told;
-use super::preview::was_unchanged;
+use super::preview::{Preview, Told, was_unchanged};
 use super::read::ReadArgs;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::{Context, Failure, arguments};
 
 const PUT_HELP: &str = "\
 A template is a document like:

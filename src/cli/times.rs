@@ -6,11 +6,8 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use quorate_base::values::duration;
-use quorate_base::values::time;
-pub(super) use quorate_describe::distance;
-pub(super) use quorate_describe::span_text;
-pub(super) use quorate_describe::utc;
+use quorate_base::values::{duration, time};
+pub(super) use quorate_describe::{distance, span_text, utc};
 
 const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;

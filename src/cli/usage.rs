@@ -2,28 +2,17 @@
 //!
 //! Knows nothing of how it is counted.
 
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::v1::get_history_request::Of;
+use quorate_client::{Client, ClientError, v1};
 
-use super::Context;
-use super::Failure;
-use super::arguments;
 use super::event_text::line;
-use super::output::or_dash;
-use super::output::table;
-use super::output::text_or_dash;
-use super::pages::Extent;
-use super::pages::Page;
+use super::output::{or_dash, table, text_or_dash};
+use super::pages::{Extent, Page};
 use super::quota::QuotaName;
 use super::read::ReadArgs;
-use super::spelling;
-use super::times;
 use super::times::utc;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_client::v1::get_history_request::Of;
+use super::{Context, Failure, arguments, spelling, times};
 
 /// So many periods are asked for at once: a node tells 1,500.
 const PERIODS: u64 = 1_440;

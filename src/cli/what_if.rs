@@ -1,18 +1,12 @@
 //! `insight what-if`: recorded requests, decided again under a plan.
 
 use clap::Args;
-
-use super::Context;
-use super::Failure;
-use super::document::LoadedPlan;
-use super::document::PlanFiles;
-use super::output::fields;
-use super::output::one_line;
-use super::output::table;
-use super::output::text_or_dash;
-use super::times::Bound;
-use super::times::utc;
 use quorate_client::v1;
+
+use super::document::{LoadedPlan, PlanFiles};
+use super::output::{fields, one_line, table, text_or_dash};
+use super::times::{Bound, utc};
+use super::{Context, Failure};
 
 const HELP: &str = "\
 Nothing is changed. The plan's quotas, templates and rules hold throughout the window, at each scope

@@ -1,13 +1,9 @@
 //! `raft::recovery::recover`, which only released programs call.
 
 use quorate_engine::raft::state_machine::decode_position;
-use quorate_engine::raft::types::LogId;
-use quorate_engine::raft::types::StoredMembership;
-use quorate_engine::replica::recovery::AppliedState;
-use quorate_engine::replica::recovery::RecoveryError;
-use quorate_engine::replica::recovery::load;
-use quorate_ledger::LogTime;
-use quorate_ledger::State;
+use quorate_engine::raft::types::{LogId, StoredMembership};
+use quorate_engine::replica::recovery::{AppliedState, RecoveryError, load};
+use quorate_ledger::{LogTime, State};
 use quorate_store::StateStore;
 
 /// The content of a state store, in the types of the consensus engine.

@@ -1,16 +1,12 @@
 //! `lifecycle`, judged by the events that the nodes recorded.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::client::v1::event::Body;
 use serde_json::Value;
 
-use super::Directory;
-use super::done;
-use super::ended;
-use super::measured;
 use super::realistic::events;
+use super::{Directory, done, ended, measured};
 
 fn figure(report: &Value, name: &str) -> f64 {
     report["figures"][name].as_f64().unwrap_or_else(|| panic!("no {name} in {report}"))

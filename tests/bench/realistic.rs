@@ -2,21 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::process::Command;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
 use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
+use quorate::client::{Client, ClientOptions};
 use serde_json::Value;
 
-use super::Directory;
-use super::PATIENCE;
-use super::Running;
-use super::done;
-use super::ended;
-use super::measured;
+use super::{Directory, PATIENCE, Running, done, ended, measured};
 
 #[derive(Debug, PartialEq, Eq)]
 struct Reservation {

@@ -9,14 +9,11 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use tokio::time::Instant;
 
-use crate::gaps::Gaps;
-use crate::gaps::Pulse;
+use crate::gaps::{Gaps, Pulse};
 use crate::ground::Ground;
-use crate::harness::Cluster;
-use crate::harness::eventually;
+use crate::harness::{Cluster, eventually};
 use crate::history::History;
-use crate::kind::Kind;
-use crate::kind::Left;
+use crate::kind::{Kind, Left};
 use crate::work::Work;
 
 /// How many grants are progress.

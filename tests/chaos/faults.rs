@@ -11,8 +11,7 @@ use tokio::time::Instant;
 use crate::arena::Arena;
 use crate::behind::leave_behind;
 use crate::damage;
-use crate::harness::Node;
-use crate::harness::eventually;
+use crate::harness::{Node, eventually};
 use crate::kind::Kind;
 
 /// Longer than any election takes, so that what can go on does.

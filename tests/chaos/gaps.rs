@@ -1,8 +1,7 @@
 //! For how long nothing was granted, as all probing clients together saw it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;

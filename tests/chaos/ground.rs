@@ -5,8 +5,7 @@
 //! the last process, however that ends.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::harness::Seat;

@@ -4,28 +4,19 @@
 //! the network where that is possible. Whatever it starts, mounts or sets up ends with it, and it
 //! ends with us. Elsewhere it has a process group of its own, which is killed at the end.
 
-use std::env;
-use std::fmt;
-use std::fs;
 use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
-use std::panic;
-use std::path::Path;
-use std::path::PathBuf;
-use std::process::Child;
-use std::process::Command;
-use std::process::ExitStatus;
-use std::process::Stdio;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
+use std::{env, fmt, fs, panic};
 
-use tokio::signal::unix::SignalKind;
-use tokio::signal::unix::signal;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
 use crate::harness::eventually;
-use crate::kind::Kind;
-use crate::kind::Need;
+use crate::kind::{Kind, Need};
 use crate::options::Options;
 
 /// How long healing, the replay of the history and the last restarts may take.

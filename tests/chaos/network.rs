@@ -4,12 +4,10 @@
 //! not what clients say to nodes: a leader that hears none of the others still hears its clients.
 
 use std::io::Write as _;
-use std::process::Command;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::ground::SEATS;
-use crate::ground::run;
+use crate::ground::{SEATS, run};
 use crate::harness::PEER_PORT;
 use crate::slow::Slow;
 

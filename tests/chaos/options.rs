@@ -1,8 +1,7 @@
 //! What a run is asked to do. It comes from the environment: a test takes no words of its own.
 
 use std::env;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::kind::Kind;

@@ -1,14 +1,10 @@
 //! What readers were told of quotas, as new as they asked for, against the events.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::Read;
-use quorate::client::v1;
+use quorate::client::{Client, Read, v1};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rust_decimal::Decimal;

@@ -4,31 +4,23 @@ use std::env;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::OLDEST;
+use quorate::ledger::version::{NEWEST, OLDEST};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use tokio::time::Instant;
 
 use crate::arena::Arena;
-use crate::gaps::Gaps;
-use crate::gaps::Pulse;
-use crate::ground;
+use crate::gaps::{Gaps, Pulse};
 use crate::ground::Ground;
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
+use crate::harness::{Cluster, Settings, eventually};
+use crate::history::{History, create_scope};
 use crate::kind::Kind;
-use crate::machine::ABLE;
-use crate::machine::DIRECTORY;
+use crate::machine::{ABLE, DIRECTORY};
 use crate::options::Options;
-use crate::reads::ReadWitness;
-use crate::reads::Reads;
-use crate::work;
+use crate::reads::{ReadWitness, Reads};
 use crate::work::Work;
+use crate::{ground, work};
 
 /// A small log, so that a node is soon left behind; and nothing of the small disk is kept free, so that one
 /// that is filled is met as a write that fails.

@@ -2,33 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use quorate::client::new_request_id;
-use quorate::client::request_time_ms;
-use quorate::client::v1;
-use quorate::codec::batch;
+use quorate::client::{new_request_id, request_time_ms, v1};
 use quorate::codec::batch::fingerprint;
-use quorate::codec::block;
 use quorate::codec::digest::StateDigest;
-use quorate::codec::event;
-use quorate::codec::rejection;
+use quorate::codec::{batch, block, event, rejection};
 use quorate::ledger;
-use quorate::ledger::Command;
-use quorate::ledger::Granted;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::State;
+use quorate::ledger::{Command, Granted, Request, RequestId, State};
 use uuid::Uuid;
 
-use crate::history::Answer;
-use crate::history::Seen;
-use crate::history::Told;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::set_quota;
-use crate::witness::Judgement;
-use crate::witness::Witness;
+use crate::history::{Answer, Seen, Told, create_scope, line, release, reserve, set_quota};
+use crate::witness::{Judgement, Witness};
 
 /// A history with everything that it is judged by.
 #[derive(Clone)]

@@ -4,33 +4,19 @@
 //! All of them repeat what stayed unknown until they know.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::new_request_id;
-use quorate::ledger::Command;
-use quorate::ledger::Granted;
-use quorate::ledger::HoldId;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::{Client, ClientOptions, new_request_id};
+use quorate::ledger::{Command, Granted, HoldId};
 use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::gaps::Pulse;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::history::History;
-use crate::history::commit;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::reserve_for;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Node};
+use crate::history::{History, commit, create_scope, line, release, reserve, reserve_for, set_quota};
 use crate::load;
 use crate::load::Load;
 use crate::reads::Reads;

@@ -3,29 +3,17 @@
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::DECODE_LIMIT_BYTES;
-use quorate::client::new_request_id;
-use quorate::client::numbered_request_id;
 use quorate::client::v1::*;
-use tokio::net::TcpListener;
-use tokio::net::TcpSocket;
-use tokio::net::TcpStream;
-use tokio::time::advance;
-use tokio::time::timeout;
-use tonic::Code;
-use tonic::Status;
+use quorate::client::{
+    Client, ClientError, ClientOptions, DECODE_LIMIT_BYTES, new_request_id, numbered_request_id,
+};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::time::{advance, timeout};
 use tonic::transport::Endpoint;
-use tonic_types::ErrorDetails;
-use tonic_types::StatusExt as _;
+use tonic::{Code, Status};
+use tonic_types::{ErrorDetails, StatusExt as _};
 
-use crate::node::Act;
-use crate::node::Node;
-use crate::node::client;
-use crate::node::denial;
-use crate::node::overloaded;
+use crate::node::{Act, Node, client, denial, overloaded};
 
 fn asked() -> ReserveRequest {
     let line = Line {

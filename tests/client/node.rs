@@ -3,32 +3,19 @@
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
-use futures_util::Stream;
-use futures_util::StreamExt;
+use futures_util::{Stream, StreamExt};
 use prost::Message;
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::request_id_of;
-use quorate::client::v1::events_server::Events;
-use quorate::client::v1::events_server::EventsServer;
-use quorate::client::v1::ledger_server::Ledger;
-use quorate::client::v1::ledger_server::LedgerServer;
-use quorate::client::v1::rejection::Denied;
-use quorate::client::v1::rejection::Reason;
+use quorate::client::v1::events_server::{Events, EventsServer};
+use quorate::client::v1::ledger_server::{Ledger, LedgerServer};
+use quorate::client::v1::rejection::{Denied, Reason};
 use quorate::client::v1::*;
+use quorate::client::{Client, ClientOptions, request_id_of};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
-use tonic::Code;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-use tonic::Streaming;
-use tonic_types::ErrorDetails;
-use tonic_types::StatusExt as _;
-use tonic_types::pb;
+use tonic::{Code, Request, Response, Status, Streaming};
+use tonic_types::{ErrorDetails, StatusExt as _, pb};
 
 /// What a node takes in one message.
 pub const MESSAGE_BYTES: usize = 100_000;

@@ -1,23 +1,11 @@
 //! The command line: what it sends, what it shows, and how it ends.
 
-use std::process::Child;
-use std::process::Command;
-use std::process::Output;
-use std::process::Stdio;
+use std::process::{Child, Command, Output, Stdio};
 
-use quorate::client::DECODE_LIMIT_BYTES;
-use quorate::client::new_request_id;
+use quorate::client::{DECODE_LIMIT_BYTES, new_request_id};
 use tonic::Status;
 
-use crate::node::Act;
-use crate::node::End;
-use crate::node::HISTORY;
-use crate::node::MESSAGE_BYTES;
-use crate::node::Node;
-use crate::node::caught_up;
-use crate::node::denial;
-use crate::node::overloaded;
-use crate::node::watched;
+use crate::node::{Act, End, HISTORY, MESSAGE_BYTES, Node, caught_up, denial, overloaded, watched};
 
 #[tokio::test]
 async fn the_program_tells_the_request_id_when_it_cannot_take_the_answer() {

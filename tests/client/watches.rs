@@ -3,19 +3,12 @@
 use std::time::Duration;
 
 use prost::Message;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::Watcher;
 use quorate::client::v1::*;
-use tonic::Code;
-use tonic::Status;
+use quorate::client::{ClientError, ClientOptions, Watcher};
+use tonic::{Code, Status};
 use tonic_types::pb;
 
-use crate::node::End;
-use crate::node::Node;
-use crate::node::caught_up;
-use crate::node::client;
-use crate::node::watched;
+use crate::node::{End, Node, caught_up, client, watched};
 
 /// A watch with so many messages in a row that are no failure.
 async fn revisions_of(watcher: &mut Watcher, messages: usize) -> Vec<u64> {

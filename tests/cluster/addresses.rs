@@ -6,16 +6,8 @@ use quorate::client::v1;
 
 use crate::command_line::Shell;
 use crate::forwarder::Forwarder;
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::reserve;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Directory, Node, Settings, eventually};
+use crate::history::{History, create_scope, line, reserve, set_quota};
 use crate::load;
 use crate::load::Load;
 

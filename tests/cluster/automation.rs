@@ -4,16 +4,12 @@ use futures_util::future::join_all;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Settings, eventually};
 use crate::http::client::Http;
-use crate::over_time::save;
-use crate::over_time::verify;
+use crate::over_time::{save, verify};
 
 async fn with_acme(nodes: u64, sections: &'static str) -> (Cluster, Shell) {
     let cluster = Cluster::form(Settings { nodes, sections, ..Settings::default() }).await;

@@ -2,29 +2,17 @@
 
 use std::future::Future;
 
-use quorate::client::new_request_id;
-use quorate::client::rejection_of;
-use quorate::client::v1;
 use quorate::client::v1::ledger_client::LedgerClient;
 use quorate::client::v1::query_client::QueryClient;
 use quorate::client::v1::quotas_client::QuotasClient;
-use tonic::Code;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
+use quorate::client::{new_request_id, rejection_of, v1};
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
+use tonic::{Code, Request, Response, Status};
 use tonic_types::StatusExt as _;
 
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::history::History;
-use crate::history::amount;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Settings};
+use crate::history::{History, amount, create_scope, line, release, reserve, set_quota};
 
 /// Whole units only.
 const WHOLE: &str = "instances";

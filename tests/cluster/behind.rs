@@ -1,8 +1,6 @@
 //! How a node comes to miss more than the log of the others still has.
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Node, eventually};
 use crate::load::Load;
 
 pub const SMALL_LOG: &str = "snapshot_after_entries = 50\nkeep_entries = 10";

@@ -2,21 +2,13 @@
 
 use std::time::Duration;
 
-use quorate::client::Admission;
-use quorate::client::CircuitBreaker;
-use quorate::client::CircuitState;
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::FailureMode;
-use quorate::client::new_request_id;
-use quorate::client::v1;
+use quorate::client::{
+    Admission, CircuitBreaker, CircuitState, Client, ClientError, ClientOptions, FailureMode, new_request_id,
+    v1,
+};
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::line;
+use crate::harness::{Cluster, Node, eventually};
+use crate::history::{History, line};
 use crate::load;
 
 /// Longer than the test.

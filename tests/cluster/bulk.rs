@@ -2,17 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::event::Body;
+use quorate::client::{new_request_id, v1};
 
 use crate::harness::Cluster;
-use crate::history::History;
-use crate::history::all_events;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::set_quota;
+use crate::history::{History, all_events, create_scope, line, set_quota};
 
 const RESOURCE: &str = "instances";
 

@@ -1,28 +1,13 @@
 //! Nodes and clients whose clocks are wrong: real processes under Debian's `datefudge`.
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::new_request_id;
-use quorate::client::request_time_ms;
-use quorate::client::v1;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
+use quorate::client::{Client, ClientError, new_request_id, request_time_ms, v1};
 use quorate::ledger::RequestId;
 use uuid::Uuid;
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Finished;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::harness::run_under;
-use crate::history::History;
-use crate::history::all_events;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::reserve_for;
+use crate::harness::{Cluster, Directory, Finished, Settings, eventually, run_under};
+use crate::history::{History, all_events, create_scope, line, release, reserve, reserve_for};
 use crate::load;
 
 const HOUR_MS: u64 = 3_600_000;

@@ -1,10 +1,6 @@
 //! The program as people and scripts use it, against a cluster.
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Finished;
-use crate::harness::Node;
-use crate::harness::run;
+use crate::harness::{Cluster, Directory, Finished, Node, run};
 use crate::history::all_events;
 
 /// Runs verbs against one cluster.

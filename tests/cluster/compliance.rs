@@ -2,12 +2,10 @@
 
 use std::fs;
 
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
+use crate::harness::{Cluster, Settings};
 
 /// A cluster in which a rule has given `acme/ml` 2 vCPUs.
 async fn with_team() -> (Cluster, Shell) {

@@ -1,25 +1,14 @@
 //! What is due happens, although nobody asks for anything.
 
-use quorate::client::Client;
-use quorate::client::v1;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
+use quorate::client::{Client, v1};
 use quorate::codec::command;
 use quorate::codec::command::Message;
-use quorate::ledger::Command;
-use quorate::ledger::HoldId;
+use quorate::ledger::{Command, HoldId};
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::all_events;
-use crate::history::amount;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::reserve_for;
+use crate::harness::{Cluster, Node, Settings, eventually};
+use crate::history::{History, all_events, amount, line, release, reserve, reserve_for};
 use crate::load;
 
 /// Long enough to kill a leader before it is over.

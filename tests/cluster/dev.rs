@@ -7,14 +7,7 @@ use clap::Args;
 use quorate::cli::Global;
 use quorate::config::DevArgs;
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Finished;
-use crate::harness::Port;
-use crate::harness::Process;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::harness::run;
+use crate::harness::{Cluster, Directory, Finished, Port, Process, Settings, eventually, run};
 
 const ANY_PORT: &str = "127.0.0.1:0";
 

@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
 use quorate::client::v1::MoveNodeRequest;
+use quorate::client::{Client, ClientError, ClientOptions};
 
 use crate::forwarder::Forwarder;
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Directory, Node, Settings, eventually};
 
 fn hasty(address: &str) -> Client {
     let options = ClientOptions { timeout: Duration::from_millis(500), ..ClientOptions::default() };

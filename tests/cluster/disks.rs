@@ -2,37 +2,20 @@
 //! others go on, and after the repair it comes back with everything.
 
 use std::fs;
-use std::io::BufRead;
-use std::io::BufReader;
-use std::io::ErrorKind;
-use std::io::Write;
-use std::path::Path;
-use std::path::PathBuf;
-use std::process::Child;
-use std::process::Command as Program;
-use std::process::Stdio;
+use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command as Program, Stdio};
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
-use sha2::Digest as _;
-use sha2::Sha256;
+use quorate::client::{Client, ClientError, new_request_id, v1};
+use sha2::{Digest as _, Sha256};
 use tokio::time::timeout;
 use tonic::Code;
 use uuid::Uuid;
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Directory, Node, Settings, eventually};
+use crate::history::{History, create_scope, line, set_quota};
 
 const RESOURCE: &str = "instances";
 

@@ -6,8 +6,7 @@ use quorate::cli::plan_to_document;
 use quorate::proto::v1;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Directory;
+use crate::harness::{Cluster, Directory};
 use crate::standard_clients::tool;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");

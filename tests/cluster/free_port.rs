@@ -1,8 +1,7 @@
 //! Ports for nodes of tests.
 
 use std::net::TcpListener;
-use std::sync::atomic::AtomicU32;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 /// A port that nobody uses, kept from others as long as the listener lives. No test of this process gets it
 /// again. It is below the range from which the system takes the ports of outgoing connections: one of those

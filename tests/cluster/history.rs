@@ -5,27 +5,17 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::new_request_id;
-use quorate::client::request_id_of;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command as BatchCommand;
 use quorate::client::v1::batch_result::Result as Part;
+use quorate::client::{Client, ClientError, new_request_id, request_id_of, v1};
 use quorate::codec::batch::fingerprint;
 use quorate::codec::command;
 use quorate::codec::command::Message;
 use quorate::ledger;
-use quorate::ledger::Command;
-use quorate::ledger::Fingerprint;
-use quorate::ledger::Granted;
-use quorate::ledger::HoldId;
+use quorate::ledger::{Command, Fingerprint, Granted, HoldId};
 use tonic_types::StatusExt as _;
 use uuid::Uuid;
 

@@ -2,26 +2,19 @@
 
 use quorate::client::channel_settings;
 use quorate::ledger::version::NEWEST;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
 use rand::rngs::StdRng;
-use tokio::io::AsyncReadExt as _;
-use tokio::io::AsyncWriteExt as _;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tonic::Code;
-use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::transport::Channel;
+use tonic::{Code, Status};
 use tower::ServiceExt as _;
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::PATIENCE;
-use crate::history::History;
-use crate::history::line;
-use crate::history::reserve;
+use crate::harness::{Cluster, Node, PATIENCE};
+use crate::history::{History, line, reserve};
 use crate::load;
 
 /// By how much a node may grow over it, for however short a time.

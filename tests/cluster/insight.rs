@@ -4,9 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::run;
+use crate::harness::{Cluster, Directory, run};
 
 /// Ten days of hours from 2026-01-01, as a German spreadsheet saves them: high by day, and one spike.
 fn history() -> String {

@@ -1,20 +1,13 @@
 //! Nodes that are killed while they take in a snapshot: at each stage of it, as their files show it.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use crate::behind::PROGRESS;
-use crate::behind::SMALL_LOG;
-use crate::behind::leave_behind;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::PATIENCE;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};
+use crate::harness::{Cluster, Node, PATIENCE, Settings, eventually};
 use crate::history::History;
 use crate::load;
 use crate::load::Load;

@@ -1,15 +1,11 @@
 //! Idempotency keys, hold keys and cluster settings, as users meet them.
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
+use quorate::client::{new_request_id, v1};
 use quorate::proto::v1::ledger_client::LedgerClient;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Node, Settings, eventually};
 
 async fn furnish(cluster: &Cluster) -> Shell {
     let shell = Shell::new(cluster);

@@ -3,10 +3,7 @@
 use quorate::client::new_request_id;
 
 use crate::harness::Cluster;
-use crate::history::History;
-use crate::history::Told;
-use crate::history::line;
-use crate::history::reserve;
+use crate::history::{History, Told, line, reserve};
 use crate::load;
 use crate::load::Load;
 

@@ -4,29 +4,16 @@
 //! repeats what stayed unknown until it knows.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate::client::Client;
-use quorate::client::new_request_id;
-use quorate::ledger::Command;
-use quorate::ledger::Granted;
-use quorate::ledger::HoldId;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::{Client, new_request_id};
+use quorate::ledger::{Command, Granted, HoldId};
 use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;
 
-use crate::harness::Cluster;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::Told;
-use crate::history::commit;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::set_quota;
+use crate::harness::{Cluster, eventually};
+use crate::history::{History, Told, commit, create_scope, line, release, reserve, set_quota};
 
 const CLIENTS: u64 = 6;
 

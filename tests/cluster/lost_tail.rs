@@ -1,29 +1,16 @@
 //! One damaged disk while a third node lags: the damaged node and the lagging one are a quorum, and must not grant again
 //! what was acknowledged.
 
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use quorate::client::ClientError;
-use quorate::client::new_request_id;
-use quorate::client::v1;
-use rustix::fs::CWD;
-use rustix::fs::FileType;
-use rustix::fs::Mode;
+use quorate::client::{ClientError, new_request_id, v1};
+use rustix::fs::{CWD, FileType, Mode};
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Directory, Node, Settings, eventually};
+use crate::history::{History, create_scope, line, set_quota};
 use crate::wal;
-use crate::wal::Harm;
-use crate::wal::Image;
+use crate::wal::{Harm, Image};
 
 const REMEDIES: [&str; 4] =
     ["damaged", "this node must be replaced", "quorate recover", "quorate backup restore"];

@@ -2,8 +2,7 @@
 
 use std::fs;
 
-use crate::harness::Directory;
-use crate::harness::run;
+use crate::harness::{Directory, run};
 
 #[tokio::test]
 async fn every_verb_that_the_manual_refers_to_has_a_page() {

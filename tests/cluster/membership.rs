@@ -2,16 +2,11 @@
 
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
+use quorate::client::{Client, ClientError, ClientOptions};
 use tonic::Code;
 
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
+use crate::harness::{Cluster, Settings, eventually};
+use crate::history::{History, create_scope};
 use crate::load;
 use crate::load::Load;
 

@@ -1,12 +1,6 @@
 //! What the command line says when something is wrong: the user's own words, and what to do.
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Finished;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::harness::run;
+use crate::harness::{Cluster, Directory, Finished, Node, Settings, eventually, run};
 
 /// Words are split at spaces.
 async fn at(address: &str, words: &str) -> Finished {

@@ -3,13 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Finished;
-use crate::harness::Node;
-use crate::harness::Port;
-use crate::harness::Settings;
-use crate::harness::run;
+use crate::harness::{Cluster, Directory, Finished, Node, Port, Settings, run};
 
 /// A node of its own, configured and not started.
 fn lone(directory: &Directory, id: u64, cluster: &str) -> Node {

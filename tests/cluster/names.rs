@@ -2,15 +2,11 @@
 
 use std::fs;
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
+use quorate::client::{new_request_id, v1};
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Finished;
-use crate::harness::Settings;
-use crate::harness::run;
+use crate::harness::{Cluster, Finished, Settings, run};
 
 const NFC: &str = "org/M\u{fc}ller";
 const NFD: &str = "org/Mu\u{308}ller";

@@ -3,9 +3,7 @@
 use serde_json::Value;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Settings, eventually};
 
 async fn one_node() -> (Cluster, Shell) {
     let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;

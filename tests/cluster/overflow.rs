@@ -1,12 +1,10 @@
 //! Commands whose arithmetic would overflow are refused, and the cluster goes on serving.
 
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::Version;
+use quorate::ledger::version::{NEWEST, Version};
 use serde_json::Value;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
+use crate::harness::{Cluster, Settings};
 
 async fn accept(shell: &Shell, commands: &[&str]) {
     for words in commands {

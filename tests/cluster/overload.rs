@@ -3,35 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate::client::ACTOR_KEY;
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::REASON_KEY;
-use quorate::client::channel_settings;
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::ledger_client::LedgerClient;
+use quorate::client::{ACTOR_KEY, Client, ClientOptions, REASON_KEY, channel_settings, new_request_id, v1};
 use quorate::ledger::Command;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tonic::Code;
-use tonic::Request;
-use tonic::Status;
+use tokio::time::{Instant, sleep};
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
+use tonic::{Code, Request, Status};
 use tonic_types::StatusExt as _;
 use uuid::Uuid;
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::reserve;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Node, Settings, eventually};
+use crate::history::{History, create_scope, line, reserve, set_quota};
 
 const SCOPE: &str = "storm";
 const RESOURCE: &str = "instances";

@@ -1,19 +1,12 @@
 //! The past is the same on every node, whatever became of the node since.
 
-use quorate::client::Read;
-use quorate::client::v1;
-use quorate::codec::event;
-use quorate::codec::view;
-use quorate::ledger::ResourceId;
-use quorate::ledger::State;
+use quorate::client::{Read, v1};
+use quorate::codec::{event, view};
+use quorate::ledger::{ResourceId, State};
 
-use crate::behind::PROGRESS;
-use crate::behind::leave_behind;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::history::History;
-use crate::history::all_events;
+use crate::behind::{PROGRESS, leave_behind};
+use crate::harness::{Cluster, Node, Settings};
+use crate::history::{History, all_events};
 use crate::load;
 use crate::load::Load;
 

@@ -5,8 +5,7 @@ use std::fmt::Write as _;
 use quorate::client::new_request_id;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
+use crate::harness::{Cluster, Settings};
 
 const RESOURCES: [&str; 4] = ["vcpus", "memory_gb", "storage_gb", "instances"];
 

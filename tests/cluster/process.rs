@@ -1,8 +1,6 @@
 //! A node as a process: how it stops, what it needs.
 
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Settings, eventually};
 use crate::history::History;
 use crate::load;
 use crate::load::Load;

@@ -3,26 +3,17 @@
 use std::fs;
 use std::path::PathBuf;
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
-use quorate::codec::block;
-use quorate::codec::keys;
-use quorate::codec::local;
+use quorate::client::{new_request_id, v1};
+use quorate::codec::{block, keys, local};
 use quorate::projection;
 use quorate::proto::storage::v1 as storage;
-use quorate::store::Batch;
-use quorate::store::Space;
-use quorate::store::Store as _;
 use quorate::store::rocks::RocksStore;
+use quorate::store::{Batch, Space, Store as _};
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::create_scope;
-use crate::history::line;
+use crate::harness::{Cluster, Node, eventually};
+use crate::history::{History, create_scope, line};
 use crate::load;
 use crate::load::Load;
 

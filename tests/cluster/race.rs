@@ -1,20 +1,12 @@
 //! Many clients at once ask for the same.
 
 use futures_util::future::join_all;
-use quorate::ledger::Command;
-use quorate::ledger::Granted;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::ledger::{Command, Granted};
 use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::harness::Cluster;
-use crate::history::History;
-use crate::history::commit;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::set_quota;
+use crate::history::{History, commit, create_scope, line, release, reserve, set_quota};
 use crate::load;
 
 const ROUNDS: u64 = 200;

@@ -9,16 +9,8 @@ use quorate::client::v1::read::Kind;
 use quorate::ledger::Granted;
 use tonic::Code;
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::all_events;
-use crate::history::create_scope;
-use crate::history::line;
-use crate::history::release;
-use crate::history::reserve;
-use crate::history::set_quota;
+use crate::harness::{Cluster, Node, eventually};
+use crate::history::{History, all_events, create_scope, line, release, reserve, set_quota};
 
 const RESOURCE: &str = "instances";
 

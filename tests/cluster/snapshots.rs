@@ -1,12 +1,7 @@
 //! Nodes that were away for so long that the log they need is gone.
 
-use crate::behind::PROGRESS;
-use crate::behind::SMALL_LOG;
-use crate::behind::leave_behind;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};
+use crate::harness::{Cluster, Node, Settings, eventually};
 use crate::history::History;
 use crate::load;
 use crate::load::Load;

@@ -1,17 +1,12 @@
 //! Clients that are not ours: Python's grpcio, with the cases in `standard_clients.py`, and grpcurl.
 
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate::client::new_request_id;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Node, Settings, eventually};
 
 /// Runs a program that `scripts/tools.sh` has installed. Returns whether it succeeded, and all that it said.
 pub async fn tool(name: &str, arguments: &[String]) -> (bool, String) {

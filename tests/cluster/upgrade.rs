@@ -3,28 +3,15 @@
 use std::fs;
 use std::path::PathBuf;
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
+use quorate::client::{new_request_id, v1};
 use quorate::codec::command::encode;
-use quorate::ledger::Command;
-use quorate::ledger::Name;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::OLDEST;
-use quorate::ledger::version::UpgradeCluster;
+use quorate::ledger::version::{NEWEST, OLDEST, UpgradeCluster};
+use quorate::ledger::{Command, Name};
 
-use crate::behind::PROGRESS;
-use crate::behind::SMALL_LOG;
-use crate::behind::leave_behind;
+use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::Seat;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::all_events;
-use crate::history::create_scope;
+use crate::harness::{Cluster, Directory, Node, Seat, Settings, eventually};
+use crate::history::{History, all_events, create_scope};
 use crate::load;
 use crate::load::Load;
 

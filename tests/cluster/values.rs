@@ -2,15 +2,12 @@
 
 use std::fs;
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
+use quorate::client::{new_request_id, v1};
 use serde_json::Value;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::run;
+use crate::harness::{Cluster, Settings, run};
 
 async fn one_node() -> Cluster {
     Cluster::form(Settings { nodes: 1, ..Settings::default() }).await

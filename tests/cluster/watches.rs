@@ -2,37 +2,23 @@
 //! wants once, in order.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::new_request_id;
-use quorate::client::v1;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::events_client::EventsClient;
 use quorate::client::v1::watch_request::Start;
 use quorate::client::v1::watch_response::Item;
+use quorate::client::{Client, ClientOptions, new_request_id, v1};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::behind::SMALL_LOG;
-use crate::behind::leave_behind;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
-use crate::history::History;
-use crate::history::all_events;
-use crate::history::create_scope;
-use crate::history::events_after;
-use crate::history::line;
-use crate::history::set_quota;
+use crate::behind::{SMALL_LOG, leave_behind};
+use crate::harness::{Cluster, Node, Settings, eventually};
+use crate::history::{History, all_events, create_scope, events_after, line, set_quota};
 use crate::load;
 use crate::load::Load;
-use crate::watching::Watch;
-use crate::watching::World;
+use crate::watching::{Watch, World};
 
 const WATCHERS: usize = 50;
 

@@ -1,9 +1,7 @@
 //! `insight what-if` through the program.
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Settings, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_verb_names_who_would_have_been_denied_and_what_it_cannot_know() {

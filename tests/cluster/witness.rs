@@ -10,17 +10,13 @@
 //! Linear in the length of the history, and it keeps no event. Says what is wrong, and panics over
 //! nothing.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
 use quorate::client::v1;
 use quorate::client::v1::event::Body;
-use quorate::codec::batch;
-use quorate::codec::block;
 use quorate::codec::digest::StateDigest;
-use quorate::codec::event;
-use quorate::codec::rejection;
+use quorate::codec::{batch, block, event, rejection};
 use quorate::ledger;
 use quorate::ledger::State;
 use quorate::ledger::epoch::EpochCause;

@@ -3,20 +3,12 @@
 use std::fs;
 
 use quorate::ledger::version::NEWEST;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::runtime::Runtime;
 
-use crate::FORMAT_12;
-use crate::FORMAT_13;
-use crate::RELEASES;
-use crate::Release;
-use crate::nodes::Nodes;
-use crate::nodes::quorate;
-use crate::nodes::text;
-use crate::nodes::unpack;
-use crate::nodes::with_nodes;
+use crate::nodes::{Nodes, quorate, text, unpack, with_nodes};
+use crate::{FORMAT_12, FORMAT_13, RELEASES, Release};
 
 /// 40 days: holds accrue meanwhile, and a monthly period turns.
 const OUTAGE_MS: u64 = 40 * 24 * 3_600_000;

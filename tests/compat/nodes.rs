@@ -1,26 +1,19 @@
 //! Runs today's nodes on released data directories, on free ports and at a chosen date.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::process::Output;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::sync::Arc;
+use std::{fs, io};
 
 use quorate::clock::Clock;
-use quorate::config;
 use quorate::config::StartArgs;
 use quorate::ledger::version::NEWEST;
-use quorate::net::Connection;
-use quorate::net::Listener;
-use quorate::net::Net;
-use quorate::net::TcpNet;
+use quorate::net::{Connection, Listener, Net, TcpNet};
 use quorate::rng::SystemRng;
-use quorate::server;
 use quorate::store::rocks::RocksStore;
+use quorate::{config, server};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::Command;

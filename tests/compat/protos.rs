@@ -5,9 +5,7 @@ use prost_reflect::DescriptorPool;
 use prost_types::FileDescriptorSet;
 use quorate::proto::v1;
 
-use crate::FORMAT_13;
-use crate::RELEASES;
-use crate::Release;
+use crate::{FORMAT_13, RELEASES, Release};
 
 /// These files differ between protobuf compilers.
 const WELL_KNOWN: &str = "google.protobuf";

@@ -4,8 +4,7 @@
 //! `resource update api_calls --decimals 18`.
 
 use crate::fixture;
-use crate::nodes::unpack;
-use crate::nodes::with_nodes;
+use crate::nodes::{unpack, with_nodes};
 
 /// A minute after the last entry.
 const STOPPED_MS: u64 = 1_798_464_350_000;

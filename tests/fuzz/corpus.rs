@@ -5,37 +5,24 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use prost::Message as _;
-use quorate::codec::batch;
-use quorate::codec::command;
 use quorate::codec::command::Message;
-use quorate::codec::event;
 use quorate::codec::keys::FORMAT;
-use quorate::codec::local;
-use quorate::codec::verdict;
-use quorate::ledger::Command;
-use quorate::ledger::RequestId;
-use quorate::ledger::State;
+use quorate::codec::{batch, command, event, local, verdict};
 use quorate::ledger::export::export;
+use quorate::ledger::{Command, RequestId, State};
 use quorate::proto::peer::v1 as peer;
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
 use quorate::raft::identity::Identity;
-use quorate::raft::types::LogId;
-use quorate::raft::types::Vote;
+use quorate::raft::types::{LogId, Vote};
 use quorate::raft::wire;
 
 use super::TARGETS;
-use super::drive::corpus;
-use super::drive::folder;
-use super::drive::is_new;
+use super::drive::{corpus, folder, is_new};
 use super::harness::seen;
-use super::harness::sequence::AUTOMATED;
-use super::harness::sequence::SIGNED;
-use super::harness::sequence::Sequence;
-use super::harness::sequence::TIMED;
+use super::harness::sequence::{AUTOMATED, SIGNED, Sequence, TIMED};
 use super::harness::state::Records;
-use super::mutate::Form;
-use super::mutate::Mutator;
+use super::mutate::{Form, Mutator};
 
 /// How many sequences are tried.
 const TRIED: usize = 60_000;
@@ -311,8 +298,7 @@ fn records() -> Vec<Vec<u8>> {
 }
 
 fn messages(sequences: &[Vec<u8>]) -> Vec<Vec<u8>> {
-    use peer::append_reply::Accepted;
-    use peer::append_reply::Result as Answer;
+    use peer::append_reply::{Accepted, Result as Answer};
     use peer::transfer_leader_reply as refused;
     let (vote, log_id) = (Some(vote()), Some(log_id()));
     let append = |entries| peer::AppendRequest { vote, prev_log_id: log_id, entries, leader_commit: log_id };

@@ -2,21 +2,18 @@
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::fs;
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
-use std::panic;
 use std::panic::AssertUnwindSafe;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::time::Duration;
+use std::{fs, panic};
 
 use tokio::time::Instant;
 
 use super::harness::seen;
-use super::mutate::Form;
-use super::mutate::Mutator;
+use super::mutate::{Form, Mutator};
 
 /// What is run.
 #[derive(Debug, Clone, Copy)]

@@ -1,10 +1,8 @@
 //! Makes other inputs from known ones, without knowing what they mean: it flips, cuts, repeats and
 //! splices. Of protobuf it knows the form, so that a change deep inside leaves the rest readable.
 
-use rand::Rng as _;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
 use rand::rngs::StdRng;
+use rand::{Rng as _, RngExt as _, SeedableRng as _};
 
 /// Most bytes of an input.
 const MOST_BYTES: usize = 16 << 10;

@@ -1,27 +1,22 @@
 //! Somebody who keeps all events as they come, for longer than the cluster has to, and lets it let go of what
 //! is kept. What is judged in the end is what was kept, and behind it what the nodes still have.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
 use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::{Client, ClientError, ClientOptions};
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::sleep;
 
 use crate::deadlines::Look;
 use crate::net::channels;
 use crate::trace;
-use crate::workload::User;
-use crate::workload::now;
+use crate::workload::{User, now};
 
 /// How often the events are read on the way.
 const LOOK: Duration = Duration::from_millis(40);

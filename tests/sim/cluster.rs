@@ -1,40 +1,25 @@
 //! The simulated cluster: nodes that run `quorate::server::run` on simulated disks, and what can be done
 //! to them.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::pending;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::future::LocalBoxFuture;
 use quorate::client::v1;
-use quorate::codec::keys;
-use quorate::codec::local;
-use quorate::config;
-use quorate::config::ClientSettings;
-use quorate::config::Config;
-use quorate::config::LogSettings;
-use quorate::config::PeerSettings;
-use quorate::config::RaftSettings;
-use quorate::server;
-use quorate::store::Space;
-use quorate::store::Store as _;
-use quorate::store::simulated::Defect;
-use quorate::store::simulated::Disk;
-use quorate::store::simulated::SimulatedStore;
+use quorate::codec::{keys, local};
+use quorate::config::{ClientSettings, Config, LogSettings, PeerSettings, RaftSettings};
+use quorate::store::simulated::{Defect, Disk, SimulatedStore};
+use quorate::store::{Space, Store as _};
+use quorate::{config, server};
 use tokio::task::JoinSet;
 use turmoil::Sim;
 
-use crate::check::raft::Look;
-use crate::check::raft::Raft;
-use crate::check::raft::term_led_by;
+use crate::check::raft::{Look, Raft, term_led_by};
 use crate::check::stops::Stops;
-use crate::net::SeededRng;
-use crate::net::SettableClock;
-use crate::net::SimulatedNet;
+use crate::net::{SeededRng, SettableClock, SimulatedNet};
 use crate::shape::Shape;
 use crate::trace;
 

@@ -3,20 +3,14 @@
 
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::v1::BatchCommand;
-use quorate::client::v1::BatchRequest;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::v1::{BatchCommand, BatchRequest};
+use quorate::client::{Client, ClientOptions};
 use rand::rngs::SmallRng;
-use tokio::time::Instant;
-use tokio::time::sleep;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::{Instant, sleep};
 
 use crate::check::Verdict;
-use crate::fair::CLOSED;
-use crate::fair::PASSES;
-use crate::fair::consume;
+use crate::fair::{CLOSED, PASSES, consume};
 use crate::net::channels;
 use crate::zoo::now_ms;
 

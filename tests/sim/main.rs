@@ -66,9 +66,7 @@ use std::collections::BTreeSet;
 
 use scenarios::Scenario;
 use shape::Shape;
-use sweep::SCENARIO;
-use sweep::SEED;
-use sweep::Sweep;
+use sweep::{SCENARIO, SEED, Sweep};
 
 /// A run makes and drops messages more than anything else: it takes less time than the system's.
 #[global_allocator]

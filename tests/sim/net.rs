@@ -4,22 +4,17 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Mutex;
-use std::sync::atomic::AtomicI64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use hyper_util::rt::TokioIo;
 use quorate::client::channel_settings;
 use quorate::clock::Clock;
-use quorate::net::Connection;
-use quorate::net::Listener;
-use quorate::net::Net;
+use quorate::net::{Connection, Listener, Net};
 use quorate::rng::Rng;
-use rand::Rng as _;
-use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
+use rand::{Rng as _, SeedableRng as _};
 use tonic::transport::Channel;
-use turmoil::net::TcpListener;
-use turmoil::net::TcpStream;
+use turmoil::net::{TcpListener, TcpStream};
 
 use crate::cluster::member;
 

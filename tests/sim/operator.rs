@@ -1,25 +1,18 @@
 //! Who changes the members of the cluster, moves its leadership, and has projections made anew: one task
 //! after the other, each until it is done, whatever goes wrong meanwhile.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::v1::NodeStatus;
-use quorate::client::v1::Role;
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::timeout;
+use quorate::client::v1::{NodeStatus, Role};
+use quorate::client::{Client, ClientError, ClientOptions};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
 use crate::archive::Archive;
-use crate::cluster::Members;
-use crate::cluster::member;
+use crate::cluster::{Members, member};
 use crate::net::channels;
 use crate::repeats::Repeater;
 use crate::trace;

@@ -5,29 +5,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::v1::BatchCommand;
-use quorate::client::v1::BatchRequest;
-use quorate::client::v1::CommitRequest;
-use quorate::client::v1::Hold;
-use quorate::client::v1::HoldAmount;
-use quorate::client::v1::Line;
-use quorate::client::v1::ListHoldsRequest;
-use quorate::client::v1::ReleaseRequest;
-use quorate::client::v1::ReserveRequest;
 use quorate::client::v1::batch_command::Command;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::v1::{
+    BatchCommand, BatchRequest, CommitRequest, Hold, HoldAmount, Line, ListHoldsRequest, ReleaseRequest,
+    ReserveRequest,
+};
+use quorate::client::{Client, ClientError, ClientOptions};
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use uuid::Uuid;
 
 use crate::check::Verdict;
 use crate::net::channels;
-use crate::quotas::LENDERS;
-use crate::quotas::LENT;
-use crate::quotas::ROOT;
+use crate::quotas::{LENDERS, LENT, ROOT};
 use crate::trace;
 
 /// How many commands there are.

@@ -1,11 +1,7 @@
 //! The quotas that clients use. Each resource is for one subject, so that what may be taken of it at
 //! any time is simple enough to be worked out a second time.
 
-use quorate::client::v1::ClockKind;
-use quorate::client::v1::Limit;
-use quorate::client::v1::Policy;
-use quorate::client::v1::SetQuotaRequest;
-use quorate::client::v1::limit;
+use quorate::client::v1::{ClockKind, Limit, Policy, SetQuotaRequest, limit};
 
 /// What is counted under limits that never change.
 pub const RESOURCE: &str = "concurrent_gpus";

@@ -5,29 +5,19 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate::codec::keys;
-use quorate::codec::local;
-use quorate::proto::peer::v1::AppendRequest;
-use quorate::proto::peer::v1::VoteRequest;
+use quorate::codec::{keys, local};
 use quorate::proto::peer::v1::raft_client::RaftClient;
-use quorate::raft::Peers;
-use quorate::raft::peers::PeerChannel;
-use quorate::raft::peers::Purpose;
-use quorate::raft::types::Entry;
-use quorate::raft::types::LogId;
-use quorate::raft::types::Vote;
-use quorate::raft::wire;
+use quorate::proto::peer::v1::{AppendRequest, VoteRequest};
+use quorate::raft::peers::{PeerChannel, Purpose};
+use quorate::raft::types::{Entry, LogId, Vote};
+use quorate::raft::{Peers, wire};
 use quorate::store::Space;
 use quorate::store::simulated::Disk;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
-use tokio::time::sleep;
-use tokio::time::timeout;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::{sleep, timeout};
 
-use crate::cluster::CLUSTER;
-use crate::cluster::Members;
-use crate::cluster::member;
+use crate::cluster::{CLUSTER, Members, member};
 use crate::net::SimulatedNet;
 use crate::trace;
 

@@ -1,64 +1,41 @@
 //! One run: clients work while faults come and go and clocks are set, then everything heals, the
 //! nodes must come to the same state, and that state must be what the clients were told.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::v1::NodeStatus;
-use quorate::client::v1::Role;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::OLDEST;
-use quorate::ledger::version::Version;
+use quorate::client::v1::{NodeStatus, Role};
+use quorate::client::{Client, ClientOptions};
+use quorate::ledger::version::{NEWEST, OLDEST, Version};
 use tokio::time::sleep;
 
 use crate::archive::Archive;
 use crate::check::agreement::Observations;
-use crate::check::check_history;
 use crate::check::forward::Forward;
-use crate::check::heals;
-use crate::check::linear;
-use crate::check::permission;
-use crate::check::progress;
 use crate::check::proofs::check_proofs;
-use crate::cluster::Cluster;
-use crate::cluster::HOSTS;
-use crate::cluster::MAX_CLOCK_STEP;
-use crate::cluster::Members;
-use crate::cluster::Restarts;
-use crate::cluster::Work;
+use crate::check::{check_history, heals, linear, permission, progress};
+use crate::cluster::{Cluster, HOSTS, MAX_CLOCK_STEP, Members, Restarts, Work};
 use crate::deadlines::check_time;
-use crate::deadlines::spans::Installs;
-use crate::deadlines::spans::Spans;
-use crate::faults::Clocks;
-use crate::faults::Fault;
-use crate::faults::Faults;
+use crate::deadlines::spans::{Installs, Spans};
+use crate::faults::{Clocks, Fault, Faults};
 use crate::flood::Flood;
 use crate::net::channels;
 use crate::operator::Operator;
 use crate::parts::check_parts;
-use crate::reads::Reader;
-use crate::reads::Replies;
-use crate::reads::check_reads;
+use crate::reads::{Reader, Replies, check_reads};
 use crate::repeats::Repeater;
 use crate::shape::Shape;
-use crate::small;
 use crate::small::Histories;
 use crate::tenants::Tenants;
-use crate::trace;
 use crate::usage::check_usage;
 use crate::views::check_views;
-use crate::wall;
 use crate::watchers::Watchers;
-use crate::workload::History;
-use crate::workload::LONGEST_TTL;
-use crate::workload::User;
+use crate::workload::{History, LONGEST_TTL, User};
 use crate::zoo::Keeper;
+use crate::{small, trace, wall};
 
 /// Those of a run are the first of these.
 const CLIENTS: [&str; 5] = ["client-1", "client-2", "client-3", "client-4", "client-5"];

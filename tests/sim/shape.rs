@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use quorate::config::RaftSettings;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::cluster::HOSTS;
 use crate::faults::Fault;

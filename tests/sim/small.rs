@@ -1,41 +1,27 @@
 //! Small histories: again and again a few clients ask for shares of a new quota at the same time, each a few
 //! times, so that somebody who knows nothing of the log can search for an order that explains the answers.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::v1::CreateScopeRequest;
-use quorate::client::v1::Line;
-use quorate::client::v1::Policy;
-use quorate::client::v1::ReleaseRequest;
-use quorate::client::v1::ReserveRequest;
-use quorate::client::v1::SetQuotaRequest;
 use quorate::client::v1::rejection::Reason;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::v1::{
+    CreateScopeRequest, Line, Policy, ReleaseRequest, ReserveRequest, SetQuotaRequest,
+};
+use quorate::client::{Client, ClientError, ClientOptions};
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::Code;
 use uuid::Uuid;
 
-use crate::check::linear::Answer;
-use crate::check::linear::Ask;
-use crate::check::linear::Call;
-use crate::check::linear::LIMIT;
+use crate::check::linear::{Answer, Ask, Call, LIMIT};
 use crate::net::channels;
 use crate::quotas::amount;
 use crate::trace;
-use crate::workload::Asked;
-use crate::workload::History;
-use crate::workload::Operation;
-use crate::workload::Told;
-use crate::workload::now;
+use crate::workload::{Asked, History, Operation, Told, now};
 
 const CLIENTS: usize = 3;
 

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use tokio::process::Command;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::archive::Removals;
 use crate::deadlines::spans::Spans;

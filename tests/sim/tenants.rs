@@ -2,23 +2,16 @@
 //! changes their grants and tokens meanwhile. `check/permission` judges what took effect.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures_util::future::join;
-use futures_util::future::try_join_all;
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::v1;
+use futures_util::future::{join, try_join_all};
 use quorate::client::v1::batch_command::Command;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::{Client, ClientError, ClientOptions, v1};
 use rand::rngs::SmallRng;
-use sha2::Digest as _;
-use sha2::Sha256;
+use rand::{RngExt as _, SeedableRng as _};
+use sha2::{Digest as _, Sha256};
 use tokio::time::sleep;
 use uuid::Uuid;
 

@@ -3,28 +3,20 @@
 //!
 //! Two runs of one seed are the same run when their traces are the same bytes.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::fmt::Write as _;
 use std::sync::Once;
 use std::time::Duration;
 
-use tracing::Event;
-use tracing::Level;
-use tracing::Subscriber;
-use tracing::field::Field;
-use tracing::field::Visit;
-use tracing::span::Attributes;
-use tracing::span::Id;
+use tracing::field::{Field, Visit};
+use tracing::span::{Attributes, Id};
+use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::Layer;
-use tracing_subscriber::filter::LevelFilter;
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::layer::Context;
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::{Context, SubscriberExt as _};
 
-use crate::sweep::BRIEF;
-use crate::sweep::TRACE;
+use crate::sweep::{BRIEF, TRACE};
 
 /// How much of the trace is shown when a run fails.
 const TAIL_LINES: usize = 80;

@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate::client::Client;
-use quorate::client::v1::Event;
-use quorate::client::v1::GetUsageSeriesRequest;
-use quorate::client::v1::UsagePeriod;
+use quorate::client::v1::{Event, GetUsageSeriesRequest, UsagePeriod};
 
 use crate::check::Verdict;
 use crate::quotas::SCOPES;

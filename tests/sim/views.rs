@@ -1,31 +1,21 @@
 //! S4 and S7, for what is made of the events besides usage: the history of each quota, the denials, and who
 //! holds how much, as each node tells them, follow from the events; and every projection has come to their end.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::client::Client;
-use quorate::client::v1::Event;
-use quorate::client::v1::GetDenialsRequest;
-use quorate::client::v1::GetHistoryRequest;
-use quorate::client::v1::ListHoldersRequest;
-use quorate::client::v1::QuotaName;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::get_history_request::Of;
 use quorate::client::v1::rejection::Reason;
+use quorate::client::v1::{Event, GetDenialsRequest, GetHistoryRequest, ListHoldersRequest, QuotaName};
 use quorate::codec::view;
-use quorate::ledger::ResourceKind;
-use quorate::ledger::State;
+use quorate::ledger::{ResourceKind, State};
 use rust_decimal::Decimal;
-use tokio::time::Duration;
-use tokio::time::Instant;
-use tokio::time::sleep;
+use tokio::time::{Duration, Instant, sleep};
 
 use crate::archive::horizon;
-use crate::check::Verdict;
-use crate::check::fold;
-use crate::quotas::ROOT;
-use crate::quotas::SCOPES;
+use crate::check::{Verdict, fold};
+use crate::quotas::{ROOT, SCOPES};
 
 /// More holders than there are.
 const ALL: u32 = 1_000;
@@ -201,10 +191,8 @@ fn words(error: impl std::fmt::Display) -> String {
 
 #[test]
 fn denials_are_counted_once_for_each_quota_in_the_way() {
-    use quorate::client::v1::Blocking;
-    use quorate::client::v1::Rejected;
-    use quorate::client::v1::Rejection;
     use quorate::client::v1::rejection::Denied;
+    use quorate::client::v1::{Blocking, Rejected, Rejection};
 
     let denied = |revision: u64, scopes: &[&str]| {
         let blocking = |scope: &&str| Blocking { scope: (*scope).to_owned(), rule: 1, ..Default::default() };

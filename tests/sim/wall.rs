@@ -9,8 +9,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use rustix::time::ClockId;
-use rustix::time::Timespec;
+use rustix::time::{ClockId, Timespec};
 
 /// The moment at which all clocks of a held thread begin, after both the Unix epoch and the start of any
 /// machine.
@@ -65,8 +64,7 @@ unsafe extern "C" fn clock_gettime(clock: i32, time: *mut Timespec) -> i32 {
 #[test]
 #[allow(clippy::disallowed_methods)] // It is about these clocks.
 fn clocks_stand_while_they_are_held_and_only_here() {
-    use std::time::Instant;
-    use std::time::SystemTime;
+    use std::time::{Instant, SystemTime};
 
     let before = Instant::now();
     let held = Held::begin();

@@ -1,25 +1,20 @@
 //! Who watches: clients that take events as they come, from whichever node has them, through
 //! everything that goes wrong. Each must see what it wants once, in order.
 
-use std::cell::Cell;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
 use quorate::client::v1::Event;
+use quorate::client::{Client, ClientOptions};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::check::Verdict;
 use crate::net::channels;
-use crate::quotas::CLOCKED;
-use crate::quotas::LENT;
-use crate::quotas::RESOURCE;
+use crate::quotas::{CLOCKED, LENT, RESOURCE};
 use crate::trace;
-use crate::watching::Watch;
-use crate::watching::World;
+use crate::watching::{Watch, World};
 
 /// One begins this long after the other.
 const BEGIN: Duration = Duration::from_millis(250);

@@ -7,23 +7,16 @@ use std::error::Error;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::v1;
+use quorate::client::{Client, ClientOptions, v1};
 use tokio::time::sleep;
 
 use crate::archive::Archive;
 use crate::check::check_history;
-use crate::cluster::Cluster;
-use crate::cluster::EPOCH;
-use crate::cluster::Members;
-use crate::cluster::SKEW_MS;
+use crate::cluster::{Cluster, EPOCH, Members, SKEW_MS};
 use crate::net::channels;
 use crate::shape::Shape;
-use crate::trace;
-use crate::wall;
-use crate::workload::History;
-use crate::workload::User;
+use crate::workload::{History, User};
+use crate::{trace, wall};
 
 const AHEAD: Duration = Duration::from_hours(8);
 

@@ -4,34 +4,20 @@
 
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
-use quorate::client::number_commands;
-use quorate::client::numbered_request_id;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::*;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::Version;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::{Client, ClientError, ClientOptions, number_commands, numbered_request_id};
+use quorate::ledger::version::{NEWEST, Version};
 use rand::rngs::SmallRng;
-use tokio::time::sleep;
-use tokio::time::timeout;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
-use crate::fair::FAIR;
-use crate::fair::Fair;
-use crate::fair::is_counted;
-use crate::garden;
+use crate::fair::{FAIR, Fair, is_counted};
 use crate::net::channels;
 use crate::quotas::amount;
-use crate::trace;
-use crate::workload::Asked;
-use crate::workload::History;
-use crate::workload::Operation;
-use crate::workload::Told;
-use crate::workload::now;
+use crate::workload::{Asked, History, Operation, Told, now};
+use crate::{garden, trace};
 
 /// Where it lives; none of it is below a scope that others use.
 const PATHS: [&str; 8] = [

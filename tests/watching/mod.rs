@@ -5,17 +5,11 @@
 
 use std::cell::LazyCell;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::Watcher;
-use quorate::client::v1::Event;
-use quorate::client::v1::EventFilter;
-use quorate::client::v1::WatchRequest;
-use quorate::client::v1::WatchResponse;
-use quorate::client::v1::WatchedEvents;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::watch_request::Start;
 use quorate::client::v1::watch_response::Item;
+use quorate::client::v1::{Event, EventFilter, WatchRequest, WatchResponse, WatchedEvents};
+use quorate::client::{Client, ClientError, Watcher};
 use tonic_types::StatusExt as _;
 
 /// How long a watch may be silent, in milliseconds.

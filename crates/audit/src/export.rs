@@ -3,27 +3,21 @@
 //! Reading is what takes the time of an audit, so records are read in chunks on all cores; they come out
 //! in order.
 
-use std::io;
-use std::io::BufRead;
-use std::io::Read as _;
-use std::sync::mpsc::Receiver;
-use std::sync::mpsc::Sender;
-use std::sync::mpsc::channel;
-use std::thread;
+use std::io::{BufRead, Read as _};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::Scope;
+use std::{io, thread};
 
 use prost::Message as _;
-
-use super::AuditError;
 use quorate_base::text_file::Decoder;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
 use quorate_codec::event::Recorded;
-use quorate_codec::json;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Hash;
+use quorate_codec::{Corrupt, block, json};
 use quorate_proto::v1;
 use quorate_proto::v1::export_record::Record;
+
+use super::AuditError;
 
 /// A chunk has so many bytes, or one record more.
 const CHUNK: usize = 1 << 20;

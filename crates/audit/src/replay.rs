@@ -4,27 +4,18 @@
 //! Entries have to be decided one after the other; what came out of each can be compared with what is
 //! recorded by somebody else meanwhile.
 
-use std::fmt;
-use std::sync::mpsc::SendError;
-use std::sync::mpsc::SyncSender;
-use std::sync::mpsc::sync_channel;
-use std::thread;
+use std::sync::mpsc::{SendError, SyncSender, sync_channel};
+use std::{fmt, thread};
+
+use quorate_codec::digest::StateDigest;
+use quorate_codec::event::{Position, Recorded};
+use quorate_codec::{Corrupt, batch, block, event};
+use quorate_ledger as ledger;
+use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::{Request, ResourceId, Revision, State};
+use quorate_proto::v1;
 
 use super::AuditError;
-use quorate_codec::Corrupt;
-use quorate_codec::batch;
-use quorate_codec::block;
-use quorate_codec::digest::StateDigest;
-use quorate_codec::event;
-use quorate_codec::event::Position;
-use quorate_codec::event::Recorded;
-use quorate_ledger as ledger;
-use quorate_ledger::Request;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_ledger::epoch::EpochCause;
-use quorate_proto::v1;
 
 /// What is wrong with an event of which only the bytes differ from what was decided.
 pub(super) const UNKNOWN: &str = "it has something in it that this program does not know, so that it cannot be judged: \

@@ -4,33 +4,23 @@
 
 mod compliance;
 
-use super::AuditError;
-use super::export;
-use super::export::Form;
-use super::replay::Replay;
-use super::verify::Report;
-use super::verify::verify;
 use prost::Message as _;
-use quorate_codec::block;
-use quorate_codec::command;
 use quorate_codec::command::Message;
 use quorate_codec::digest::StateDigest;
-use quorate_codec::event;
-use quorate_codec::event::Position;
-use quorate_codec::event::Recorded;
-use quorate_codec::proof::merkle;
-use quorate_codec::proof::merkle::Hash;
-use quorate_codec::proof::merkle::Nodes;
-use quorate_codec::proof::signed_note;
-use quorate_codec::proof::signed_note::Checkpoint;
-use quorate_codec::proof::signed_note::NoteSigner;
-use quorate_codec::proof::signed_note::SignedNote;
+use quorate_codec::event::{Position, Recorded};
+use quorate_codec::proof::merkle::{Hash, Nodes};
+use quorate_codec::proof::signed_note::{Checkpoint, NoteSigner, SignedNote};
+use quorate_codec::proof::{merkle, signed_note};
+use quorate_codec::{block, command, event};
 use quorate_ledger as ledger;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::State;
+use quorate_ledger::{Request, RequestId, State};
 use quorate_proto::v1;
 use quorate_proto::v1::export_record::Record;
+
+use super::export::Form;
+use super::replay::Replay;
+use super::verify::{Report, verify};
+use super::{AuditError, export};
 
 const NOW: u64 = 1_767_225_600_000;
 

@@ -5,26 +5,18 @@ use std::collections::BTreeMap;
 use std::io::BufRead;
 
 use prost::Message as _;
-
-use super::AuditError;
-use super::export;
-use super::export::Exported;
-use super::export::Parsed;
-use super::replay;
-use super::replay::Replay;
 use quorate_codec::block;
 use quorate_codec::digest::StateDigest;
 use quorate_codec::event::Recorded;
 use quorate_codec::proof::merkle;
-use quorate_codec::proof::merkle::Edge;
-use quorate_codec::proof::merkle::Hash;
-use quorate_codec::proof::signed_note::Checkpoint;
-use quorate_codec::proof::signed_note::NoteError;
-use quorate_codec::proof::signed_note::NoteVerifier;
-use quorate_codec::proof::signed_note::SignedNote;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_codec::proof::merkle::{Edge, Hash};
+use quorate_codec::proof::signed_note::{Checkpoint, NoteError, NoteVerifier, SignedNote};
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
+
+use super::export::{Exported, Parsed};
+use super::replay::Replay;
+use super::{AuditError, export, replay};
 
 /// The format of exports that this program writes and reads.
 pub const FORMAT: u32 = 1;

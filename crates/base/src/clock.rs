@@ -2,8 +2,7 @@
 //!
 //! Sleeps and deadlines are tokio's, which a simulation can take over by itself.
 
-use std::time::SystemTime;
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Tells the time of day.
 pub trait Clock: Send + Sync + 'static {

@@ -5,18 +5,12 @@
 
 use std::cell::Cell;
 use std::fmt::Display;
-use std::panic::AssertUnwindSafe;
-use std::panic::catch_unwind;
-use std::panic::resume_unwind;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
-use std::task::Context;
-use std::task::Poll;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll};
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{Stream, StreamExt as _, stream};
 
 use crate::long_work::has_outlived_its_runtime;
 
@@ -174,9 +168,7 @@ mod tests {
     use std::os::unix::process::ExitStatusExt as _;
     use std::process::Command;
 
-    use rustix::process::Resource;
-    use rustix::process::Rlimit;
-    use rustix::process::setrlimit;
+    use rustix::process::{Resource, Rlimit, setrlimit};
     use signal_hook::consts::SIGABRT;
 
     use super::planting::bug;

@@ -164,11 +164,9 @@ pub use chosen::planted;
 
 #[cfg(feature = "planted-bugs")]
 mod chosen {
-    use std::sync::atomic::AtomicUsize;
-    use std::sync::atomic::Ordering;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use super::ALL;
-    use super::Bug;
+    use super::{ALL, Bug};
 
     const NAMED_BY: &str = "QUORATE_PLANTED";
 

@@ -4,13 +4,9 @@
 //! of what the text says.
 
 use std::io;
-use std::io::BufRead;
-use std::io::Read;
+use std::io::{BufRead, Read};
 
-use encoding_rs::DecoderResult;
-use encoding_rs::UTF_16BE;
-use encoding_rs::UTF_16LE;
-use encoding_rs::WINDOWS_1252;
+use encoding_rs::{DecoderResult, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 /// How much is decoded at a time.
 const BLOCK_BYTES: usize = 64 << 10;

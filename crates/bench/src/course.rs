@@ -4,8 +4,7 @@
 //! and its latency counts from then. Counted from when it did begin, a cluster that stands still for
 //! a second would be asked little meanwhile, and look fast: coordinated omission.
 
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Semaphore;

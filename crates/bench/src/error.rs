@@ -3,9 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use thiserror::Error;
-
 use quorate_client::ClientError;
+use thiserror::Error;
 
 /// Why a measurement could not be made.
 #[derive(Debug, Error)]

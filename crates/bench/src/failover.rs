@@ -5,23 +5,14 @@
 
 use std::time::Duration;
 
+use quorate_client::{Client, ClientOptions, new_request_id};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::BenchError;
-use super::Figure;
-use super::Observer;
-use super::Outcomes;
-use super::Plan;
-use super::Report;
-use super::Usage;
-use super::meter::histogram;
-use super::meter::nanoseconds;
+use super::meter::{histogram, nanoseconds};
 use super::spawn::Cluster;
 use super::tree::Tree;
-use quorate_client::Client;
-use quorate_client::ClientOptions;
-use quorate_client::new_request_id;
+use super::{BenchError, Figure, Observer, Outcomes, Plan, Report, Usage};
 
 /// How long a grant may take: then the cluster does not come back.
 const PATIENCE: Duration = Duration::from_secs(60);

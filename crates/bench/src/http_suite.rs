@@ -3,17 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::BenchError;
-use super::Figure;
-use super::HttpCall;
-use super::Observer;
-use super::Options;
-use super::Plan;
-use super::Report;
-use super::load;
+use quorate_client::Read;
+
 use super::site::Site;
 use super::tree::Tree;
-use quorate_client::Read;
+use super::{BenchError, Figure, HttpCall, Observer, Options, Plan, Report, load};
 
 /// Each is measured by one client, so that its latency has no queueing in it.
 const READS: [(&str, HttpCall); 4] = [

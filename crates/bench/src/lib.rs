@@ -31,25 +31,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hdrhistogram::Histogram;
+use quorate_client::{ClientOptions, Credentials, Read};
+
 pub use self::draw::Skew;
 pub use self::error::BenchError;
 use self::lifecycle::Cycle;
 pub use self::lifecycle::Lifecycle;
-pub use self::meter::Interval;
-pub use self::meter::Outcomes;
+pub use self::meter::{Interval, Outcomes};
 pub use self::process::Usage;
-use self::realistic::MAX_AMOUNT;
-use self::realistic::Realistic;
-pub use self::security::CLUSTER_NAME;
-pub use self::security::Security;
+use self::realistic::{MAX_AMOUNT, Realistic};
+pub use self::security::{CLUSTER_NAME, Security};
 use self::site::Site;
 use self::spawn::Cluster;
 pub use self::tree::Shape;
 use self::tree::Tree;
-use hdrhistogram::Histogram;
-use quorate_client::ClientOptions;
-use quorate_client::Credentials;
-use quorate_client::Read;
 
 /// What is asked for, over and over.
 #[derive(Debug, Clone, PartialEq)]

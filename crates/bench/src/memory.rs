@@ -7,17 +7,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::BenchError;
-use super::Figure;
-use super::NodeUse;
-use super::Observer;
-use super::Outcomes;
-use super::Plan;
-use super::Report;
-use super::Usage;
 use super::meter::histogram;
 use super::spawn::Cluster;
 use super::tree::Tree;
+use super::{BenchError, Figure, NodeUse, Observer, Outcomes, Plan, Report, Usage};
 
 /// For how long nodes are looked at: the least that they have meanwhile is what they keep. It is longer than they
 /// take to write what they have made of the last events, all of which is in memory until then.

@@ -1,16 +1,13 @@
 //! What came back, and how long it took: counts, a histogram, and both over time.
 
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
+use quorate_client::{ClientError, v1};
+use quorate_describe as describe;
 use tokio::time::Instant;
 use tonic::Code;
-
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_describe as describe;
 
 /// The longest latency that is told from longer ones: an hour, in nanoseconds.
 const LONGEST_NS: u64 = 3_600_000_000_000;

@@ -31,13 +31,10 @@ mod imp {
     use std::os::fd::OwnedFd;
     use std::time::Duration;
 
-    use rustix::time::Itimerspec;
-    use rustix::time::TimerfdClockId;
-    use rustix::time::TimerfdFlags;
-    use rustix::time::TimerfdTimerFlags;
-    use rustix::time::Timespec;
-    use rustix::time::timerfd_create;
-    use rustix::time::timerfd_settime;
+    use rustix::time::{
+        Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
+        timerfd_settime,
+    };
     use tokio::io::unix::AsyncFd;
 
     /// A timer of the kernel.

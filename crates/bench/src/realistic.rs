@@ -3,8 +3,9 @@
 //!
 //! Knows nothing of scopes or of how a reservation is sent.
 
-use super::draw::Random;
 use quorate_client::v1;
+
+use super::draw::Random;
 
 /// Amounts are uniform from 1 to this.
 pub(super) const MAX_AMOUNT: usize = 1_000;

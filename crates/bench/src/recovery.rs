@@ -5,30 +5,16 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
-use super::BenchError;
-use super::Figure;
-use super::NodeUse;
-use super::Observer;
-use super::Options;
-use super::Outcomes;
-use super::Plan;
-use super::Report;
-use super::Usage;
-use super::draw::Draw;
-use super::draw::Random;
-use super::meter::histogram;
-use super::meter::nanoseconds;
-use super::spawn::Cluster;
-use super::tree::RESOURCE;
-use super::tree::Tree;
-use quorate_client::Client;
-use quorate_client::ClientOptions;
-use quorate_client::new_request_id;
-use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::batch_result::Result as Answer;
+use quorate_client::{Client, ClientOptions, new_request_id, v1};
+use tokio::time::Instant;
+
+use super::draw::{Draw, Random};
+use super::meter::{histogram, nanoseconds};
+use super::spawn::Cluster;
+use super::tree::{RESOURCE, Tree};
+use super::{BenchError, Figure, NodeUse, Observer, Options, Outcomes, Plan, Report, Usage};
 
 /// How many commands make the past at once.
 const CHUNK: u64 = 4_096;

@@ -5,8 +5,9 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use super::BenchError;
 use quorate_client::Credentials;
+
+use super::BenchError;
 
 /// The name of a spawned cluster, to which its certificates are bound.
 pub const CLUSTER_NAME: &str = "bench";

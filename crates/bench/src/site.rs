@@ -1,19 +1,12 @@
 //! The nodes that are asked: where they are, who leads, and which processes they are.
 
+use quorate_client::v1::Role;
+use quorate_client::{Client, ClientOptions, Credentials};
 use tokio::time::Instant;
 
-use super::BenchError;
-use super::NodeUse;
-use super::Target;
-use super::process::Usage;
-use super::process::listener_at;
-use super::spawn::Cluster;
-use super::spawn::PATIENCE;
-use super::spawn::POLL;
-use quorate_client::Client;
-use quorate_client::ClientOptions;
-use quorate_client::Credentials;
-use quorate_client::v1::Role;
+use super::process::{Usage, listener_at};
+use super::spawn::{Cluster, PATIENCE, POLL};
+use super::{BenchError, NodeUse, Target};
 
 /// The nodes of a cluster that were named or started.
 #[derive(Debug)]

@@ -2,32 +2,20 @@
 //! everybody starts with, and gone when it is dropped.
 
 use std::fmt::Write as _;
-use std::fs;
 use std::fs::File;
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
-use std::path::PathBuf;
-use std::process::Child;
-use std::process::Command;
-use std::process::Stdio;
-use std::thread;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+use std::{fs, thread};
 
-use rustix::process::Pid;
-use rustix::process::Signal;
-use rustix::process::kill_process;
+use quorate_client::v1::{NodeStatus, Role};
+use quorate_client::{Client, ClientOptions, Credentials, new_request_id};
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::Instant;
 
-use super::BenchError;
-use super::CLUSTER_NAME;
-use super::Security;
-use quorate_client::Client;
-use quorate_client::ClientOptions;
-use quorate_client::Credentials;
-use quorate_client::new_request_id;
-use quorate_client::v1::NodeStatus;
-use quorate_client::v1::Role;
+use super::{BenchError, CLUSTER_NAME, Security};
 
 /// How long nodes may take to answer, and to agree on a leader.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);

@@ -7,13 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::BenchError;
-use super::Observer;
-use super::realistic::MAX_AMOUNT;
-use quorate_client::Client;
-use quorate_client::new_request_id;
-use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
+use quorate_client::{Client, new_request_id, v1};
+
+use super::realistic::MAX_AMOUNT;
+use super::{BenchError, Observer};
 
 /// What is counted.
 pub(super) const RESOURCE: &str = "bench_units";

@@ -3,20 +3,14 @@
 //! Knows nothing of nodes or pauses: it sees how the tries of a call failed, and how the call ended.
 
 use std::error::Error as _;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tonic::Code;
-use tonic::Status;
+use tonic::{Code, Status};
 use uuid::Uuid;
 
-use super::Client;
-use super::ClientError;
-use super::retry;
-use super::v1;
+use super::{Client, ClientError, retry, v1};
 
 const OPEN: &str = "the circuit breaker is open; nothing was sent";
 

@@ -10,12 +10,9 @@ use tokio::time::Instant;
 use tonic::Code;
 use uuid::Uuid;
 
-use super::Client;
-use super::ClientError;
-use super::identity::new_request_id;
-use super::identity::request_id_at;
-use super::v1;
+use super::identity::{new_request_id, request_id_at};
 use super::v1::rejection::Reason;
+use super::{Client, ClientError, v1};
 
 /// How long an answer about the time is used: the clocks of the nodes may be corrected, too.
 const FRESH: Duration = Duration::from_secs(60);

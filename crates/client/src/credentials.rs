@@ -2,11 +2,9 @@
 
 use std::fmt;
 
-use tonic::metadata::Ascii;
-use tonic::metadata::MetadataValue;
+use tonic::metadata::{Ascii, MetadataValue};
 
-use super::Client;
-use super::ClientError;
+use super::{Client, ClientError};
 
 /// A token, and what TLS needs. TLS is used when an endpoint begins with `https://` or a certificate is given.
 #[derive(Clone, Default)]

@@ -4,22 +4,18 @@
 //! `127.0.0.1:7101` does beside a port-forward. So it is used only after the node there has shown the member's key.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::sleep;
-use tokio::time::timeout;
-use tonic::transport::Channel;
-
-use super::Client;
-use super::Inner;
-use super::credentials::Bearer;
-use super::credentials::authorized;
-use super::nodes::Nodes;
 use quorate_proto::v1;
 use quorate_proto::v1::cluster_client::ClusterClient;
+use tokio::time::{sleep, timeout};
+use tonic::transport::Channel;
+
+use super::credentials::{Bearer, authorized};
+use super::nodes::Nodes;
+use super::{Client, Inner};
 
 /// Between two refreshes, unless a node fails meanwhile…
 const PERIOD: Duration = Duration::from_secs(3);

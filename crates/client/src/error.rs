@@ -5,14 +5,11 @@
 use std::time::Duration;
 
 use prost::Message;
+use quorate_proto::v1::{ERROR_DOMAIN as DOMAIN, Rejection};
 use thiserror::Error;
-use tonic::Code;
-use tonic::Status;
+use tonic::{Code, Status};
 use tonic_types::pb;
 use uuid::Uuid;
-
-use quorate_proto::v1::ERROR_DOMAIN as DOMAIN;
-use quorate_proto::v1::Rejection;
 
 /// The reasons of a node that had too much to do to try it, and of one where its turn did not come in time.
 const UNTRIED: [&str; 2] = [OVERLOADED, "NOT_TRIED"];

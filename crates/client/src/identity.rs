@@ -2,9 +2,8 @@
 //!
 //! Knows nothing of sending.
 
-use uuid::Uuid;
-
 use quorate_proto::v1::BatchCommand;
+use uuid::Uuid;
 
 /// Makes the retry identity of a new command: a UUIDv7, whose time the ledger reads to refuse
 /// repeats that are older than it remembers. That time is this machine's: where its clock may be wrong, use
@@ -50,9 +49,10 @@ pub fn number_commands(base: Uuid, first: u64, commands: &mut [BatchCommand]) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_proto::v1::ReleaseRequest;
     use quorate_proto::v1::batch_command::Command;
+
+    use super::*;
 
     #[test]
     fn numbered_ids_are_of_version_7_of_one_age_and_all_different() {

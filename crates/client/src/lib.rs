@@ -30,40 +30,28 @@ mod retry;
 mod tls;
 mod window;
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::Once;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
+/// The messages that the methods take and return.
+pub use quorate_proto::v1;
 use tonic::transport::Channel;
 
-pub use self::breaker::Admission;
-pub use self::breaker::CircuitBreaker;
-pub use self::breaker::CircuitState;
-pub use self::breaker::FailureMode;
+pub use self::breaker::{Admission, CircuitBreaker, CircuitState, FailureMode};
 use self::cluster_time::ClusterTime;
 pub use self::connection::channel_settings;
 pub use self::credentials::Credentials;
-pub use self::error::ClientError;
-pub use self::error::code_name;
-pub use self::error::rejection_of;
-pub use self::identity::new_request_id;
-pub use self::identity::number_commands;
-pub use self::identity::numbered_request_id;
-pub use self::identity::request_id_of;
-pub use self::identity::request_time_ms;
+pub use self::error::{ClientError, code_name, rejection_of};
+pub use self::identity::{
+    new_request_id, number_commands, numbered_request_id, request_id_of, request_time_ms,
+};
 use self::metadata::Header;
-pub use self::methods::Backup;
-pub use self::methods::Rollout;
-pub use self::methods::Submission;
-pub use self::methods::Watcher;
+pub use self::methods::{Backup, Rollout, Submission, Watcher};
 use self::nodes::Nodes;
 pub use self::read::Read;
 use self::retry::Jitter;
 use self::window::Window;
-/// The messages that the methods take and return.
-pub use quorate_proto::v1;
 
 /// What a rejection says, in words.
 pub mod tell {
@@ -76,8 +64,7 @@ pub mod tell {
 /// The most that one reply may weigh.
 pub const DECODE_LIMIT_BYTES: usize = 16 * 1024 * 1024;
 
-pub use v1::ACTOR_KEY;
-pub use v1::REASON_KEY;
+pub use v1::{ACTOR_KEY, REASON_KEY};
 
 /// How a client behaves.
 #[derive(Debug, Clone)]

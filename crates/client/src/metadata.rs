@@ -1,12 +1,9 @@
 //! The actor and the reason as gRPC metadata.
 
-use tonic::metadata::Ascii;
-use tonic::metadata::Binary;
-use tonic::metadata::MetadataMap;
-use tonic::metadata::MetadataValue;
+use quorate_describe::escape::is_unprintable;
+use tonic::metadata::{Ascii, Binary, MetadataMap, MetadataValue};
 
 use super::ClientError;
-use quorate_describe::escape::is_unprintable;
 
 /// A text under its two keys.
 #[derive(Debug)]

@@ -1,8 +1,7 @@
 //! Stands in for `tls` in a build without that feature: it has no value.
 
-use super::ClientError;
-use super::Credentials;
 use super::credentials::invalid;
+use super::{ClientError, Credentials};
 
 #[derive(Debug, Clone)]
 pub(super) enum Tls {}

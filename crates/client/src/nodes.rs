@@ -4,20 +4,14 @@
 //! Knows nothing of what is sent over a channel or why a node failed.
 
 use std::iter::successors;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::OnceLock;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use tokio::sync::Notify;
 use tonic::transport::Channel;
 
 use super::ClientError;
-use super::connection::Connection;
-use super::connection::bare;
-use super::connection::invalid;
+use super::connection::{Connection, bare, invalid};
 use super::credentials::has_scheme;
 use super::tls::Tls;
 

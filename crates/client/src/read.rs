@@ -4,9 +4,8 @@
 
 use std::time::Duration;
 
-use super::Client;
-use super::v1;
 use super::v1::read::Kind;
+use super::{Client, v1};
 
 /// How new an answer must be; see `proto/quorate/v1/read.proto`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

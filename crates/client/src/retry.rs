@@ -6,25 +6,18 @@
 use std::error::Error;
 use std::future::Future;
 use std::pin::pin;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use quorate_proto::v1::rejection::Reason;
 use tokio::time::Instant;
-use tonic::Code;
-use tonic::ConnectError;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
 use tonic::transport::Channel;
+use tonic::{Code, ConnectError, Request, Response, Status};
 use uuid::Uuid;
 
-use super::Client;
-use super::ClientError;
-use super::code_name;
 use super::error::Details;
 use super::window::Place;
-use quorate_proto::v1::rejection::Reason;
+use super::{Client, ClientError, code_name};
 
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(500);
@@ -325,13 +318,11 @@ impl Jitter {
 mod tests {
     use std::collections::HashMap;
 
-    use tonic_types::ErrorDetails;
-    use tonic_types::StatusExt as _;
+    use quorate_proto::v1::ERROR_DOMAIN;
+    use tonic_types::{ErrorDetails, StatusExt as _};
 
     use super::*;
-    use crate::ClientOptions;
-    use crate::new_request_id;
-    use quorate_proto::v1::ERROR_DOMAIN;
+    use crate::{ClientOptions, new_request_id};
 
     /// What a node says that has not tried it.
     fn put_off(reason: &str, pause: Duration) -> Status {

@@ -3,18 +3,14 @@
 use std::io;
 use std::sync::Arc;
 
-use rustls::ClientConfig;
-use rustls::RootCertStore;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::ServerName;
 use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::ClientError;
-use super::Credentials;
 use super::credentials::invalid;
+use super::{ClientError, Credentials};
 
 #[derive(Debug, Clone)]
 pub(super) struct Tls(Arc<ClientConfig>);

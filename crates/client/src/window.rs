@@ -6,14 +6,11 @@
 //!
 //! Knows nothing of what is asked, or of whom.
 
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
-use tokio::sync::SemaphorePermit;
-use tokio::time::Instant;
-use tokio::time::timeout;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout};
 
 /// As many calls as a node takes over one connection. More would wait for it, whatever is left of their time.
 const WIDEST: usize = if cfg!(test) { 32 } else { 4_096 };

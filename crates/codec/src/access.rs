@@ -1,25 +1,16 @@
 //! API keys, grants and roles: as commands, events and rows.
 
-use super::Corrupt;
-use super::array;
-use super::command::Message;
-use super::command::name;
-use super::command::path;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::ScopeId;
-use quorate_ledger::access::AccessChange;
-use quorate_ledger::access::ApiKey;
-use quorate_ledger::access::Assignment;
-use quorate_ledger::access::NewKey;
 pub(crate) use quorate_ledger::access::Permission;
-use quorate_ledger::access::Permissions;
-use quorate_ledger::access::Principal;
-use quorate_ledger::access::PrincipalName;
-use quorate_ledger::access::TokenHash;
+use quorate_ledger::access::{
+    AccessChange, ApiKey, Assignment, NewKey, Permissions, Principal, PrincipalName, TokenHash,
+};
+use quorate_ledger::{Malformed, Path, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_proto::v1::access_changed::Change;
+
+use super::command::{Message, name, path};
+use super::{Corrupt, array};
 
 const WHAT: &str = "a principal";
 

@@ -6,33 +6,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use prost::encoding::encode_varint;
-use prost::encoding::encoded_len_varint;
-use smallvec::SmallVec;
-
-use super::Corrupt;
-use super::array;
-use super::command;
-use super::command::Logged;
-use super::familiar::Familiar;
-use super::fields::Fields;
-use super::fields::Writer;
-use super::packed;
-use super::required;
-use super::sha256::sha256;
-use super::sha256::sha256_of_each;
-use quorate_ledger::Command;
-use quorate_ledger::Fingerprint;
-use quorate_ledger::Name;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::apply::Stamp;
-use quorate_ledger::command::MAX_BATCH;
-use quorate_ledger::command::Reserve;
+use prost::encoding::{encode_varint, encoded_len_varint};
+use quorate_ledger::apply::{RefusedClock, Stamp};
+use quorate_ledger::command::{MAX_BATCH, Reserve};
 use quorate_ledger::warm::TOGETHER;
+use quorate_ledger::{Command, Fingerprint, Name, Request, RequestId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
+use smallvec::SmallVec;
+
+use super::command::Logged;
+use super::familiar::Familiar;
+use super::fields::{Fields, Writer};
+use super::sha256::{sha256, sha256_of_each};
+use super::{Corrupt, array, command, packed, required};
 
 const WHAT: &str = "a batch of the log";
 

@@ -4,17 +4,14 @@
 use std::borrow::Cow;
 
 use prost::Message as _;
-use prost::encoding::decode_varint;
-use prost::encoding::encode_varint;
+use prost::encoding::{decode_varint, encode_varint};
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
 
-use super::Corrupt;
 use super::event::abridged::Reader;
 use super::fields::Writer;
 use super::keys::FORMAT;
-use super::local;
-use super::packed;
-use quorate_proto::storage::v1 as storage;
-use quorate_proto::v1;
+use super::{Corrupt, local, packed};
 
 const WHAT: &str = "an event block";
 

@@ -1,22 +1,15 @@
 //! Bookings as they are stored, and why one does not fit.
 
-use super::Corrupt;
-use super::event::Decimals;
-use super::event::decode_amount;
-use super::number;
-use super::rejection::decode_its;
-use super::rejection::decode_number;
-use super::rejection::encode_quota;
-use super::required;
-use quorate_ledger::Rejection;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::booking::BookedLine;
-use quorate_ledger::booking::Booking;
+use quorate_ledger::booking::{BookedLine, Booking};
 use quorate_ledger::calendar::Window;
 use quorate_ledger::rejection::BookingConflict;
+use quorate_ledger::{Rejection, ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
+
+use super::event::{Decimals, decode_amount};
+use super::rejection::{decode_its, decode_number, encode_quota};
+use super::{Corrupt, number, required};
 
 const WHAT: &str = "a booking";
 

@@ -1,27 +1,16 @@
 //! What prices add to events and to the state.
 
-use rust_decimal::Decimal;
-
-use super::Corrupt;
-use super::command::encode_labels;
-use super::command::labels;
-use super::event::Decimals;
-use super::event::amount_at_scale;
-use super::event::decode_amount;
-use super::number;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::billing::Billing;
-use quorate_ledger::billing::BillingLine;
-use quorate_ledger::billing::Charged;
-use quorate_ledger::billing::CostKey;
-use quorate_ledger::billing::Costing;
-use quorate_ledger::billing::HOUR;
+use quorate_ledger::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use quorate_ledger::bounds::MAX_HOURLY;
-use quorate_ledger::price::PriceKey;
-use quorate_ledger::price::PriceStep;
+use quorate_ledger::price::{PriceKey, PriceStep};
+use quorate_ledger::{ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::command::{encode_labels, labels};
+use super::event::{Decimals, amount_at_scale, decode_amount};
+use super::{Corrupt, number};
 
 const WHAT: &str = "a cost";
 

@@ -11,21 +11,15 @@
 use std::borrow::Cow;
 
 use indexmap::IndexMap;
+use quorate_ledger::rows::Count;
+use quorate_ledger::{ResourceId, ScopeId};
 use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;
 
-use super::Corrupt;
-use super::fields::Fields;
-use super::fields::Writer;
+use super::fields::{Fields, Writer};
 use super::keys::FORMAT;
-use super::local;
-use super::rows::ACCOUNT;
-use super::rows::ROWS;
-use super::rows::split;
-use super::rows::write_counted;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::rows::Count;
+use super::rows::{ACCOUNT, ROWS, split, write_counted};
+use super::{Corrupt, local};
 
 const WHAT: &str = "what is counted at an account";
 

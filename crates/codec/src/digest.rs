@@ -3,11 +3,11 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::Corrupt;
-use super::keys::FORMAT;
-use super::rows;
-use super::sha256::Sha256;
 use quorate_ledger::State;
+
+use super::keys::FORMAT;
+use super::sha256::Sha256;
+use super::{Corrupt, rows};
 
 /// SHA-256 over all rows in order, each with its format byte, which its length before it counts. How they are
 /// spread over records makes no difference.

@@ -7,10 +7,9 @@
 use std::hash::BuildHasher as _;
 use std::hint::black_box;
 
+use quorate_ledger::warm::TOGETHER;
 use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;
-
-use quorate_ledger::warm::TOGETHER;
 
 /// So many are kept at most, a few megabytes. Each has one place, so that no choice of bytes makes a search long.
 const PLACES: usize = 8_192;

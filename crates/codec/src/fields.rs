@@ -9,17 +9,13 @@ use std::fmt::Display;
 use std::io::Write as _;
 
 use prost::Message;
-use prost::encoding::WireType;
-use prost::encoding::decode_varint;
-use prost::encoding::encode_varint;
-use prost::encoding::encoded_len_varint;
-use rust_decimal::Decimal;
-
-use super::Corrupt;
-use super::number;
-use super::sum::Sum;
+use prost::encoding::{WireType, decode_varint, encode_varint, encoded_len_varint};
 use quorate_ledger::Amount;
 use quorate_ledger::amount::number_of;
+use rust_decimal::Decimal;
+
+use super::sum::Sum;
+use super::{Corrupt, number};
 
 /// The fields of a message, in the order in which they stand there.
 ///
@@ -407,8 +403,9 @@ impl Writer<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_proto::v1;
+
+    use super::*;
 
     #[test]
     fn fields_are_written_as_messages_write_them() {

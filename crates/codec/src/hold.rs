@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use super::Corrupt;
-use super::command::Labelled;
-use super::command::encode_labels;
-use super::command::labels;
-use super::fields::Writer;
 use quorate_ledger::HoldState;
 use quorate_ledger::hold::Tags;
 use quorate_proto::v1;
+
+use super::Corrupt;
+use super::command::{Labelled, encode_labels, labels};
+use super::fields::Writer;
 
 /// The job, the consumer and the labels of a hold; all are empty when nothing is attached.
 pub(super) fn encode_tags(tags: Option<&Tags>) -> (String, String, Labelled) {

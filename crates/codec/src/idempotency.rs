@@ -1,18 +1,15 @@
 //! Idempotency keys: their hash, and where they stand in the messages of commands.
 
+use quorate_ledger::command::{ByHoldKey, Keyed};
+pub use quorate_ledger::key::MAX_KEY_BYTES;
+use quorate_ledger::key::{Key, KeyHash};
+use quorate_ledger::{Command, Malformed};
+use quorate_proto::v1;
+
 use super::batch::fingerprint_of;
 use super::command;
-use super::command::Logged;
-use super::command::Message;
+use super::command::{Logged, Message};
 use super::sha256::sha256;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::command::ByHoldKey;
-use quorate_ledger::command::Keyed;
-use quorate_ledger::key::Key;
-use quorate_ledger::key::KeyHash;
-pub use quorate_ledger::key::MAX_KEY_BYTES;
-use quorate_proto::v1;
 
 /// Reads a key; `field` names it in the error. Keys are compared byte for byte.
 pub fn key(field: &str, text: &str) -> Result<Key, Malformed> {

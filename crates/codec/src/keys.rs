@@ -45,12 +45,10 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_ledger::HoldId;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
 use quorate_ledger::automation::EntryKey;
 use quorate_ledger::key::KeySlot;
 use quorate_ledger::rows::RowKey;
+use quorate_ledger::{HoldId, RequestId, Revision};
 
 /// Who this node is.
 pub const IDENTITY: &[u8] = b"identity";
@@ -215,10 +213,10 @@ pub fn keyframe_of(key: &[u8]) -> Option<(Revision, bool)> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use quorate_ledger::ResourceId;
-    use quorate_ledger::ScopeId;
     use quorate_ledger::rows::TemplateId;
+    use quorate_ledger::{ResourceId, ScopeId};
+
+    use super::*;
 
     #[test]
     fn records_have_the_same_order_as_their_rows() {

@@ -1,10 +1,8 @@
 //! Masks: which fields of a policy are meant.
 
-use quorate_proto::FieldMask;
-
 use quorate_ledger::Malformed;
 use quorate_ledger::quota::PolicyField;
-use quorate_proto::v1;
+use quorate_proto::{FieldMask, v1};
 
 /// The mask that names these fields.
 pub(super) fn encode(fields: &[PolicyField]) -> FieldMask {

@@ -1,8 +1,7 @@
 //! Decimal text. Stricter than the decimal library: digits, at most one point, an optional sign.
 
-use rust_decimal::Decimal;
-
 use quorate_ledger::Malformed;
+use rust_decimal::Decimal;
 
 /// Longer text than any number that can be counted exactly.
 const MAX_TEXT: usize = 64;

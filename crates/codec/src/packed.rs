@@ -6,10 +6,8 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use zstd_safe::CCtx;
-use zstd_safe::CParameter;
-use zstd_safe::ErrorCode;
 use zstd_safe::zstd_sys::ZSTD_ErrorCode;
+use zstd_safe::{CCtx, CParameter, ErrorCode};
 
 use super::Corrupt;
 

@@ -3,28 +3,16 @@
 //! Fields are named in errors from "plan" on. Knows nothing of what there is: that is compared in
 //! the ledger.
 
-use super::access;
-use super::automation;
-use super::command::decode_resource;
-use super::command::encode_labels;
-use super::command::encode_planned_template;
-use super::command::encode_resource;
-use super::command::labels;
-use super::command::name;
-use super::command::path;
-use super::command::planned_template;
-use super::command::tree;
-use super::command::within;
-use super::policy;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
 use quorate_ledger::access::PlanWithGrants;
-use quorate_ledger::command::ApplyAndPrune;
-use quorate_ledger::command::MAX_BATCH;
-use quorate_ledger::command::Plan;
-use quorate_ledger::command::PlannedQuota;
-use quorate_ledger::command::PlannedScope;
+use quorate_ledger::command::{ApplyAndPrune, MAX_BATCH, Plan, PlannedQuota, PlannedScope};
+use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
+
+use super::command::{
+    decode_resource, encode_labels, encode_planned_template, encode_resource, labels, name, path,
+    planned_template, tree, within,
+};
+use super::{access, automation, policy};
 
 /// A plan from its message; fields are named from "plan" on. A [`Plan`] has no room for grants, so they are refused.
 pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {

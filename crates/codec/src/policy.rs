@@ -4,31 +4,15 @@
 //! number, with the field named in the error; what was stored becomes a [`Policy`] at the scale of
 //! its resource. Whether the parts of a policy fit together is the ledger's business.
 
-use super::Corrupt;
-use super::event::Decimals;
-use super::event::amount_at_scale;
-use super::event::decode_amount;
-use super::fields::Writer;
-use super::mask;
-use super::number;
-use super::required;
-use super::timing;
-use quorate_ledger::Limit;
-use quorate_ledger::Lock;
-use quorate_ledger::Malformed;
-use quorate_ledger::Policy;
-use quorate_ledger::ResourceId;
-use quorate_ledger::as_said;
-use quorate_ledger::command::NewLimit;
-use quorate_ledger::command::NewPolicy;
-use quorate_ledger::quota::Clock;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
-use quorate_ledger::quota::Planned;
-use quorate_ledger::quota::Scheduled;
-use quorate_ledger::quota::Terms;
+use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::quota::{Clock, Enforcement, OnReduce, Planned, Scheduled, Terms};
 use quorate_ledger::timing::Timing;
+use quorate_ledger::{Limit, Lock, Malformed, Policy, ResourceId, as_said};
 use quorate_proto::v1;
+
+use super::event::{Decimals, amount_at_scale, decode_amount};
+use super::fields::Writer;
+use super::{Corrupt, mask, number, required, timing};
 
 const WHAT: &str = "a policy";
 

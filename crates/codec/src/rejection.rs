@@ -1,33 +1,17 @@
 //! Rejections: why a command is not carried out.
 
 use prost::Message;
-use rust_decimal::Decimal;
-
-use super::Corrupt;
-use super::booking;
-use super::command::name;
-use super::command::path;
-use super::hold::decode_state;
-use super::hold::encode_state;
-use super::number;
-use super::policy::decode_lock;
-use super::policy::encode_lock;
-use super::required;
-use quorate_ledger::Lock;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::rejection::BelowUse;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::Mismatch;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::rejection::Rule;
-use quorate_ledger::rejection::Taken;
-use quorate_ledger::rejection::TooSmall;
+use quorate_ledger::rejection::{BelowUse, Blocking, Mismatch, QuotaName, Rule, Taken, TooSmall};
+use quorate_ledger::{Lock, Malformed, Name, Path, Rejection};
 use quorate_proto::v1;
 use quorate_proto::v1::rejection as message;
 use quorate_proto::v1::rejection::Reason;
+use rust_decimal::Decimal;
+
+use super::command::{name, path};
+use super::hold::{decode_state, encode_state};
+use super::policy::{decode_lock, encode_lock};
+use super::{Corrupt, booking, number, required};
 
 const WHAT: &str = "a rejection";
 

@@ -6,8 +6,7 @@
 
 use std::sync::LazyLock;
 
-use ring::digest::Context;
-use ring::digest::SHA256;
+use ring::digest::{Context, SHA256};
 
 /// A hash in the making.
 pub struct Sha256(Context);

@@ -4,9 +4,8 @@ use std::fmt;
 use std::ops::AddAssign;
 
 use ethnum::I256;
-use rust_decimal::Decimal;
-
 use quorate_ledger::Amount;
+use rust_decimal::Decimal;
 
 const SCALE: u32 = Decimal::MAX_SCALE;
 /// Leaves 256 bits room to add a billion of the largest.

@@ -6,68 +6,34 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use prost::Message as _;
-use rust_decimal::Decimal;
-
-use super::batch;
-use super::batch::Prepared;
-use super::command;
-use super::command::Message;
-use super::event;
-use super::event::Position;
-use super::event::stored::tests::look_into;
-use super::fields::Writer;
-use super::json;
-use super::local;
-use super::rejection;
-use super::rows;
-use super::verdict;
-use quorate_ledger::Amount;
-use quorate_ledger::Body;
-use quorate_ledger::Cause;
-use quorate_ledger::Command;
-use quorate_ledger::Event;
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Hold;
-use quorate_ledger::HoldState;
-use quorate_ledger::Labels;
-use quorate_ledger::Limit;
-use quorate_ledger::Lock;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Policy;
-use quorate_ledger::Quota;
-use quorate_ledger::Rejection;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::ScopeId;
-use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::apply::Stamp;
+use quorate_ledger::apply::{RefusedClock, Stamp};
 use quorate_ledger::command::*;
 use quorate_ledger::event::*;
-use quorate_ledger::hold::Closing;
-use quorate_ledger::hold::HoldLine;
-use quorate_ledger::hold::Origin;
-use quorate_ledger::hold::Tags;
+use quorate_ledger::hold::{Closing, HoldLine, Origin, Tags};
 use quorate_ledger::outcome::Details;
 use quorate_ledger::quota::*;
 use quorate_ledger::rejection::*;
 use quorate_ledger::request::Decided;
-use quorate_ledger::rows::Row;
-use quorate_ledger::rows::TemplateId;
+use quorate_ledger::rows::{Row, TemplateId};
 use quorate_ledger::scope::Account;
-use quorate_ledger::template;
 use quorate_ledger::template::Template;
 use quorate_ledger::transfer::Transfer;
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::tree::Schema;
-use quorate_ledger::tree::TreeRules;
+use quorate_ledger::tree::{ChildPolicy, Schema, TreeRules};
+use quorate_ledger::{
+    Amount, Body, Cause, Command, Event, Grant, Granted, Hold, HoldState, Labels, Limit, Lock, Malformed,
+    Name, Path, Policy, Quota, Rejection, Request, RequestId, Resource, ResourceId, ResourceKind, ScopeId,
+    template,
+};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::batch::Prepared;
+use super::command::Message;
+use super::event::Position;
+use super::event::stored::tests::look_into;
+use super::fields::Writer;
+use super::{batch, command, event, json, local, rejection, rows, verdict};
 
 const DECIMALS: u8 = 2;
 

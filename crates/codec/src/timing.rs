@@ -1,28 +1,17 @@
 //! The period and the rate of a policy, and what a quota counts of them.
 
-use rust_decimal::Decimal;
-
-use super::Corrupt;
-use super::automation::decode_autoscale;
-use super::automation::encode_autoscale;
-use super::event::Decimals;
-use super::event::decode_total;
-use super::number;
-use quorate_ledger::Malformed;
-use quorate_ledger::ResourceId;
 use quorate_ledger::bounds::MAX_DEFICIT;
-use quorate_ledger::calendar::Anchor;
-use quorate_ledger::calendar::Every;
-use quorate_ledger::calendar::Zone;
-use quorate_ledger::calendar::parse_span;
-use quorate_ledger::calendar::span_text;
-use quorate_ledger::meter::Bucket;
-use quorate_ledger::meter::Meter;
-use quorate_ledger::meter::PeriodUse;
-use quorate_ledger::timing::Rate;
-use quorate_ledger::timing::Timing;
+use quorate_ledger::calendar::{Anchor, Every, Zone, parse_span, span_text};
+use quorate_ledger::meter::{Bucket, Meter, PeriodUse};
+use quorate_ledger::timing::{Rate, Timing};
+use quorate_ledger::{Malformed, ResourceId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::automation::{decode_autoscale, encode_autoscale};
+use super::event::{Decimals, decode_total};
+use super::{Corrupt, number};
 
 const WHAT: &str = "a meter";
 

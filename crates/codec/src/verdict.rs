@@ -2,17 +2,13 @@
 
 use std::num::NonZeroU64;
 
-use super::Corrupt;
-use super::fields::Writer;
-use super::number;
-use super::rejection;
-use super::required;
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::outcome::Details;
-use quorate_ledger::outcome::Verdict;
+use quorate_ledger::outcome::{Details, Verdict};
+use quorate_ledger::{Grant, Granted};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::verdict::Verdict as Message;
+
+use super::fields::Writer;
+use super::{Corrupt, number, rejection, required};
 
 const WHAT: &str = "a verdict";
 

@@ -2,34 +2,19 @@
 
 use std::num::NonZeroU64;
 
-use super::command::encode_child_policy;
-use super::command::encode_labels;
-use super::command::encode_resource;
-use super::hold;
-use super::number;
-use super::policy;
-use super::rejection;
-use quorate_ledger::Hold;
-use quorate_ledger::Limit;
-use quorate_ledger::LogTime;
-use quorate_ledger::Policy;
-use quorate_ledger::Quota;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
 use quorate_ledger::booking::Booking;
 use quorate_ledger::drift::Drift;
 use quorate_ledger::hold::Closing;
 use quorate_ledger::holders::Holder;
 use quorate_ledger::meter::Standing;
-use quorate_ledger::price::PriceKey;
-use quorate_ledger::price::PriceStep;
-use quorate_ledger::quota::Ceiling;
-use quorate_ledger::quota::ClockKind;
+use quorate_ledger::price::{PriceKey, PriceStep};
+use quorate_ledger::quota::{Ceiling, ClockKind};
 use quorate_ledger::template::Template;
+use quorate_ledger::{Hold, Limit, LogTime, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, State};
 use quorate_proto::v1;
+
+use super::command::{encode_child_policy, encode_labels, encode_resource};
+use super::{hold, number, policy, rejection};
 
 /// A resource.
 pub fn resource(resource: &Resource) -> v1::Resource {

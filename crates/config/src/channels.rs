@@ -3,8 +3,7 @@
 //! Only their shape is checked here. A node reads and checks secrets when it starts, so that the offline verbs need none.
 
 use std::fmt;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 

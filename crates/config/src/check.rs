@@ -6,11 +6,7 @@ use std::ops::RangeInclusive;
 
 use tracing_subscriber::EnvFilter;
 
-use super::Config;
-use super::DiskSettings;
-use super::EventSettings;
-use super::Member;
-use super::RaftSettings;
+use super::{Config, DiskSettings, EventSettings, Member, RaftSettings};
 
 /// JSON numbers are exact up to here, and ids travel in JSON.
 const NODE_IDS: RangeInclusive<u64> = 1..=1 << 53;

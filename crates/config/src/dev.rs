@@ -1,19 +1,13 @@
 //! The settings of `quorate dev`: a one-node cluster on loopback, without a file.
 
-use std::net::Ipv4Addr;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use super::ClientSection;
-use super::ClientSettings;
-use super::Config;
-use super::DiskSettings;
-use super::EventSettings;
-use super::LogSettings;
-use super::Member;
-use super::PeerSettings;
-use super::RaftSettings;
 use super::check::level_problem;
+use super::{
+    ClientSection, ClientSettings, Config, DiskSettings, EventSettings, LogSettings, Member, PeerSettings,
+    RaftSettings,
+};
 
 /// Not "dev", which a real cluster may be called: the name is what tells their data directories apart.
 const CLUSTER: &str = "quorate-dev";

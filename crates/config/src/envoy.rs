@@ -1,9 +1,7 @@
 //! The section `[envoy]`: which budget each descriptor of Envoy's rate limit filter spends.
 
+use quorate_ledger::{Name, Path};
 use serde::Deserialize;
-
-use quorate_ledger::Name;
-use quorate_ledger::Path;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]

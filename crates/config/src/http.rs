@@ -5,9 +5,7 @@ use std::ops::RangeInclusive;
 use serde::Deserialize;
 
 use super::Config;
-use super::check::host_and_port;
-use super::check::is_same_port;
-use super::check::not_an_address;
+use super::check::{host_and_port, is_same_port, not_an_address};
 
 /// The HTTP port: REST, live updates, the dashboard and metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]

@@ -22,22 +22,16 @@ pub mod tls;
 mod usage;
 
 use std::fmt;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
 pub use self::backup::BackupSettings;
 pub use self::dev::DevArgs;
-pub use self::http::HttpSettings;
-pub use self::http::MetricsSettings;
-pub use self::security::AuthSettings;
-pub use self::security::OidcSettings;
-pub use self::security::Security;
-pub use self::security::TlsMode;
-pub use self::security::TlsSettings;
-pub use self::security::is_loopback;
-pub use self::security::is_secure_url;
+pub use self::http::{HttpSettings, MetricsSettings};
+pub use self::security::{
+    AuthSettings, OidcSettings, Security, TlsMode, TlsSettings, is_loopback, is_secure_url,
+};
 pub use self::usage::UsageSettings;
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.

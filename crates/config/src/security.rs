@@ -1,8 +1,7 @@
 //! The sections `[tls]`, `[auth]` and `[oidc]`.
 
 use std::net::IpAddr;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 

@@ -4,9 +4,8 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use toml::de::DeTable;
-
 use quorate_base::text_file;
+use toml::de::DeTable;
 
 const MOST_MIB: usize = 1;
 

@@ -3,21 +3,18 @@
 //! Knows the log settings and nothing else. Standard output stays free for the answers of the
 //! client verbs.
 
-use std::fmt;
-use std::io;
 use std::io::IsTerminal;
+use std::{fmt, io};
 
+use quorate_describe::escape;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::ParseError;
 use tracing_subscriber::fmt::FormatFields;
-use tracing_subscriber::fmt::format::DefaultFields;
-use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 
-use crate::LogFormat;
-use crate::LogSettings;
-use quorate_describe::escape;
+use crate::{LogFormat, LogSettings};
 
 /// Libraries whose `info` is about their own insides. They are heard from `warn` on unless the
 /// settings name them.

@@ -1,8 +1,8 @@
 //! Bookings that are in the way, in words.
 
-use super::name;
-use super::utc;
 use quorate_proto::v1;
+
+use super::{name, utc};
 
 pub(super) fn refusal(refusal: &v1::rejection::Unbookable) -> Vec<String> {
     let conflict = |conflict: &v1::rejection::BookingConflict| {

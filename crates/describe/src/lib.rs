@@ -14,12 +14,11 @@ mod malformed;
 mod samples;
 mod time;
 
-pub use self::malformed::problem_text;
-pub use self::time::distance;
-pub use self::time::span_text;
-pub use self::time::utc;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
+
+pub use self::malformed::problem_text;
+pub use self::time::{distance, span_text, utc};
 
 /// All of it in one line: "denied: acme/ml  memory_gb  hard limit 20, …".
 pub fn sentence(rejection: &v1::Rejection) -> String {

@@ -1,8 +1,7 @@
 //! The problem of a malformed field, with times as times and a remedy. The words of the rules are in events that must
 //! verify, so they cannot change, and are improved when they are shown.
 
-use super::span_text;
-use super::utc;
+use super::{span_text, utc};
 
 /// Fields that are points in time; other fields that end in `_ms` are durations.
 const TIMES: [&str; 7] =

@@ -5,12 +5,8 @@
 
 use std::collections::VecDeque;
 
-use super::series::DAY_MS;
-use super::series::HOUR_MS;
-use super::series::Sample;
-use super::statistics::mean;
-use super::statistics::median;
-use super::statistics::rounded;
+use super::series::{DAY_MS, HOUR_MS, Sample};
+use super::statistics::{mean, median, rounded};
 
 /// The score from which a sample is reported.
 pub const THRESHOLD: f64 = 0.5;

@@ -2,8 +2,7 @@
 
 use super::forecast::Point;
 use super::series::HOUR_MS;
-use super::statistics::mean;
-use super::statistics::tail;
+use super::statistics::{mean, tail};
 
 /// The recent pace is that of so many hours.
 const RECENT_HOURS: usize = 72;

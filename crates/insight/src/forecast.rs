@@ -1,11 +1,8 @@
 //! Forecasts. A rolling-origin back-test chooses the method, and its errors give the prediction intervals.
 
 use super::methods::Method;
-use super::series::DAY_MS;
-use super::series::Series;
-use super::series::steps_in;
-use super::statistics::mean;
-use super::statistics::quantile;
+use super::series::{DAY_MS, Series, steps_in};
+use super::statistics::{mean, quantile};
 
 /// The share of values that an interval is to cover.
 pub const COVERAGE: f64 = 0.9;

@@ -1,7 +1,6 @@
 //! The methods that a forecast chooses from.
 
-use super::statistics::median;
-use super::statistics::tail;
+use super::statistics::{median, tail};
 
 /// A profile is the median of so many of the last seasons.
 const SEASONS: usize = 7;

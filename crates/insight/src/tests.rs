@@ -1,9 +1,7 @@
 use super::anomalies;
 use super::anomalies::THRESHOLD;
 use super::forecast::forecast;
-use super::series::HOUR_MS;
-use super::series::Sample;
-use super::series::Series;
+use super::series::{HOUR_MS, Sample, Series};
 
 /// A day's wave between 50 and 150 with noise of up to 5, the same at each call.
 fn usual(hour: usize) -> f64 {

@@ -1,7 +1,6 @@
 //! Trends: the Theil–Sen line through daily means, which neither the time of day nor one odd day tilts.
 
-use super::statistics::mean;
-use super::statistics::median;
+use super::statistics::{mean, median};
 
 pub const LEAST_DAYS: usize = 3;
 

@@ -2,28 +2,17 @@
 
 use std::time::Duration;
 
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, v1};
+use quorate_describe as describe;
 use serde::Deserialize;
-use serde_json::Value;
-use serde_json::json;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::Error;
-use super::Kube;
-use super::holds;
-use super::object::Kind;
-use super::object::Object;
-use super::object::Reference;
-use super::object::Texts;
-use super::plan;
-use super::usage::Amounts;
-use super::usage::Usage;
-use super::usage::growth;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_client::v1::rejection::Reason;
-use quorate_describe as describe;
+use super::object::{Kind, Object, Reference, Texts};
+use super::usage::{Amounts, Usage, growth};
+use super::{Error, Kube, holds, plan};
 
 /// The label of a hold for growth: a checksum of what the object took before.
 const BASE: &str = "base";

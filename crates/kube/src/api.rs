@@ -4,18 +4,12 @@ use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use reqwest::Certificate;
-use reqwest::Identity;
-use reqwest::Response;
-use reqwest::StatusCode;
-use reqwest::Url;
+use quorate_config::is_secure_url;
+use reqwest::{Certificate, Identity, Response, StatusCode, Url};
 use serde_json::Value;
 
-use super::Access;
-use super::Error;
-use super::object::Kind;
-use super::object::Object;
-use quorate_config::is_secure_url;
+use super::object::{Kind, Object};
+use super::{Access, Error};
 
 const GET_TIMEOUT: Duration = Duration::from_secs(5);
 const LIST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,16 +1,12 @@
 //! The objects as the watches have shown them, and the queue of those whose holds may have to change.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 
-use super::object::Kind;
-use super::object::Object;
-use super::object::Reference;
-use super::usage::Amounts;
-use super::usage::Usage;
+use super::object::{Kind, Object, Reference};
+use super::usage::{Amounts, Usage};
 
 /// Beyond so many queued objects, a full comparison finds the rest.
 const MAX_QUEUED: usize = 100_000;

@@ -1,24 +1,20 @@
 //! Turns usage into amounts of the ledger's resources, and leaves out those that no quota governs.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use quorate_base::values::kubernetes;
+use quorate_base::values::quantity::Target;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, v1};
 use rust_decimal::Decimal;
 use tokio::time::Instant;
 
-use super::Error;
-use super::Kube;
 use super::holds::lines;
 use super::object::Texts;
 use super::usage::Amounts;
-use quorate_base::values::kubernetes;
-use quorate_base::values::quantity::Target;
-use quorate_client::Client;
-use quorate_client::v1;
-use quorate_client::v1::rejection::Reason;
+use super::{Error, Kube};
 
 /// How long a new resource or quota may go unnoticed.
 const FRESH: Duration = Duration::from_secs(2);

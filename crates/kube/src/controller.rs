@@ -6,21 +6,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::task::JoinSet;
-
-use super::Error;
-use super::Kube;
-use super::RETRY;
-use super::cache::Queue;
-use super::holds;
-use super::object::Kind;
-use super::object::Reference;
-use super::plan;
-use super::plan::Desired;
-use super::plan::Step;
-use super::usage::Usage;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
+use tokio::task::JoinSet;
+
+use super::cache::Queue;
+use super::object::{Kind, Reference};
+use super::plan::{Desired, Step};
+use super::usage::Usage;
+use super::{Error, Kube, RETRY, holds, plan};
 
 const CONCURRENCY: usize = 16;
 /// Steps for one object before others get their turn.

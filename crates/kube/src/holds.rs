@@ -1,11 +1,10 @@
 //! The holds of objects: how they are named, found and made.
 
-use super::Error;
-use super::Kube;
+use quorate_client::{Client, v1};
+
 use super::object::Reference;
 use super::usage::Amounts;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::{Error, Kube};
 
 const CLUSTER_UID: &str = "cluster-uid";
 

@@ -7,13 +7,9 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
-use super::Error;
-use super::Kube;
-use super::RETRY;
-use super::api;
-use super::cache::Cache;
-use super::cache::View;
+use super::cache::{Cache, View};
 use super::object::Kind;
+use super::{Error, Kube, RETRY, api};
 
 /// A watch that fails so often in a row starts again with a list.
 const MAX_FAILURES: u32 = 3;

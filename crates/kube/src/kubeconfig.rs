@@ -1,7 +1,6 @@
 //! The address of the API server and the credentials for it: of a kubeconfig, or of the pod's service account.
 
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -38,10 +38,12 @@ mod tests;
 mod usage;
 mod webhook;
 
-use std::sync::Arc;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use quorate_base::net::Listener;
+use quorate_client::{Client, ClientError};
+use quorate_config::tls::Tls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -52,12 +54,7 @@ pub use self::error::Error;
 pub use self::kubeconfig::Access;
 use self::metrics::Metrics;
 use self::object::Kind;
-pub use self::settings::ConfigFile;
-pub use self::settings::Settings;
-use quorate_base::net::Listener;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_config::tls::Tls;
+pub use self::settings::{ConfigFile, Settings};
 
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(1);

@@ -1,12 +1,6 @@
 //! The figures of `/metrics`.
 
-use prometheus::Histogram;
-use prometheus::HistogramOpts;
-use prometheus::IntCounter;
-use prometheus::IntCounterVec;
-use prometheus::Opts;
-use prometheus::Registry;
-use prometheus::TextEncoder;
+use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
 
 const OUTCOMES: [&str; 7] =
     ["admitted", "uncounted", "denied", "rejected", "overloaded", "failed_closed", "failed_open"];

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
-
 use quorate_client::v1;
+use serde::Deserialize;
 
 const SCOPE: &str = "quorate.io/scope";
 const MAX_JOB_BYTES: usize = 255;

@@ -1,10 +1,10 @@
 //! The next change that brings an object's committed holds to what it takes. Pure.
 
+use quorate_client::v1;
 use rust_decimal::Decimal;
 
 use super::Error;
 use super::usage::Amounts;
-use quorate_client::v1;
 
 /// The amounts that an object should have in the ledger.
 #[derive(Default)]

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_config::{LogSettings, source};
 use serde::Deserialize;
 
 use super::usage;
-use quorate_config::LogSettings;
-use quorate_config::source;
 
 pub struct Settings {
     /// `kube/CLUSTER`: the consumer of every hold, and the start of its key.

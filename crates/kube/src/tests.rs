@@ -1,29 +1,16 @@
 use std::path::Path;
 
-use serde_json::Value;
-use serde_json::json;
-
-use super::Access;
-use super::ConfigFile;
-use super::Error;
-use super::admission::answer_failure;
-use super::api;
-use super::cache::Cache;
-use super::cache::View;
-use super::catalog::Catalog;
-use super::informer;
-use super::object::Kind;
-use super::object::Object;
-use super::object::Reference;
-use super::plan::Desired;
-use super::plan::Step;
-use super::plan::next_step;
-use super::usage::Amounts;
-use super::usage::Usage;
-use super::usage::growth;
 use quorate_base::values::kubernetes::quantity;
-use quorate_client::ClientError;
-use quorate_client::v1;
+use quorate_client::{ClientError, v1};
+use serde_json::{Value, json};
+
+use super::admission::answer_failure;
+use super::cache::{Cache, View};
+use super::catalog::Catalog;
+use super::object::{Kind, Object, Reference};
+use super::plan::{Desired, Step, next_step};
+use super::usage::{Amounts, Usage, growth};
+use super::{Access, ConfigFile, Error, api, informer};
 
 fn object(value: Value) -> Object {
     api::parse(value.to_string().as_bytes()).unwrap()

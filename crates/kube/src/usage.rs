@@ -2,15 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rust_decimal::Decimal;
-
-use super::object::Container;
-use super::object::Kind;
-use super::object::Object;
-use super::object::Resources;
-use super::object::Texts;
 use quorate_base::values::kubernetes;
 use quorate_base::values::kubernetes::BANDWIDTHS;
+use rust_decimal::Decimal;
+
+use super::object::{Container, Kind, Object, Resources, Texts};
 
 const CLASS_SUFFIX: &str = ".storageclass.storage.k8s.io/";
 const STORAGE: &str = "requests.storage";

@@ -7,25 +7,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use hyper::Request;
-use hyper::Response;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
-use hyper_util::rt::TokioTimer;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use quorate_base::net::{Connection, Listener, Origin};
+use quorate_base::values::duration;
+use quorate_config::tls::{Port, Tls};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::Kube;
-use super::RETRY;
-use super::until_set;
-use quorate_base::net::Connection;
-use quorate_base::net::Listener;
-use quorate_base::net::Origin;
-use quorate_base::values::duration;
-use quorate_config::tls::Port;
-use quorate_config::tls::Tls;
+use super::{Kube, RETRY, until_set};
 
 const MAX_CONNECTIONS: usize = 900;
 /// A review has an object twice, and the API server takes one of up to 3 MiB.

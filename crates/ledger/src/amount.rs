@@ -10,10 +10,8 @@ use std::num::NonZeroU64;
 
 use rust_decimal::Decimal;
 
-pub use super::bounds::MAX_AMOUNT;
-pub use super::bounds::MAX_DECIMALS;
-use super::bounds::MAX_TOTAL;
-use super::bounds::MAX_UNITS;
+pub use super::bounds::{MAX_AMOUNT, MAX_DECIMALS};
+use super::bounds::{MAX_TOTAL, MAX_UNITS};
 
 /// A non-negative quantity of one resource, at the scale of that resource.
 ///

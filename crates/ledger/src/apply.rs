@@ -1,36 +1,21 @@
 //! The one way in: log entries become outcomes and events.
 
-use super::LogTime;
-use super::access::Asker;
-use super::access::IdSpaces;
-use super::access::Remembered;
-use super::automation::Reactor;
-use super::automation::auto_create;
-use super::bulk;
+use quorate_base::planted::{Bug, planted};
+
+use super::access::{Asker, IdSpaces, Remembered};
+use super::automation::{Reactor, auto_create};
 use super::command::Command;
-use super::decide;
-use super::decide::Context;
-use super::decide::Decision;
-use super::event::Body;
-use super::event::Cause;
-use super::event::Event;
-use super::event::Part;
+use super::decide::{Context, Decision};
+use super::event::{Body, Cause, Event, Part};
 use super::evolve::combined;
 use super::hold::HoldId;
 use super::key::KeyedCause;
-use super::outcome::Grant;
-use super::outcome::Outcome;
-use super::outcome::Verdict;
-use super::rejection::Malformed;
-use super::rejection::Rejection;
-use super::request::AHEAD_MS;
-use super::request::Request;
+use super::outcome::{Grant, Outcome, Verdict};
+use super::rejection::{Malformed, Rejection};
+use super::request::{AHEAD_MS, Request};
 use super::state::State;
-use super::warm::TOGETHER;
-use super::warm::warm;
-use super::warm::warm_due;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use super::warm::{TOGETHER, warm, warm_due};
+use super::{LogTime, bulk, decide};
 
 /// How many holds one entry lets expire. The others follow with the next entry, so that no entry
 /// takes for ever, however many are due at once; until then they count as held, so that nothing is
@@ -408,19 +393,10 @@ fn admit(state: &State, now: LogTime, request: &Request, asker: Option<&Asker>) 
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::command::Commit;
-    use super::super::command::CreateScope;
-    use super::super::command::Line;
-    use super::super::command::NewLimit;
-    use super::super::command::NewPolicy;
-    use super::super::command::Release;
-    use super::super::command::Reserve;
-    use super::super::command::SetQuota;
+    use super::super::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
     use super::super::hold::CLOSED_HOLDS_KEPT;
-    use super::super::name::Name;
-    use super::super::name::Path;
-    use super::super::outcome::Grant;
-    use super::super::outcome::Granted;
+    use super::super::name::{Name, Path};
+    use super::super::outcome::{Grant, Granted};
     use super::super::request;
     use super::super::request::RequestId;
     use super::super::rows::RowKey;

@@ -9,18 +9,13 @@ use ethnum::I256;
 
 use super::LogTime;
 use super::amount::Amount;
-use super::bounds::CENTURY_HOURS;
-use super::bounds::MAX_TOTAL;
+use super::bounds::{CENTURY_HOURS, MAX_TOTAL};
 use super::calendar::HOUR_MS;
-use super::hold::HoldId;
-use super::hold::HoldLine;
-use super::hold::Tags;
+use super::hold::{HoldId, HoldLine, Tags};
 use super::quota::Enforcement;
-use super::resource::ResourceId;
-use super::resource::ResourceKind;
+use super::resource::{ResourceId, ResourceKind};
 use super::scope::ScopeId;
-use super::state::Due;
-use super::state::State;
+use super::state::{Due, State};
 
 /// Accruals are counted in units × milliseconds; so many make a unit.
 pub const HOUR: i128 = HOUR_MS as i128;

@@ -10,8 +10,7 @@ use rust_decimal::Decimal;
 
 use super::LogTime;
 use super::amount::Amount;
-use super::calendar::DAY_MS;
-use super::calendar::HOUR_MS;
+use super::calendar::{DAY_MS, HOUR_MS};
 use super::name::MAX_DEPTH;
 use super::resource::ResourceId;
 use super::scope::Scope;

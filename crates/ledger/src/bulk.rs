@@ -3,57 +3,30 @@
 
 use std::sync::Arc;
 
-use super::LogTime;
-use super::access::AccessChange;
-use super::access::Permit;
+use quorate_base::planted::{Bug, planted};
+
+use super::access::{AccessChange, Permit};
 use super::apply::happened_as;
-use super::automation::AutomationChange;
-use super::automation::AutomationEvent;
-use super::command::ApplyAndPrune;
-use super::command::ApplyTemplate;
-use super::command::Batch;
-use super::command::CancelSchedule;
-use super::command::Command;
-use super::command::CreateScope;
-use super::command::MAX_BATCH;
-use super::command::NewLimit;
-use super::command::NewPolicy;
-use super::command::Plan;
-use super::command::PlannedScope;
-use super::command::SetQuota;
-use super::command::UpdateResource;
-use super::command::UpdateScope;
+use super::automation::{AutomationChange, AutomationEvent};
+use super::command::{
+    ApplyAndPrune, ApplyTemplate, Batch, CancelSchedule, Command, CreateScope, MAX_BATCH, NewLimit,
+    NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource, UpdateScope,
+};
 use super::cost::Cost;
-use super::decide;
-use super::decide::Context;
-use super::decide::Decision;
-use super::decide::check_tree;
-use super::decide::check_where_it_is;
-use super::decide::resolve;
-use super::event::Body;
-use super::event::Cause;
-use super::event::Event;
-use super::event::Part;
-use super::floors;
-use super::name::Name;
-use super::name::Path;
-use super::prune;
-use super::quota::Limit;
-use super::quota::Policy;
-use super::rejection::Malformed;
-use super::rejection::Rejection;
+use super::decide::{Context, Decision, check_tree, check_where_it_is, resolve};
+use super::event::{Body, Cause, Event, Part};
+use super::name::{Name, Path};
+use super::quota::{Limit, Policy};
+use super::rejection::{Malformed, Rejection};
 use super::request::Request;
-use super::resource::Resource;
-use super::resource::ResourceId;
-use super::scope::Scope;
-use super::scope::ScopeId;
+use super::resource::{Resource, ResourceId};
+use super::scope::{Scope, ScopeId};
 use super::settings::Setting;
 use super::state::State;
 use super::transfer::Transfer;
 use super::tree::ChildPolicy;
 use super::version::Version;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use super::{LogTime, decide, floors, prune};
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
 /// for each. All of it is in memory until it is done, on each node, and a few commands can touch very much: a scope that

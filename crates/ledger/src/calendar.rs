@@ -6,10 +6,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use jiff::Span;
-use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{Span, Timestamp};
 
 use super::LogTime;
 use super::bounds::END_OF_TIME;

@@ -7,8 +7,7 @@ use super::key::KeySlot;
 use super::request::RequestId;
 use super::resource::ResourceId;
 use super::rows::RowKey;
-use super::scope::Account;
-use super::scope::ScopeId;
+use super::scope::{Account, ScopeId};
 
 /// Room is made at once for so many changes at most.
 const EXPECTED: usize = 100_000;

@@ -1,13 +1,8 @@
 //! How much work a command is, before it is decided: so that a few which are about much do not keep all others
 //! waiting. An estimate; nothing that is decided depends on it.
 
-use super::command::ApplyTemplate;
-use super::command::Command;
-use super::command::Plan;
-use super::command::PlannedScope;
-use super::command::TransferQuota;
-use super::name::Name;
-use super::name::Path;
+use super::command::{ApplyTemplate, Command, Plan, PlannedScope, TransferQuota};
+use super::name::{Name, Path};
 use super::scope::Scope;
 use super::state::State;
 
@@ -167,13 +162,8 @@ fn sum<T>(of: impl Iterator<Item = T>, most: usize, mut effort: impl FnMut(T) ->
 #[cfg(test)]
 mod tests {
     use super::super::apply::apply;
-    use super::super::command::AdjustQuota;
-    use super::super::command::Batch;
-    use super::super::command::CreateScope;
-    use super::super::command::DeleteScope;
-    use super::super::command::MoveScope;
-    use super::super::request::Request;
-    use super::super::request::RequestId;
+    use super::super::command::{AdjustQuota, Batch, CreateScope, DeleteScope, MoveScope};
+    use super::super::request::{Request, RequestId};
     use super::*;
 
     fn path(text: &str) -> Path {

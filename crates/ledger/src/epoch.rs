@@ -3,14 +3,11 @@
 //! Clients may still know holds and positions of the lost future. So each epoch numbers its holds in a range of its
 //! own, and a position is judged together with the epoch in which it was handed out.
 
-use super::LogTime;
-use super::Revision;
-use super::event::Body;
-use super::event::Cause;
-use super::event::Event;
+use super::event::{Body, Cause, Event};
 use super::hold::HoldId;
 use super::state::State;
 use super::version::Version;
+use super::{LogTime, Revision};
 
 /// The first cluster version with epochs.
 pub const SINCE: Version = 13;

@@ -6,44 +6,28 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::LogTime;
-use super::Revision;
 use super::access::AccessChange;
 use super::amount::Amount;
 use super::automation::AutomationEvent;
 use super::billing::Costing;
-use super::booking::BookingEnd;
-use super::booking::BookingId;
+use super::booking::{BookingEnd, BookingId};
 use super::calendar::Window;
 use super::epoch::EpochCause;
-use super::hold::HoldId;
-use super::hold::Origin;
-use super::hold::Tags;
+use super::hold::{HoldId, Origin, Tags};
 use super::key::KeyedCause;
 use super::labels::Labels;
-use super::name::Name;
-use super::name::Path;
-use super::price::PriceKey;
-use super::price::PriceStep;
-use super::quota::ClockKind;
-use super::quota::Clocks;
-use super::quota::Limit;
-use super::quota::Lock;
-use super::quota::Policy;
-use super::quota::Scheduled;
-use super::rejection::Blocking;
-use super::rejection::QuotaName;
-use super::rejection::Rejection;
-use super::request::Fingerprint;
-use super::request::RequestId;
-use super::resource::Raised;
-use super::resource::Resource;
-use super::resource::ResourceId;
+use super::name::{Name, Path};
+use super::price::{PriceKey, PriceStep};
+use super::quota::{ClockKind, Clocks, Limit, Lock, Policy, Scheduled};
+use super::rejection::{Blocking, QuotaName, Rejection};
+use super::request::{Fingerprint, RequestId};
+use super::resource::{Raised, Resource, ResourceId};
 use super::scope::ScopeId;
 use super::settings::Settings;
 use super::template::Template;
 use super::tree::TreeRules;
 use super::version::Version;
+use super::{LogTime, Revision};
 
 /// One decision.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,14 +4,9 @@
 //! What is taken, locked, scheduled or on loan is no part of a plan.
 
 use super::bulk::as_said;
-use super::command::Plan;
-use super::command::PlannedQuota;
-use super::command::PlannedScope;
-use super::command::PutTemplate;
-use super::command::TemplateQuota;
+use super::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, TemplateQuota};
 use super::name::Name;
-use super::scope::Scope;
-use super::scope::ScopeId;
+use super::scope::{Scope, ScopeId};
 use super::state::State;
 use super::template::Template;
 

@@ -1,18 +1,16 @@
 //! Holds: reservations, and what becomes of them.
 
 use std::num::NonZeroU64;
-use std::ops::Deref;
-use std::ops::DerefMut;
+use std::ops::{Deref, DerefMut};
 use std::slice;
 use std::sync::Arc;
 
-use super::LogTime;
-use super::Revision;
 use super::amount::Amount;
 use super::labels::Labels;
 use super::resource::ResourceId;
 use super::rising::Rising;
 use super::scope::ScopeId;
+use super::{LogTime, Revision};
 
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;

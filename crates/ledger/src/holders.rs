@@ -5,8 +5,7 @@
 use std::cmp::Reverse;
 
 use super::amount::Amount;
-use super::hold::Hold;
-use super::hold::HoldId;
+use super::hold::{Hold, HoldId};
 use super::resource::ResourceId;
 use super::scope::ScopeId;
 use super::state::State;

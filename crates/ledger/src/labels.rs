@@ -4,8 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::rejection::Malformed;
-use super::text::check_length;
-use super::text::check_printable;
+use super::text::{check_length, check_printable};
 
 /// Most labels on one thing.
 pub const MAX_LABELS: usize = 16;

@@ -3,21 +3,15 @@
 //! Each row is taken in by itself. When all of them are there, the scopes find each other, whatever
 //! their numbers: a scope may have a greater number than one below it when it was moved.
 
+use quorate_base::planted::{Bug, planted};
+
 use super::evolve::deadline_of;
-use super::name::MAX_DEPTH;
-use super::name::Path;
+use super::name::{MAX_DEPTH, Path};
 use super::promise::limit_of;
-use super::rows::BadRows;
-use super::rows::Row;
-use super::rows::RowKey;
-use super::scope::Scope;
-use super::scope::ScopeId;
-use super::state::Due;
-use super::state::State;
-use super::version::NEWEST;
-use super::version::OLDEST;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use super::rows::{BadRows, Row, RowKey};
+use super::scope::{Scope, ScopeId};
+use super::state::{Due, State};
+use super::version::{NEWEST, OLDEST};
 
 /// A state that is put together. Requests may be left out: then it is one to read from, which does not
 /// know what was decided before.

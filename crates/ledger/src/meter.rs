@@ -5,14 +5,10 @@
 
 use super::LogTime;
 use super::amount::Amount;
-use super::bounds::MAX_DEFICIT;
-use super::bounds::Width;
+use super::bounds::{MAX_DEFICIT, Width};
 use super::hold::Hold;
-use super::quota::Clocks;
-use super::quota::Policy;
-use super::quota::Quota;
-use super::scope::Account;
-use super::scope::ScopeId;
+use super::quota::{Clocks, Policy, Quota};
+use super::scope::{Account, ScopeId};
 use super::state::State;
 use super::timing::Rate;
 

@@ -2,16 +2,12 @@
 
 use std::borrow::Borrow;
 use std::fmt;
-use std::hash::DefaultHasher;
-use std::hash::Hasher as _;
+use std::hash::{DefaultHasher, Hasher as _};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use super::text::MAX_BYTES;
-use super::text::check_length;
-use super::text::check_printable;
-use super::text::is_space;
+use super::text::{MAX_BYTES, check_length, check_printable, is_space};
 
 /// Most segments of a path.
 pub const MAX_DEPTH: usize = 16;

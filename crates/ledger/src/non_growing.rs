@@ -6,11 +6,8 @@
 use rust_decimal::Decimal;
 
 use super::amount::Amount;
-use super::command::ByHoldKey;
-use super::command::Command;
-use super::command::HoldAmount;
-use super::hold::HoldId;
-use super::hold::HoldLine;
+use super::command::{ByHoldKey, Command, HoldAmount};
+use super::hold::{HoldId, HoldLine};
 use super::state::State;
 
 /// Whether a command takes or adds.

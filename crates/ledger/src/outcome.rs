@@ -7,8 +7,7 @@ use rust_decimal::Decimal;
 
 use super::Revision;
 use super::hold::HoldId;
-use super::rejection::Blocking;
-use super::rejection::Rejection;
+use super::rejection::{Blocking, Rejection};
 
 /// What was done, or why nothing was.
 pub type Verdict = Result<Grant, Box<Rejection>>;

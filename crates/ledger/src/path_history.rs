@@ -3,12 +3,10 @@
 //! Remembering each such path would grow without bound. It is summed up at the scope above instead, which keeps one
 //! tenant's deletions out of another's numbers.
 
-use super::Revision;
-use super::floors;
-use super::rows::BadRows;
-use super::rows::RowKey;
+use super::rows::{BadRows, RowKey};
 use super::scope::ScopeId;
 use super::state::State;
+use super::{Revision, floors};
 
 /// Of the path of one scope and those below it; of the top for the paths of roots. The default has no row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

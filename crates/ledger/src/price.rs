@@ -5,10 +5,8 @@ use rust_decimal::Decimal;
 
 use super::LogTime;
 use super::amount::Amount;
-use super::bounds::MAX_UNITS;
-use super::bounds::Width;
-use super::resource::ResourceId;
-use super::resource::ResourceKind;
+use super::bounds::{MAX_UNITS, Width};
+use super::resource::{ResourceId, ResourceKind};
 use super::scope::ScopeId;
 use super::state::State;
 

@@ -5,8 +5,7 @@
 //! that is promised by it, not by the scope. Limits are those of policies, never of overrides.
 
 use super::resource::ResourceId;
-use super::scope::Account;
-use super::scope::ScopeId;
+use super::scope::{Account, ScopeId};
 use super::state::State;
 
 /// The effective limit that an account promises, in units, if it is an amount.

@@ -1,14 +1,8 @@
 //! Pruning: the scopes and quotas below the roots of a plan that the plan does not name.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::command::ApplyAndPrune;
-use super::command::Command;
-use super::command::DeleteQuota;
-use super::command::DeleteScope;
-use super::command::PlannedScope;
-use super::command::PutTemplate;
+use super::command::{ApplyAndPrune, Command, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
 use super::decide::Context;
 use super::name::Name;
 use super::rejection::Rejection;

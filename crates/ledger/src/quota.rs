@@ -2,20 +2,15 @@
 
 use std::sync::Arc;
 
+use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
-use super::LogTime;
-use super::Revision;
 use super::amount::Amount;
-pub use super::bounds::MAX_DURATION_MS;
-pub use super::bounds::MAX_OVERCOMMIT;
-pub use super::bounds::OVERCOMMIT_DECIMALS;
 use super::bounds::Width;
-use super::meter::Bucket;
-use super::meter::Meter;
+pub use super::bounds::{MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
+use super::meter::{Bucket, Meter};
 use super::timing::Timing;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use super::{LogTime, Revision};
 
 /// Most changes and overrides that wait on one quota.
 pub const MAX_SCHEDULED: usize = 32;

@@ -29,15 +29,12 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::LogTime;
-use super::Revision;
 use super::booking::BookingId;
 use super::calendar::Window;
-use super::hold::HoldId;
-use super::hold::HoldState;
-use super::name::Name;
-use super::name::Path;
+use super::hold::{HoldId, HoldState};
+use super::name::{Name, Path};
 use super::quota::Lock;
+use super::{LogTime, Revision};
 
 /// Why a command is not carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,12 +4,8 @@ use std::sync::Arc;
 
 use super::amount::Amount;
 use super::billing::HOUR;
-use super::bounds::MAX_DEFICIT;
-use super::bounds::MAX_HOURLY;
-use super::quota::Limit;
-use super::quota::Planned;
-use super::quota::Policy;
-use super::quota::Terms;
+use super::bounds::{MAX_DEFICIT, MAX_HOURLY};
+use super::quota::{Limit, Planned, Policy, Terms};
 use super::resource::Raised;
 use super::rows::RowKey;
 use super::scope::Account;

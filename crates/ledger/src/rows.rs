@@ -6,47 +6,29 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::LogTime;
-use super::Revision;
-use super::access::Principal;
-use super::access::PrincipalId;
-use super::automation::Entry;
-use super::automation::EntryKey;
+use quorate_base::planted::{Bug, planted};
+
+use super::access::{Principal, PrincipalId};
+use super::automation::{Entry, EntryKey};
 use super::billing::Billing;
-use super::booking::Booking;
-use super::booking::BookingId;
-pub use super::changed::Changes;
-pub use super::changed::Count;
+use super::booking::{Booking, BookingId};
+pub use super::changed::{Changes, Count};
 use super::evolve::deadline_of;
-use super::hold::Closing;
-use super::hold::Hold;
-use super::hold::HoldId;
-use super::key::HoldKey;
-use super::key::KeyOutcome;
-use super::key::KeySlot;
+use super::hold::{Closing, Hold, HoldId};
+use super::key::{HoldKey, KeyOutcome, KeySlot};
 use super::labels::Labels;
 use super::loading::Loading;
-use super::name::Name;
-use super::name::Path;
+use super::name::{Name, Path};
 pub use super::path_history::PathHistory;
-use super::price::PriceKey;
-use super::price::PriceStep;
-use super::request::Decided;
-use super::request::RequestId;
-use super::resource::Resource;
-use super::resource::ResourceId;
-use super::scope::Account;
-use super::scope::Scope;
-use super::scope::ScopeId;
-use super::state::Due;
-use super::state::Globals;
-use super::state::State;
-use super::template;
+use super::price::{PriceKey, PriceStep};
+use super::request::{Decided, RequestId};
+use super::resource::{Resource, ResourceId};
+use super::scope::{Account, Scope, ScopeId};
+use super::state::{Due, Globals, State};
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use super::{LogTime, Revision, template};
 
 /// The number of a template, given in the order in which they were made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,8 +6,7 @@ use smallvec::SmallVec;
 
 use super::amount::Amount;
 use super::labels::Labels;
-use super::name::Name;
-use super::name::Path;
+use super::name::{Name, Path};
 use super::quota::Quota;
 use super::resource::ResourceId;
 use super::template;

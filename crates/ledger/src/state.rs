@@ -3,60 +3,37 @@
 //! Everything is ordered: no walk over it depends on addresses or hashes. It changes in `evolve`
 //! and when rows are loaded or put back (`rows`), nowhere else.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::ops::Bound;
-use std::ops::RangeInclusive;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
-use super::LogTime;
-use super::Revision;
-use super::access::Directory;
-use super::access::Permissions;
+use super::access::{Directory, Permissions};
 use super::automation::Automation;
-use super::billing::Billing;
-use super::billing::Burn;
-use super::booking::Booking;
-use super::booking::BookingId;
-use super::booking::timeline::Place;
-use super::booking::timeline::Timeline;
+use super::billing::{Billing, Burn};
+use super::booking::timeline::{Place, Timeline};
+use super::booking::{Booking, BookingId};
 use super::changed::Changed;
 use super::epoch::Epoch;
 use super::floors::Floors;
-use super::hold::ClosedHolds;
-use super::hold::Closing;
-use super::hold::Hold;
-use super::hold::HoldId;
+use super::hold::{ClosedHolds, Closing, Hold, HoldId};
 use super::hold_index::HoldIndex;
 use super::index::PathIndex;
-use super::key::HoldKeys;
-use super::key::KeyTable;
-use super::name::Name;
-use super::name::Path;
+use super::key::{HoldKeys, KeyTable};
+use super::name::{Name, Path};
 use super::outcome::Grant;
 use super::path_history::PathHistory;
-use super::price::PriceKey;
-use super::price::PriceStep;
-use super::request::Decided;
-use super::request::RequestId;
-use super::request::RequestTable;
-use super::resource::Resource;
-use super::resource::ResourceId;
-use super::resource::catalogue;
+use super::price::{PriceKey, PriceStep};
+use super::request::{Decided, RequestId, RequestTable};
+use super::resource::{Resource, ResourceId, catalogue};
 use super::rising::Rising;
-use super::rows::Row;
-use super::rows::RowKey;
-use super::rows::TemplateId;
-use super::scope::Account;
-use super::scope::Scope;
-use super::scope::ScopeId;
+use super::rows::{Row, RowKey, TemplateId};
+use super::scope::{Account, Scope, ScopeId};
 use super::settings::Settings;
-use super::template;
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
-use super::version;
 use super::version::Version;
+use super::{LogTime, Revision, template, version};
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]

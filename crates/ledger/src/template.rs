@@ -4,9 +4,7 @@ use rust_decimal::Decimal;
 
 use super::amount::Amount;
 use super::name::Name;
-use super::quota::Limit;
-use super::quota::Policy;
-use super::quota::Terms;
+use super::quota::{Limit, Policy, Terms};
 use super::resource::ResourceId;
 
 /// Policies under one name.

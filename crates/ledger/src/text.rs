@@ -2,14 +2,9 @@
 //!
 //! The rule is a fixed list of code points: Unicode's tables differ between builds. NFC is the business of the edge.
 
-use super::command::Command;
-use super::command::PlannedScope;
-use super::command::PutTemplate;
-use super::command::Subject;
-use super::labels::Labels;
-use super::labels::is_basic_text;
-use super::name::Name;
-use super::name::Path;
+use super::command::{Command, PlannedScope, PutTemplate, Subject};
+use super::labels::{Labels, is_basic_text};
+use super::name::{Name, Path};
 use super::request::Request;
 use super::version::Version;
 

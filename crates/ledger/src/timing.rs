@@ -3,10 +3,7 @@
 use super::amount::Amount;
 use super::automation::Autoscale;
 use super::bounds::MAX_BUCKET;
-use super::calendar::Anchor;
-use super::calendar::Calendar;
-use super::calendar::Every;
-use super::calendar::Zone;
+use super::calendar::{Anchor, Calendar, Every, Zone};
 use super::quota::PolicyField;
 use super::rejection::Malformed;
 use super::version::Version;

@@ -1,10 +1,9 @@
 //! Parts of limits that were passed to a sibling for a while.
 
-use super::LogTime;
-use super::Revision;
 use super::amount::Amount;
 use super::resource::ResourceId;
 use super::scope::ScopeId;
+use super::{LogTime, Revision};
 
 /// Most transfers that wait to go back to or from one quota.
 pub const MAX_LOANS: usize = 32;

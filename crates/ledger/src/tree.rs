@@ -4,8 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::name::MAX_DEPTH;
-use super::name::Name;
+use super::name::{MAX_DEPTH, Name};
 use super::rejection::Malformed;
 
 /// The levels of a tree from the root down; none: any kind at any depth ("free").

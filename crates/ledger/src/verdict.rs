@@ -1,15 +1,8 @@
 //! What an event tells the client.
 
-use super::event::Body;
-use super::event::Event;
-use super::event::OverrunReason;
-use super::event::Reserved;
-use super::hold::HoldId;
-use super::hold::HoldState;
-use super::outcome::Details;
-use super::outcome::Grant;
-use super::outcome::Granted;
-use super::outcome::Verdict;
+use super::event::{Body, Event, OverrunReason, Reserved};
+use super::hold::{HoldId, HoldState};
+use super::outcome::{Details, Grant, Granted, Verdict};
 use super::rejection::Blocking;
 
 impl Event {

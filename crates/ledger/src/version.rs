@@ -4,8 +4,7 @@
 //! that held at that entry. A rule that changes asks [`State::version`] and keeps its old branch.
 
 use super::command::Command;
-use super::rejection::Malformed;
-use super::rejection::Rejection;
+use super::rejection::{Malformed, Rejection};
 use super::request::Request;
 use super::state::State;
 use super::text::EXTENDED_SINCE;

@@ -10,13 +10,11 @@
 use std::hint::black_box;
 
 use super::LogTime;
-use super::command::Command;
-use super::command::HoldAmount;
+use super::command::{Command, HoldAmount};
 use super::hold::Hold;
 use super::request::Request;
 use super::rows::RowKey;
-use super::scope::Scope;
-use super::scope::ScopeId;
+use super::scope::{Scope, ScopeId};
 use super::state::State;
 
 /// How many requests, or rows, are looked at together: enough to overlap, few enough to be still there when

@@ -1,9 +1,9 @@
 //! How much waits in a node, for metrics.
 
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::NodeId;
 
 use super::Node;
-use quorate_engine::raft::NodeId;
 
 pub struct Backlog {
     /// Of the write queue.

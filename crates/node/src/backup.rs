@@ -1,18 +1,20 @@
 //! Backups of this node, as streams of bytes. Commands wait only while the store is copied by hard links.
 
-use std::pin::Pin;
-use std::pin::pin;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::Stream;
-use futures_util::stream;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::sync::Semaphore;
-use tokio::sync::mpsc;
+use futures_util::{Stream, stream};
+use quorate_base::long_work::aside;
+use quorate_base::panics::Isolated;
+use quorate_codec::proof::signed_note;
+use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_engine::backup::BackupError;
+use quorate_engine::backup::write::{Source, Witness, Writer};
+use quorate_engine::projection::proofs;
+use quorate_ledger::LogTime;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 
 use super::Error;
@@ -20,16 +22,6 @@ use super::context::Context;
 use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
-use quorate_base::long_work::aside;
-use quorate_base::panics::Isolated;
-use quorate_codec::proof::signed_note;
-use quorate_codec::proof::signed_note::NoteSigner;
-use quorate_engine::backup::BackupError;
-use quorate_engine::backup::write::Source;
-use quorate_engine::backup::write::Witness;
-use quorate_engine::backup::write::Writer;
-use quorate_engine::projection::proofs;
-use quorate_ledger::LogTime;
 
 const ACTION: &str = "make a backup";
 

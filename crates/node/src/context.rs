@@ -5,29 +5,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
-
-use super::Error;
-use super::ErrorKind;
-use super::error::answer;
 use quorate_base::clock::Clock;
 use quorate_base::rng::Rng;
-use quorate_engine::raft::Faults;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::Peers;
-use quorate_engine::raft::Raft;
-use quorate_engine::raft::peers::MAX_MESSAGE_BYTES;
-use quorate_engine::raft::peers::PeerChannel;
-use quorate_engine::raft::peers::Purpose;
-use quorate_engine::replica::Progress;
-use quorate_engine::replica::Replica;
-use quorate_engine::replica::StateGuard;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_engine::raft::peers::{MAX_MESSAGE_BYTES, PeerChannel, Purpose};
+use quorate_engine::raft::{Faults, Member, NodeId, Peers, Raft};
+use quorate_engine::replica::{Progress, Replica, StateGuard};
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::peer::v1::relay_client::RelayClient;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+use super::error::answer;
+use super::{Error, ErrorKind};
 
 type Client = RelayClient<PeerChannel>;
 

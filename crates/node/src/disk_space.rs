@@ -3,16 +3,14 @@
 //! back.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::Error;
-use super::ErrorKind;
-use super::context::Context;
 use quorate_engine::raft::NodeId;
 use quorate_ledger::Request;
 use quorate_store::Health;
+
+use super::context::Context;
+use super::{Error, ErrorKind};
 
 /// There is room again when this part of the reserve is free besides it: what is freed by and by does not
 /// open and close the node with every command.

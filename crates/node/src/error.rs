@@ -3,12 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use tonic::Code;
-use tonic::Status;
-
 use quorate_base::panics::Panicked;
 use quorate_engine::raft::NodeId;
 use quorate_ledger::Revision;
+use tonic::{Code, Status};
 
 const NO_QUORUM: &str = "no quorum: this node cannot reach a majority of the voters; start the nodes that \
                                     are down, see: quorate cluster status";

@@ -4,26 +4,21 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::panics::Isolated;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::signed_note::{Checkpoint, NoteSigner};
+use quorate_codec::proof::{merkle, signed_note};
+use quorate_engine::projection::proofs;
+use quorate_ledger::Revision;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
-use super::Error;
-use super::ErrorKind;
 use super::context::Context;
 use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
-use quorate_base::panics::Isolated;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::proof::merkle;
-use quorate_codec::proof::merkle::Hash;
-use quorate_codec::proof::signed_note;
-use quorate_codec::proof::signed_note::Checkpoint;
-use quorate_codec::proof::signed_note::NoteSigner;
-use quorate_engine::projection::proofs;
-use quorate_ledger::Revision;
+use super::{Error, ErrorKind};
 
 /// How long making a checkpoint may take, whoever waits for it.
 const MAKING: Duration = Duration::from_secs(600);

@@ -6,22 +6,18 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
+use quorate_base::long_work::aside_if;
+use quorate_base::panics::{Isolated, isolate};
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::relay_server;
+use quorate_proto::v1;
+use tonic::{Request, Response, Status};
 
-use super::Error;
-use super::Node;
 use super::deadline::deadline;
 use super::read::read_index::ReadPoint;
 use super::write::forward;
 use super::write::forward::Replies;
-use quorate_base::long_work::aside_if;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_proto::peer::v1 as peer;
-use quorate_proto::peer::v1::relay_server;
-use quorate_proto::v1;
+use super::{Error, Node};
 
 /// How long a relayed call may take when it does not say.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,14 +5,11 @@ use std::time::Duration;
 
 use openraft::alias::VoteOf;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::Instant;
-use tokio::time::sleep;
+use quorate_engine::raft::{Raft, TypeConfig};
+use tokio::time::{Instant, sleep};
 
-use super::Error;
-use super::ErrorKind;
 use super::context::Context;
-use quorate_engine::raft::Raft;
-use quorate_engine::raft::TypeConfig;
+use super::{Error, ErrorKind};
 
 /// The first pause before something is tried again.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(10);

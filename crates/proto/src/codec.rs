@@ -5,16 +5,10 @@
 
 use std::marker::PhantomData;
 
-use bytes::Buf as _;
-use bytes::BufMut as _;
-use bytes::Bytes;
-use prost::DecodeError;
-use prost::Message;
-use tonic::Status;
-use tonic::codec;
-use tonic::codec::BufferSettings;
-use tonic::codec::DecodeBuf;
-use tonic::codec::EncodeBuf;
+use bytes::{Buf as _, BufMut as _, Bytes};
+use prost::{DecodeError, Message};
+use tonic::codec::{BufferSettings, DecodeBuf, EncodeBuf};
+use tonic::{Status, codec};
 
 /// Most messages of which there are many take less.
 const USUAL_BYTES: usize = 512;

@@ -4,11 +4,9 @@
 //! Knows nothing of where the bytes are put.
 
 use std::collections::BTreeSet;
-use std::path::Component;
-use std::path::Path;
+use std::path::{Component, Path};
 
-use super::SnapshotFile;
-use super::StoreError;
+use super::{SnapshotFile, StoreError};
 
 const RECEIVE: &str = "receive a snapshot";
 

@@ -1,19 +1,14 @@
 //! Grants and roles.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::v1::access_changed::Change;
+use quorate_client::{Client, v1};
 
-use crate::cli::Context;
-use crate::cli::arguments;
 use crate::cli::failure::Failure;
 use crate::cli::output::table;
-use crate::cli::pages::Extent;
-use crate::cli::pages::Page;
-use crate::cli::preview::Preview;
-use crate::cli::preview::show_change;
-use quorate_client::Client;
-use quorate_client::v1;
-use quorate_client::v1::access_changed::Change;
+use crate::cli::pages::{Extent, Page};
+use crate::cli::preview::{Preview, show_change};
+use crate::cli::{Context, arguments};
 
 #[derive(Debug, Args)]
 pub struct GrantArgs {

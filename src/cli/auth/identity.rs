@@ -1,14 +1,12 @@
 //! Who the caller is, and what it may do.
 
 use clap::Args;
+use quorate_client::v1;
 
 use crate::cli::Context;
-use crate::cli::failure::Failure;
-use crate::cli::failure::REFUSED;
-use crate::cli::output::fields;
-use crate::cli::output::table;
+use crate::cli::failure::{Failure, REFUSED};
+use crate::cli::output::{fields, table};
 use crate::cli::times::utc_and_distance;
-use quorate_client::v1;
 
 #[derive(Debug, Args)]
 pub struct CanIArgs {

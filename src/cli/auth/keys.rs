@@ -2,27 +2,17 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::{Client, ClientError, v1};
+use quorate_config::auth::{recovery, token};
 use serde_json::json;
 
-use crate::cli::Context;
 use crate::cli::failure::Failure;
-use crate::cli::now_ms;
-use crate::cli::output::Output;
-use crate::cli::output::table;
-use crate::cli::pages::Extent;
-use crate::cli::pages::Page;
-use crate::cli::preview::Preview;
-use crate::cli::preview::show_change;
-use crate::cli::times::Moment;
-use crate::cli::times::span;
-use crate::cli::times::utc;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_config::auth::recovery;
-use quorate_config::auth::token;
+use crate::cli::output::{Output, table};
+use crate::cli::pages::{Extent, Page};
+use crate::cli::preview::{Preview, show_change};
+use crate::cli::times::{Moment, span, utc};
+use crate::cli::{Context, now_ms};
 
 #[derive(Debug, Args)]
 pub struct InitArgs {

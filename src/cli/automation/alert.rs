@@ -1,20 +1,13 @@
 //! The verbs that change alerts.
 
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::{Client, v1};
 
 use super::alert_list::ListArgs;
 use super::channel;
 use super::lookup::Target;
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::preview::Preview;
-use crate::cli::preview::show_change;
-use crate::cli::times;
-use quorate_client::Client;
-use quorate_client::v1;
+use crate::cli::preview::{Preview, show_change};
+use crate::cli::{Context, Failure, arguments, times};
 
 const PUT_HELP: &str = "\
 Examples:

@@ -1,24 +1,15 @@
 //! `alert list`: alerts, their incidents, and undelivered notifications.
 
 use clap::Args;
+use quorate_client::{Client, v1};
 
 use super::lookup;
-use super::text::condition_text;
-use super::text::severity_text;
-use super::text::subject_text;
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::output::Output;
-use crate::cli::output::or_dash;
-use crate::cli::output::table;
-use crate::cli::output::text_or_dash;
-use crate::cli::pages::Extent;
-use crate::cli::pages::Page;
+use super::text::{condition_text, severity_text, subject_text};
+use crate::cli::output::{Output, or_dash, table, text_or_dash};
+use crate::cli::pages::{Extent, Page};
 use crate::cli::read::ReadArgs;
 use crate::cli::times::utc;
-use quorate_client::Client;
-use quorate_client::v1;
+use crate::cli::{Context, Failure, arguments};
 
 #[derive(Debug, Args)]
 pub struct ListArgs {

@@ -4,21 +4,13 @@
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use rust_decimal::Decimal;
-
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::document;
-use crate::cli::times;
-use quorate_base::values::quantity::Quantity;
-use quorate_base::values::quantity::Target;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::Read;
-use quorate_client::v1;
+use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::v1::limit::Limit;
 use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, Read, v1};
+use rust_decimal::Decimal;
+
+use crate::cli::{Context, Failure, arguments, document, times};
 
 /// The names of the fields are those of the message, so that a node's error finds its flag.
 #[derive(Debug, Default, Clone, PartialEq, Args)]

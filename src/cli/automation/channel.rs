@@ -3,27 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
+use quorate_client::{Client, ClientError, v1};
 use serde_json::json;
 use tokio::time::Instant;
 use tonic::Status;
 
 use super::lookup::Target;
-use crate::cli::Context;
-use crate::cli::Failure;
 use crate::cli::failure::ERROR;
-use crate::cli::output::json_value;
-use crate::cli::output::one_line;
-use crate::cli::output::or_dash;
-use crate::cli::output::table;
-use crate::cli::output::text_or_dash;
-use crate::cli::preview::Preview;
-use crate::cli::preview::Told;
-use crate::cli::preview::show_change;
+use crate::cli::output::{json_value, one_line, or_dash, table, text_or_dash};
+use crate::cli::preview::{Preview, Told, show_change};
 use crate::cli::read::ReadArgs;
-use crate::cli::times;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
+use crate::cli::{Context, Failure, times};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -1,20 +1,14 @@
 //! `scope update --default-template`: the rule "default", which matches every child.
 
 use clap::Args;
-use tonic::Code;
-use tonic::Status;
-
-use super::rule::DEFAULT_CAP;
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::preview::Preview;
-use crate::cli::preview::Told;
-use crate::cli::preview::was_unchanged;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::batch_result::Result as Answer;
+use quorate_client::{Client, ClientError, v1};
+use tonic::{Code, Status};
+
+use super::rule::DEFAULT_CAP;
+use crate::cli::preview::{Preview, Told, was_unchanged};
+use crate::cli::{Context, Failure};
 
 const NAME: &str = "default";
 

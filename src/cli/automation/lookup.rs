@@ -1,18 +1,12 @@
 //! Finds the scope of a rule or an alert by its name.
 
 use clap::Args;
+use quorate_client::v1::rejection::{PreconditionFailed, Reason};
+use quorate_client::{Client, ClientError, v1};
 use tonic::Status;
 
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::pages::Extent;
-use crate::cli::pages::Listing;
-use crate::cli::pages::Page;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
-use quorate_client::v1::rejection::PreconditionFailed;
-use quorate_client::v1::rejection::Reason;
+use crate::cli::pages::{Extent, Listing, Page};
+use crate::cli::{Failure, arguments};
 
 /// The most scopes that an error names.
 const MOST_NAMED: usize = 8;

@@ -1,25 +1,17 @@
 //! The verbs of rules, which assign templates to scopes.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+use quorate_client::{Client, v1};
 
 use super::lookup;
 use super::lookup::Target;
-use super::text::match_text;
-use super::text::source_text;
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::output::one_line;
-use crate::cli::output::or_dash;
-use crate::cli::output::table;
+use super::text::{match_text, source_text};
+use crate::cli::output::{one_line, or_dash, table};
 use crate::cli::pages::Extent;
 use crate::cli::policy::policy_text;
-use crate::cli::preview::Preview;
-use crate::cli::preview::show_change;
+use crate::cli::preview::{Preview, show_change};
 use crate::cli::read::ReadArgs;
-use quorate_client::Client;
-use quorate_client::v1;
+use crate::cli::{Context, Failure, arguments};
 
 /// The cap of `--auto-create` without a number.
 pub(super) const DEFAULT_CAP: &str = "1000";

@@ -1,10 +1,10 @@
 //! Rules, autoscaling, alerts and their events in words.
 
-use crate::cli::event_text::quota;
-use crate::cli::times::span_text;
-use crate::cli::times::utc;
 use quorate_client::v1;
 use quorate_client::v1::event::Body;
+
+use crate::cli::event_text::quota;
+use crate::cli::times::{span_text, utc};
 
 /// Whether an event only records progress, and so is no change to show in a preview.
 pub(in crate::cli) fn is_bookkeeping(event: &v1::Event) -> bool {

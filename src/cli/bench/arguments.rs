@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use super::super::times::span;
 use quorate_bench::Skew;
 use quorate_client::Read;
+
+use super::super::times::span;
 
 /// Zipf without an exponent: what caches see, by common belief.
 const EXPONENT: f64 = 0.99;

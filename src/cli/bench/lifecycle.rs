@@ -1,19 +1,13 @@
 //! The options of `quorate bench lifecycle`.
 
 use clap::Args;
-
-use super::Common;
-use crate::cli::Failure;
-use crate::cli::now_ms;
-use quorate_bench::BenchError;
-use quorate_bench::CLUSTER_NAME;
-use quorate_bench::Lifecycle;
-use quorate_bench::Options;
-use quorate_bench::Security;
-use quorate_bench::Work;
+use quorate_bench::{BenchError, CLUSTER_NAME, Lifecycle, Options, Security, Work};
 use quorate_client::Credentials;
 use quorate_config::auth::token;
 use quorate_config::tls::authority;
+
+use super::Common;
+use crate::cli::{Failure, now_ms};
 
 const READS_PER_SECOND: u32 = 200;
 const CERTIFICATE_DAYS: u32 = 365;

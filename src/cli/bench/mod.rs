@@ -14,32 +14,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::Args;
-use clap::Subcommand;
-use tokio::signal::unix::Signal;
-use tokio::signal::unix::SignalKind;
-use tokio::signal::unix::signal;
+use clap::{Args, Subcommand};
+use quorate_bench as bench;
+use quorate_bench::{
+    BenchError, HttpCall, Observer, Options, Place, Plan, Report, Shape, Skew, Target, Work,
+};
+use quorate_client::{ClientOptions, Credentials, Read};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use self::progress::Bar;
-use super::Failure;
-use super::Global;
-use super::Output;
 use super::times::timeout;
-use quorate_bench as bench;
-use quorate_bench::BenchError;
-use quorate_bench::HttpCall;
-use quorate_bench::Observer;
-use quorate_bench::Options;
-use quorate_bench::Place;
-use quorate_bench::Plan;
-use quorate_bench::Report;
-use quorate_bench::Shape;
-use quorate_bench::Skew;
-use quorate_bench::Target;
-use quorate_bench::Work;
-use quorate_client::ClientOptions;
-use quorate_client::Credentials;
-use quorate_client::Read;
+use super::{Failure, Global, Output};
 
 const HELP: &str = "\
 With --spawn 3 it starts three nodes of this program on this machine, with the configuration that

@@ -3,11 +3,9 @@
 use std::path::Path;
 
 use plotters::prelude::*;
+use quorate_bench::{BenchError, Interval, Report};
 
 use super::super::Failure;
-use quorate_bench::BenchError;
-use quorate_bench::Interval;
-use quorate_bench::Report;
 
 const SIZE: (u32, u32) = (960, 640);
 const MARGIN: u32 = 12;

@@ -1,9 +1,6 @@
 //! How far a measurement is, on a terminal; nothing is shown elsewhere.
 
-use indicatif::ProgressBar;
-use indicatif::ProgressDrawTarget;
-use indicatif::ProgressStyle;
-
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorate_bench::Observer;
 
 /// A line that is drawn over and over, and gone at the end.

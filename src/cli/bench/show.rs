@@ -3,18 +3,11 @@
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use serde_json::Value;
-use serde_json::json;
+use quorate_bench::{Figure, NodeUse, Report, Usage};
+use serde_json::{Value, json};
 
-use super::super::Failure;
-use super::super::Output;
-use super::super::output::fields;
-use super::super::output::or_dash;
-use super::super::output::table;
-use quorate_bench::Figure;
-use quorate_bench::NodeUse;
-use quorate_bench::Report;
-use quorate_bench::Usage;
+use super::super::output::{fields, or_dash, table};
+use super::super::{Failure, Output};
 
 /// The quantiles that are shown, as they are called.
 const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999)];
@@ -242,9 +235,9 @@ fn thousands(number: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_bench::{Interval, Outcomes};
+
     use super::*;
-    use quorate_bench::Interval;
-    use quorate_bench::Outcomes;
 
     fn report() -> Report {
         let mut latency = Histogram::new_with_bounds(1, 3_600_000_000_000, 3).expect("valid bounds");

@@ -5,19 +5,17 @@ use std::path::Path;
 
 use prost::Message as _;
 use prost_reflect::MessageDescriptor;
-
-use super::limits;
-use super::problem::Problem;
-use super::read::Encoder;
-use super::syntax;
-use super::tree::Documents;
-use super::tree::Node;
-use crate::cli::Failure;
-use crate::cli::output::descriptor;
 use quorate_base::text_file;
 use quorate_base::text_file::Decoder;
 use quorate_client::v1;
 use quorate_codec::fields::Writer;
+
+use super::problem::Problem;
+use super::read::Encoder;
+use super::tree::{Documents, Node};
+use super::{limits, syntax};
+use crate::cli::Failure;
+use crate::cli::output::descriptor;
 
 /// How many bytes one command may take on any server.
 pub(in crate::cli) const COMMAND_BYTES: usize = 4 << 20;

@@ -2,10 +2,8 @@
 
 use std::fmt::Write as _;
 
-use serde_json::Map;
-use serde_json::Value;
-
 use quorate_describe::escape::is_unprintable;
+use serde_json::{Map, Value};
 
 /// Words that some reader takes for a boolean, null or a number, in some letter case.
 const RESERVED: [&str; 12] =

@@ -4,9 +4,7 @@
 use std::io::BufRead;
 
 use super::limits;
-use super::problem::Position;
-use super::problem::Problem;
-use super::problem::excerpt;
+use super::problem::{Position, Problem, excerpt};
 use super::syntax::Event;
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();

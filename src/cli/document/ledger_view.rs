@@ -1,19 +1,14 @@
 //! What rows of tables and manifests need from the ledger: its resources, the settings that a row leaves as they are,
 //! and which ancestors are missing.
 
-use std::collections::BTreeMap;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
+use quorate_client::{Client, ClientError, v1};
 use tonic::Code;
 
 use super::merge::canonical;
-use super::plan_files::LoadedPlan;
-use super::plan_files::Rows;
-use super::plan_files::note;
+use super::plan_files::{LoadedPlan, Rows, note};
 use super::problem::excerpt;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::v1;
 
 const PAGE: u32 = 1_000;
 

@@ -1,7 +1,6 @@
 //! The limits on files, which docs/files.md states. Each is checked while reading, before memory is spent.
 
-use super::problem::Position;
-use super::problem::Problem;
+use super::problem::{Position, Problem};
 
 /// A file that is read whole, as UTF-8.
 pub(super) const FILE_MIB: usize = 128;

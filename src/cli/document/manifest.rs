@@ -2,25 +2,17 @@
 
 use std::collections::HashSet;
 
+use quorate_base::text_file::closest;
+use quorate_base::values::kubernetes;
+use quorate_base::values::kubernetes::{BYTES, unit};
+use quorate_base::values::quantity::{Quantity, Target};
+use quorate_client::v1;
 use rust_decimal::Decimal;
 
 use super::limits;
-use super::problem::Position;
-use super::problem::Problem;
-use super::problem::excerpt;
-use super::read::expected;
-use super::read::text_of;
-use super::tree::Documents;
-use super::tree::Key;
-use super::tree::Node;
-use super::tree::Value;
-use quorate_base::text_file::closest;
-use quorate_base::values::kubernetes;
-use quorate_base::values::kubernetes::BYTES;
-use quorate_base::values::kubernetes::unit;
-use quorate_base::values::quantity::Quantity;
-use quorate_base::values::quantity::Target;
-use quorate_client::v1;
+use super::problem::{Position, Problem, excerpt};
+use super::read::{expected, text_of};
+use super::tree::{Documents, Key, Node, Value};
 
 const KIND: &str = "ResourceQuota";
 

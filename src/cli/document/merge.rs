@@ -4,19 +4,15 @@ use std::collections::HashMap;
 
 use indexmap::IndexMap;
 use prost::Message as _;
-use unicode_normalization::UnicodeNormalization as _;
-
-use super::problem::Problem;
-use super::problem::excerpt;
-use super::read::Encoder;
-use super::read::Item;
-use super::source_map::Mark;
-use super::source_map::SourceMap;
-use super::source_map::first_step;
-use crate::cli::Failure;
-use crate::cli::output::descriptor;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::problem::{Problem, excerpt};
+use super::read::{Encoder, Item};
+use super::source_map::{Mark, SourceMap, first_step};
+use crate::cli::Failure;
+use crate::cli::output::descriptor;
 
 /// The number of `PlannedScope.quotas`.
 const QUOTAS: u32 = 7;

@@ -46,35 +46,30 @@ mod write;
 use std::fmt::Display;
 use std::fs::File;
 use std::io;
-use std::io::BufRead;
-use std::io::BufReader;
-use std::path::Path;
-use std::path::PathBuf;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use prost_reflect::MessageDescriptor;
-
-#[cfg(test)]
-pub(super) use self::commands::COMMAND_BYTES;
-pub(super) use self::commands::Commands;
-pub(super) use self::ledger_view::resources;
-pub(super) use self::plan_files::LoadedPlan;
-pub(super) use self::plan_files::PlanFiles;
-use self::problem::Problem;
-use self::read::Encoder;
-use self::source_map::SourceMap;
-use self::tree::Documents;
-pub(super) use self::untyped::untyped;
-pub(super) use self::write::json;
-pub(super) use self::write::yaml;
-use super::Failure;
-use super::output::Described;
-use super::output::descriptor;
 use quorate_base::text_file;
 use quorate_base::text_file::Decoder;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 use quorate_codec::fields::Writer;
+
+#[cfg(test)]
+pub(super) use self::commands::COMMAND_BYTES;
+pub(super) use self::commands::Commands;
+pub(super) use self::ledger_view::resources;
+pub(super) use self::plan_files::{LoadedPlan, PlanFiles};
+use self::problem::Problem;
+use self::read::Encoder;
+use self::source_map::SourceMap;
+use self::tree::Documents;
+pub(super) use self::untyped::untyped;
+pub(super) use self::write::{json, yaml};
+use super::Failure;
+use super::output::{Described, descriptor};
 
 #[derive(Debug, Args)]
 pub(super) struct DocumentArgs {

@@ -1,43 +1,28 @@
 //! The `-f` and `--under` arguments of `apply` and `diff`: one plan from plans, tables and manifests.
 
-use std::collections::HashMap;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::io::Write as _;
 use std::ops::Range;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use indexmap::IndexMap;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::MessageDescriptor;
-
-use super::ledger_view;
-use super::manifest;
-use super::manifest::HardLimit;
-use super::manifest::Manifests;
-use super::merge;
-use super::merge::Places;
-use super::merge::canonical;
-use super::problem::Position;
-use super::problem::Problem;
-use super::read::Encoder;
-use super::read::expected;
-use super::read::nothing_in_it;
-use super::source_map::Mark;
-use super::syntax;
-use super::table;
-use super::table::Row;
-use super::tree::Documents;
-use super::tree::Node;
-use super::tree::Value;
-use crate::cli::Failure;
-use crate::cli::output::descriptor;
+use prost_reflect::{FieldDescriptor, MessageDescriptor};
 use quorate_base::text_file;
-use quorate_client::Client;
-use quorate_client::v1;
+use quorate_client::{Client, v1};
 use quorate_codec::sha256::sha256;
 use quorate_describe::escape;
+
+use super::manifest::{HardLimit, Manifests};
+use super::merge::{Places, canonical};
+use super::problem::{Position, Problem};
+use super::read::{Encoder, expected, nothing_in_it};
+use super::source_map::Mark;
+use super::table::Row;
+use super::tree::{Documents, Node, Value};
+use super::{ledger_view, manifest, merge, syntax, table};
+use crate::cli::Failure;
+use crate::cli::output::descriptor;
 
 /// Further notes of one file are only counted.
 const MOST_NOTES: usize = 10;

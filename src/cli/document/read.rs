@@ -2,31 +2,19 @@
 //!
 //! A field that is unknown, said twice or left empty is refused: whoever wrote it meant something.
 
-use std::collections::HashMap;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use prost::Message as _;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::Kind;
-use prost_reflect::MessageDescriptor;
-
-use super::limits;
-use super::problem::Position;
-use super::problem::Problem;
-use super::problem::excerpt;
-use super::source_map::ITEM;
-use super::source_map::Mark;
-use super::source_map::SourceMap;
-use super::tree::Documents;
-use super::tree::Key;
-use super::tree::Node;
-use super::tree::Value;
-use super::words;
-use crate::cli::arguments;
-use crate::cli::times;
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use quorate_base::text_file::closest;
 use quorate_client::v1;
 use quorate_codec::fields::Writer;
+
+use super::problem::{Position, Problem, excerpt};
+use super::source_map::{ITEM, Mark, SourceMap};
+use super::tree::{Documents, Key, Node, Value};
+use super::{limits, words};
+use crate::cli::{arguments, times};
 
 const NOTHING: &str = "has nothing behind it: write what it shall be, or leave it out";
 const TWICE: &str = "is said twice";

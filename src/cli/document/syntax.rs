@@ -2,19 +2,12 @@
 
 use std::io::BufRead;
 
-use granit_parser::ErrorKind;
-use granit_parser::Event as Yaml;
-use granit_parser::Parser;
-use granit_parser::ScanError;
-use granit_parser::StrInput;
-use granit_parser::Tag;
+use granit_parser::{ErrorKind, Event as Yaml, Parser, ScanError, StrInput, Tag};
 use serde::de::IgnoredAny;
 
 use super::json_syntax::JsonEvents;
 use super::limits;
-use super::problem::Position;
-use super::problem::Problem;
-use super::problem::excerpt;
+use super::problem::{Position, Problem, excerpt};
 
 /// An anchor's number; 0 is none.
 pub(super) type Anchor = usize;

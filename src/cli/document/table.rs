@@ -3,12 +3,11 @@
 use std::io::Read as _;
 use std::path::Path;
 
-use super::problem::Position;
-use super::problem::Problem;
-use super::problem::excerpt;
+use quorate_base::text_file::closest;
+
+use super::problem::{Position, Problem, excerpt};
 use super::tree::Node;
 use crate::cli::arguments;
-use quorate_base::text_file::closest;
 
 /// The first three are required; the others are fields of a policy.
 const COLUMNS: [&str; 28] = [

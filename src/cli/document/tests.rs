@@ -1,6 +1,5 @@
 use super::*;
-use crate::cli::policy::tests::amount;
-use crate::cli::policy::tests::word;
+use crate::cli::policy::tests::{amount, word};
 
 const PLAN: &str = "\
 scopes:

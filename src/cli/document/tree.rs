@@ -3,17 +3,12 @@
 //! A large document is never one tree: its reader enters the top-level mapping and its lists, and takes one item at
 //! a time.
 
-use std::collections::HashMap;
-use std::collections::HashSet;
-use std::collections::VecDeque;
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
 use super::limits;
-use super::problem::Position;
-use super::problem::Problem;
-use super::syntax::Anchor;
-use super::syntax::Event;
-use super::syntax::Events;
+use super::problem::{Position, Problem};
+use super::syntax::{Anchor, Event, Events};
 
 const MERGE_KEY: &str = "<<";
 

@@ -2,18 +2,11 @@
 
 use std::path::Path;
 
+use quorate_base::text_file;
 use serde_json::Value as Json;
 
-use super::Failure;
-use super::bytes_of;
-use super::name_of;
-use super::read;
-use super::syntax;
-use super::tree::Documents;
-use super::tree::Node;
-use super::tree::Value;
-use super::unreadable;
-use quorate_base::text_file;
+use super::tree::{Documents, Node, Value};
+use super::{Failure, bytes_of, name_of, read, syntax, unreadable};
 
 /// The first document, with every scalar as text.
 pub(in crate::cli) fn untyped(file: &Path) -> Result<Json, Failure> {

@@ -1,16 +1,14 @@
 //! What people write for something that is longer in the protocol, and back: `64` or `inherit` for a
 //! limit, `warn` for a value of an enumeration, `4h` for milliseconds.
 
-use prost_reflect::EnumDescriptor;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::MessageDescriptor;
+use prost_reflect::{EnumDescriptor, FieldDescriptor, MessageDescriptor};
+use quorate_base::values::quantity::Quantity;
+use quorate_client::v1;
+use quorate_proto::FieldMask;
 
 use super::problem::excerpt;
 use crate::cli::arguments;
 use crate::cli::policy::limit_text;
-use quorate_base::values::quantity::Quantity;
-use quorate_client::v1;
-use quorate_proto::FieldMask;
 
 /// The end of the name of a field with milliseconds.
 const MS: &str = "_ms";

@@ -5,21 +5,14 @@
 
 use std::io;
 
-use prost_reflect::DynamicMessage;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::Kind;
-use prost_reflect::Value;
-use serde::Serialize;
-use serde::Serializer;
-use serde::ser::Error;
-use serde::ser::SerializeMap as _;
-
-use super::emit;
-use super::words;
-use crate::cli::output::Described;
-use crate::cli::output::dynamic;
-use crate::cli::times;
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, Value};
 use quorate_client::v1;
+use serde::ser::{Error, SerializeMap as _};
+use serde::{Serialize, Serializer};
+
+use super::{emit, words};
+use crate::cli::output::{Described, dynamic};
+use crate::cli::times;
 
 /// A plan with more scopes has each on one line of JSON: indented, it could outgrow the limit on files.
 const MOST_INDENTED: usize = 8_192;

@@ -5,34 +5,21 @@ pub(super) mod recommend;
 
 use std::fs::File;
 use std::io;
-use std::io::BufRead;
-use std::io::BufReader;
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 
-use clap::ArgGroup;
-use clap::Args;
-use clap::Subcommand;
-use clap::ValueEnum;
-use serde_json::json;
-
-use self::quotas::Span;
-use self::quotas::Target;
-use super::Context;
-use super::Failure;
-use super::output::Output;
-use super::output::fields;
-use super::output::table;
-use super::times::span;
-use super::times::utc;
-use quorate_describe::span_text;
-
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use quorate_base::text_file;
-use quorate_insight::anomalies;
-use quorate_insight::forecast;
-use quorate_insight::series;
+use quorate_describe::span_text;
 use quorate_insight::series::Series;
 use quorate_insight::statistics::rounded;
-use quorate_insight::table as csv;
+use quorate_insight::{anomalies, forecast, series, table as csv};
+use serde_json::json;
+
+use self::quotas::{Span, Target};
+use super::output::{Output, fields, table};
+use super::times::{span, utc};
+use super::{Context, Failure};
 
 const MOST_MIB: usize = 64;
 

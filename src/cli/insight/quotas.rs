@@ -1,20 +1,14 @@
 //! Forecasts, anomalies and trends of a cluster's quotas.
 
 use clap::Args;
-
-use super::warn;
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::output::fields;
-use crate::cli::output::or_dash;
-use crate::cli::output::table;
-use crate::cli::output::text_or_dash;
-use crate::cli::read::ReadArgs;
-use crate::cli::times::Bound;
-use crate::cli::times::utc;
 use quorate_client::v1;
 use quorate_insight::statistics::rounded;
+
+use super::warn;
+use crate::cli::output::{fields, or_dash, table, text_or_dash};
+use crate::cli::read::ReadArgs;
+use crate::cli::times::{Bound, utc};
+use crate::cli::{Context, Failure, arguments};
 
 #[derive(Debug, Args)]
 pub(super) struct Target {

@@ -4,20 +4,15 @@ use std::io;
 use std::num::NonZeroUsize;
 
 use clap::Args;
+use quorate_client::v1;
 
 use super::quotas::time_ms;
 use super::warn;
-use crate::cli::Context;
-use crate::cli::Failure;
-use crate::cli::arguments;
-use crate::cli::document;
-use crate::cli::output::Output;
-use crate::cli::output::json_value;
-use crate::cli::output::one_line;
+use crate::cli::output::{Output, json_value, one_line};
 use crate::cli::plan::without_defaults;
 use crate::cli::read::ReadArgs;
 use crate::cli::times::Bound;
-use quorate_client::v1;
+use crate::cli::{Context, Failure, arguments, document};
 
 #[derive(Debug, Args)]
 pub struct RecommendArgs {

@@ -5,27 +5,18 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::sleep_until;
-use tokio::time::timeout;
-
-use super::Timing;
-use super::lease::Lease;
-use super::reason;
-use super::report;
-use super::signals::Signals;
-use crate::cli::Failure;
-use crate::cli::now_ms;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::Watcher;
-use quorate_client::v1;
 use quorate_client::v1::event::Body;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::v1::watch_request::Start;
 use quorate_client::v1::watch_response::Item;
+use quorate_client::{Client, ClientError, Watcher, v1};
 use quorate_describe::sentence;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::lease::Lease;
+use super::signals::Signals;
+use super::{Timing, reason, report};
+use crate::cli::{Failure, now_ms};
 
 /// Between two checks, however busy the quota is.
 const MIN_PAUSE: Duration = Duration::from_millis(100);

@@ -7,19 +7,10 @@ use std::io;
 use std::process::Command;
 use std::time::Duration;
 
-use rustix::process::Pid;
-use rustix::process::Signal;
-use rustix::process::WaitOptions;
-use rustix::process::WaitStatus;
-use rustix::process::getpid;
-use rustix::process::kill_process;
-use rustix::process::wait;
-use tokio::time::Instant;
-use tokio::time::sleep;
+use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, wait};
+use tokio::time::{Instant, sleep};
 
-use super::FAILED;
-use super::report;
-use super::signals;
+use super::{FAILED, report, signals};
 
 const POLL: Duration = Duration::from_millis(20);
 /// A process that outlasts SIGKILL by this much is another user's, or stuck in the kernel.

@@ -5,19 +5,12 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::Duration;
 
-use rustix::process::Pid;
-use rustix::process::Signal;
-use rustix::process::getppid;
+use rustix::process::{Pid, Signal, getppid};
 use signal_hook::low_level::emulate_default_handler;
 
-use super::RunArgs;
-use super::descendants;
 use super::descendants::Descendants;
-use super::exit_with;
-use super::report;
-use super::signals;
 use super::signals::Signals;
-use super::system_failure;
+use super::{RunArgs, descendants, exit_with, report, signals, system_failure};
 use crate::cli::Failure;
 
 /// Has the launcher's process id in the environment of the supervisor, and of no other process.

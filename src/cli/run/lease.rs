@@ -2,21 +2,14 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep_until;
-use tokio::time::timeout_at;
-
-use super::Timing;
-use super::reason;
-use super::report;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::Watcher;
-use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::v1::watch_request::Start;
 use quorate_client::v1::watch_response::Item;
+use quorate_client::{Client, ClientError, Watcher, v1};
 use quorate_describe::over_text;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::{Timing, reason, report};
 
 /// Between renewals that fail.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);

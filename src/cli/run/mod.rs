@@ -16,16 +16,12 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_client::{ClientError, ClientOptions, v1};
+use quorate_describe::escape;
 
-use super::Command;
-use super::Failure;
-use super::arguments;
 use super::failure::DENIED;
 use super::times::span;
-use quorate_client::ClientError;
-use quorate_client::ClientOptions;
-use quorate_client::v1;
-use quorate_describe::escape;
+use super::{Command, Failure, arguments};
 
 // Just below the codes of a shell, where few commands have their own.
 const NO_ROOM: u8 = 123;

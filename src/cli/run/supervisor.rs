@@ -5,26 +5,18 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use rustix::process::Signal;
-use rustix::process::setsid;
-
-use super::FAILED;
-use super::HOLD_LOST;
-use super::NOT_EXECUTABLE;
-use super::NOT_FOUND;
-use super::RunArgs;
-use super::acquire::acquire;
-use super::descendants;
-use super::descendants::Descendants;
-use super::exit_with;
-use super::launcher;
-use super::lease::Lease;
-use super::report;
-use super::signals::Signals;
-use super::system_failure;
-use crate::cli::Context;
-use crate::cli::Failure;
 use quorate_client::ClientError;
+use rustix::process::{Signal, setsid};
+
+use super::acquire::acquire;
+use super::descendants::Descendants;
+use super::lease::Lease;
+use super::signals::Signals;
+use super::{
+    FAILED, HOLD_LOST, NOT_EXECUTABLE, NOT_FOUND, RunArgs, descendants, exit_with, launcher, report,
+    system_failure,
+};
+use crate::cli::{Context, Failure};
 
 enum End {
     Exited(u8),

@@ -1,7 +1,6 @@
 //! A million live holds. It prints how long backup and restore take; docs/backup.md has the command.
 
-use quorate::client::new_request_id;
-use quorate::client::v1;
+use quorate::client::{new_request_id, v1};
 use tokio::time::Instant;
 
 use super::*;

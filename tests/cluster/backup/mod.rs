@@ -10,10 +10,7 @@ mod schedule;
 use std::path::Path;
 
 use crate::command_line::Shell;
-use crate::harness::Cluster;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Node, Settings, eventually};
 
 fn alone() -> Settings {
     Settings { nodes: 1, ..Settings::default() }

@@ -1,12 +1,10 @@
 //! Runs every command of the runbook in docs/operations.md, in the situation that it is written for.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 
 use super::*;
-use crate::harness::Directory;
-use crate::harness::Process;
+use crate::harness::{Directory, Process};
 use crate::wal::Image;
 
 struct Runbook {

@@ -3,8 +3,7 @@
 use std::fs;
 
 use super::*;
-use crate::harness::Port;
-use crate::harness::Process;
+use crate::harness::{Port, Process};
 
 /// Restarts a node with a backup every second, of which two are kept.
 async fn schedule(node: &mut Node, lines: &str) {

@@ -2,11 +2,9 @@
 
 use std::fs;
 
-use super::receiver::Post;
-use super::receiver::certify;
+use super::receiver::{Post, certify};
 use super::*;
-use crate::harness::Port;
-use crate::harness::Process;
+use crate::harness::{Port, Process};
 use crate::security::api::http_client;
 
 const NEXT_SECRET: &str = "whsec_ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4";

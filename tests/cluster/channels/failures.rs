@@ -1,10 +1,8 @@
 //! Receivers that fail, and leaders that die.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::receiver::PATH;
-use super::receiver::Post;
+use super::receiver::{PATH, Post};
 use super::*;
 use crate::harness::Port;
 

@@ -4,16 +4,11 @@ mod contracts;
 mod failures;
 mod receiver;
 
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use tonic::Code;
 
 use self::receiver::Receiver;
-use crate::harness::Cluster;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Directory, Node, Settings, eventually};
 use crate::security::api::Api;
 
 const SECRET: &str = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";

@@ -1,10 +1,8 @@
 //! A plain HTTP client: one connection for each request, and no header but those that a test gives.
 
 use http_body_util::BodyExt as _;
-use hyper::HeaderMap;
-use hyper::Request;
-use hyper::Response;
 use hyper::body::Incoming;
+use hyper::{HeaderMap, Request, Response};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::net::TcpStream;

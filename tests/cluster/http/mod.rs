@@ -12,12 +12,10 @@ mod rpcs;
 mod subtrees;
 mod time;
 
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::client::Http;
-use crate::harness::Cluster;
-use crate::harness::Settings;
+use crate::harness::{Cluster, Settings};
 
 const ON: &str = "[http]\nlisten = \"127.0.0.1:0\"\n";
 

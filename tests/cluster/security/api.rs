@@ -3,23 +3,16 @@
 use std::sync::LazyLock;
 
 use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _};
 use prost::Message as _;
-use prost_reflect::DescriptorPool;
-use prost_reflect::DynamicMessage;
-use prost_reflect::MethodDescriptor;
-use prost_reflect::SerializeOptions;
-use quorate::client::rejection_of;
-use quorate::client::v1;
+use prost_reflect::{DescriptorPool, DynamicMessage, MethodDescriptor, SerializeOptions};
+use quorate::client::{rejection_of, v1};
 use quorate::proto::Undecoded;
-use tonic::Status;
-use tonic::Streaming;
 use tonic::transport::Channel;
+use tonic::{Status, Streaming};
 
 use super::*;
-use crate::harness::Node;
-use crate::harness::PATIENCE;
-use futures_util::Stream;
-use futures_util::StreamExt as _;
+use crate::harness::{Node, PATIENCE};
 
 static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
     let mut pool = DescriptorPool::decode(v1::DESCRIPTORS).unwrap();

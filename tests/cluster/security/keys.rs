@@ -5,13 +5,9 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::v1;
+use quorate::client::{Client, ClientError, v1};
 
-use super::provisioned::Provisioned;
-use super::provisioned::offline;
-use super::provisioned::token_in;
+use super::provisioned::{Provisioned, offline, token_in};
 use super::*;
 use crate::harness::PATIENCE;
 

@@ -1,8 +1,7 @@
 //! What one principal may take of a node, and what a stranger leaves behind.
 
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt as _, stream};
 
 use super::*;
 

@@ -1,14 +1,11 @@
 //! Every RPC and route of the descriptors, by every kind of caller, against `matrix.txt`.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::AtomicU32;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures_util::future::join_all;
 
-use super::api::Answer;
-use super::api::RPCS;
-use super::api::Way;
+use super::api::{Answer, RPCS, Way};
 use super::*;
 
 const ROLES: [&str; 5] = ["consumer", "viewer", "auditor", "manager", "admin"];

@@ -2,26 +2,16 @@
 
 use std::collections::VecDeque;
 use std::fs;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::Credentials;
-use quorate::client::new_request_id;
-use quorate::client::v1;
+use quorate::client::{Client, ClientOptions, Credentials, new_request_id, v1};
 use tokio::task::JoinHandle;
 
 use super::provisioned::edit;
 use super::*;
 use crate::command_line::Shell;
-use crate::harness::Directory;
-use crate::harness::Node;
-use crate::harness::PATIENCE;
-use crate::harness::Process;
+use crate::harness::{Directory, Node, PATIENCE, Process};
 use crate::history::line;
 
 struct Guide {

@@ -25,14 +25,11 @@ mod streams;
 mod tenants;
 mod tls;
 
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use tonic::Code;
 
 use self::api::Api;
-use crate::harness::Cluster;
-use crate::harness::Settings;
-use crate::harness::eventually;
+use crate::harness::{Cluster, Settings, eventually};
 
 const HTTP: &str = "[http]\nlisten = \"127.0.0.1:0\"\n";
 

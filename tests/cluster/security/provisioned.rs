@@ -1,21 +1,12 @@
 //! Nodes that run on the files of `cluster new`.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
-use quorate::client::Credentials;
-use quorate::client::v1;
+use quorate::client::{Client, ClientOptions, Credentials, v1};
 
 use super::*;
-use crate::harness::Directory;
-use crate::harness::Finished;
-use crate::harness::Node;
-use crate::harness::PATIENCE;
-use crate::harness::run;
-use crate::harness::run_under;
+use crate::harness::{Directory, Finished, Node, PATIENCE, run, run_under};
 
 pub struct Provisioned {
     /// Before the directory, so that the nodes end first.

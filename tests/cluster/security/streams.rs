@@ -4,16 +4,13 @@ use bytes::Bytes;
 use futures_util::stream;
 use prost::Message as _;
 use quorate::client::v1;
-use sha2::Digest as _;
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 use tokio::sync::oneshot;
 
 use super::api::Responses;
-use super::provisioned::offline;
-use super::provisioned::token_in;
+use super::provisioned::{offline, token_in};
 use super::*;
-use crate::harness::Directory;
-use crate::harness::PATIENCE;
+use crate::harness::{Directory, PATIENCE};
 
 /// A stream that has created one scope, and creates the next when it is told to.
 async fn submitting(caller: &Api) -> (Responses, oneshot::Sender<()>) {

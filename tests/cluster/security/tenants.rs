@@ -2,10 +2,9 @@
 //! same answers. `QUORATE_TENANT_SEEDS=N` tries more seeds.
 
 use quorate::client::new_request_id;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::api::Answer;
 use super::*;

@@ -1,34 +1,22 @@
 //! TLS on the three ports of a node.
 
-use std::fs;
-use std::io;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use hyper_util::rt::TokioIo;
-use quorate::client::new_request_id;
-use quorate::client::v1;
+use quorate::client::{new_request_id, v1};
 use quorate::proto::Undecoded;
-use rcgen::CertificateParams;
-use rcgen::DnType;
-use rcgen::Issuer;
-use rcgen::KeyPair;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::ServerName;
+use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tonic::transport::Channel;
-use tonic::transport::Endpoint;
+use tonic::transport::{Channel, Endpoint};
 
-use super::api::http_address;
-use super::api::http_client;
-use super::provisioned::Provisioned;
-use super::provisioned::edit;
-use super::provisioned::offline;
+use super::api::{http_address, http_client};
+use super::provisioned::{Provisioned, edit, offline};
 use super::*;
 
 const HOUR_MS: u64 = 3_600_000;

@@ -2,15 +2,12 @@
 
 use prost::Message as _;
 use quorate::codec::batch::fingerprint;
-use quorate::codec::command;
 use quorate::codec::command::Message;
-use quorate::codec::plan;
-use quorate::ledger::Command;
-use quorate::ledger::Malformed;
+use quorate::codec::{command, plan};
+use quorate::ledger::{Command, Malformed};
 use quorate::proto::v1;
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 3;

@@ -5,8 +5,7 @@ use prost::Message as _;
 use quorate::cli;
 use quorate::codec::plan;
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 2;

@@ -1,24 +1,16 @@
 //! Events, in full and abridged.
 
 use prost::Message as _;
-use quorate::codec::block;
-use quorate::codec::event;
 use quorate::codec::event::Position;
-use quorate::codec::local;
-use quorate::codec::rejection;
-use quorate::codec::verdict;
-use quorate::ledger::Body;
-use quorate::ledger::Cause;
-use quorate::ledger::Event;
-use quorate::ledger::Rejection;
+use quorate::codec::{block, event, local, rejection, verdict};
 use quorate::ledger::automation::AutomationEvent;
 use quorate::ledger::quota::Clock;
 use quorate::ledger::rejection::Blocking;
+use quorate::ledger::{Body, Cause, Event, Rejection};
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
 
-use super::decimals;
-use super::seen;
+use super::{decimals, seen};
 
 const WHAT: &str = "an event block";
 

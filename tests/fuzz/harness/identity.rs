@@ -1,13 +1,9 @@
 //! Who a caller says it is: `Authorization` headers, the names of principals, and signed actors.
 
 use quorate::bearer_token;
-use quorate::ledger::access::ANONYMOUS;
-use quorate::ledger::access::Identity;
-use quorate::ledger::access::PrincipalName;
-use quorate::ledger::access::SYSTEM;
+use quorate::ledger::access::{ANONYMOUS, Identity, PrincipalName, SYSTEM};
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 3;

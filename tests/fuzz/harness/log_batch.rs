@@ -1,9 +1,8 @@
 //! The payload of a log entry.
 
 use prost::Message as _;
-use quorate::codec::batch;
 use quorate::codec::batch::Prepared;
-use quorate::codec::command;
+use quorate::codec::{batch, command};
 use quorate::proto::v1;
 
 use super::seen;

@@ -7,8 +7,7 @@ use quorate::codec::Corrupt;
 use quorate::proto::peer::v1 as peer;
 use quorate::raft::wire;
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 7;

@@ -6,14 +6,12 @@ use prost::Message as _;
 use quorate::codec::local;
 use quorate::proto::storage::v1 as storage;
 use quorate::raft::identity::Identity;
-use quorate::raft::types::LogId;
-use quorate::raft::types::Vote;
+use quorate::raft::types::{LogId, Vote};
 use quorate::raft::wire;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 6;

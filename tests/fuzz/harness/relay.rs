@@ -3,16 +3,12 @@
 use bytes::Bytes;
 use prost::Message as _;
 use quorate::client;
-use quorate::codec::batch;
 use quorate::codec::batch::Prepared;
-use quorate::codec::rejection;
-use quorate::codec::verdict;
+use quorate::codec::{batch, rejection, verdict};
 use quorate::proto::peer::v1 as peer;
-use tonic::Code;
-use tonic::Status;
+use tonic::{Code, Status};
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 3;

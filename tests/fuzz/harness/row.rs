@@ -1,10 +1,8 @@
 //! A record of rows of the state.
 
-use quorate::codec::keys;
-use quorate::codec::rows;
+use quorate::codec::{keys, rows};
 
-use super::decimals;
-use super::seen;
+use super::{decimals, seen};
 
 /// Decodes it as a restart does.
 pub fn run(bytes: &[u8]) {

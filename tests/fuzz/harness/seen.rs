@@ -5,9 +5,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fmt::Debug;
-use std::fmt::Display;
-use std::fmt::Write as _;
+use std::fmt::{Debug, Display, Write as _};
 
 /// Most characters of a text.
 const MOST: usize = 60;

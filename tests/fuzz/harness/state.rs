@@ -1,11 +1,8 @@
 //! All records of a state, as a checkpoint has them.
 
-use quorate::codec::Corrupt;
-use quorate::codec::local;
-use quorate::codec::rows;
-use quorate::ledger::ResourceId;
-use quorate::ledger::State;
+use quorate::codec::{Corrupt, local, rows};
 use quorate::ledger::rows::Row;
+use quorate::ledger::{ResourceId, State};
 use quorate::proto::storage::v1 as storage;
 
 use super::seen;

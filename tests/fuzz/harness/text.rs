@@ -1,17 +1,13 @@
 //! What clients write as text: numbers, names, paths, labels, levels, request ids, selectors, patterns and the
 //! message templates of alerts.
 
-use quorate::codec::command;
-use quorate::codec::number;
+use quorate::codec::{command, number};
 use quorate::ledger::Amount;
 use quorate::ledger::amount::MAX_DECIMALS;
-use quorate::ledger::automation::Alert;
-use quorate::ledger::automation::Pattern;
-use quorate::ledger::automation::Selector;
+use quorate::ledger::automation::{Alert, Pattern, Selector};
 use quorate::ledger::tree::Schema;
 
-use super::kind;
-use super::seen;
+use super::{kind, seen};
 
 /// How many kinds there are.
 pub const KINDS: usize = 9;

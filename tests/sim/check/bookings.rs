@@ -1,21 +1,13 @@
 //! The windows of a booking are those that were asked for. Each is drawn on only while it is open, and ends once, in
 //! its turn and on time, whoever leads.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use quorate::client::v1::BookingEnd;
-use quorate::client::v1::BookingEnded;
-use quorate::client::v1::CreateBookingRequest;
-use quorate::client::v1::Event;
-use quorate::client::v1::Recurrence;
-use quorate::client::v1::Window;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::event::Body;
+use quorate::client::v1::{BookingEnd, BookingEnded, CreateBookingRequest, Event, Recurrence, Window};
 
-use super::Verdict;
-use super::command;
-use super::is_by_time;
+use super::{Verdict, command, is_by_time};
 use crate::fair::DAY_MS;
 
 /// 2026-03-08T07:00Z: from then on a local time in New York, the zone of every series, comes an hour earlier.

@@ -2,10 +2,8 @@
 
 use quorate::client::v1::Event;
 
-use super::Verdict;
-use super::consumed;
-use crate::fair::CALENDARS;
-use crate::fair::STAMPS;
+use super::{Verdict, consumed};
+use crate::fair::{CALENDARS, STAMPS};
 
 /// Decides every spend of [`STAMPS`] once more.
 pub fn check(events: &[Event]) -> Verdict {

@@ -2,13 +2,9 @@
 //! log time.
 
 use quorate::client::v1;
-use quorate::client::v1::ClockKind;
-use quorate::client::v1::Rule;
-use quorate::client::v1::Touched;
+use quorate::client::v1::{ClockKind, Rule, Touched};
 
-use crate::quotas::CLOCKED;
-use crate::quotas::Clocked;
-use crate::quotas::ROOT;
+use crate::quotas::{CLOCKED, Clocked, ROOT};
 
 /// One clock, whether it runs or not.
 #[derive(Debug, Clone, Copy)]

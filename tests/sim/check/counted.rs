@@ -2,13 +2,9 @@
 
 use quorate::client::v1::Event;
 
-use super::Verdict;
-use super::consumed;
-use crate::fair::PASS_BURST;
-use crate::fair::PASS_MS;
-use crate::fair::PASSES;
-use crate::workload::Operation;
-use crate::workload::Told;
+use super::{Verdict, consumed};
+use crate::fair::{PASS_BURST, PASS_MS, PASSES};
+use crate::workload::{Operation, Told};
 
 /// Checks the grants of [`PASSES`] in the events, and the denials that only the keeper knows of.
 pub fn check(events: &[Event], history: &[Operation]) -> Verdict {
@@ -51,9 +47,8 @@ impl Bucket {
 
 #[test]
 fn a_grant_without_a_token_and_a_denial_with_one_are_found() {
-    use quorate::client::v1::BatchCommand;
-    use quorate::client::v1::Consumed;
     use quorate::client::v1::event::Body;
+    use quorate::client::v1::{BatchCommand, Consumed};
 
     let grant = |revision, log_time_ms| Event {
         revision,

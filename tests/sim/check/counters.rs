@@ -2,25 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use quorate::client::v1::Blocking;
-use quorate::client::v1::Event;
-use quorate::client::v1::Rule;
 use quorate::client::v1::event::Body;
-use quorate::client::v1::limit;
 use quorate::client::v1::rejection::Reason;
+use quorate::client::v1::{Blocking, Event, Rule, limit};
 
 use super::Verdict;
 use super::clock::Clock;
-use crate::quotas::CHANGED;
-use crate::quotas::CHANGED_AT_FIRST;
-use crate::quotas::CLOCKED;
-use crate::quotas::LENT;
-use crate::quotas::RESOURCE;
-use crate::quotas::ROOT;
-use crate::quotas::SCOPES;
-use crate::workload::Asked;
-use crate::workload::Operation;
-use crate::workload::Told;
+use crate::quotas::{CHANGED, CHANGED_AT_FIRST, CLOCKED, LENT, RESOURCE, ROOT, SCOPES};
+use crate::workload::{Asked, Operation, Told};
 
 /// What there must be after the events so far.
 pub struct Ledger {

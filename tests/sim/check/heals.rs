@@ -1,8 +1,7 @@
 //! L1: once nothing goes wrong any more one node leads, and all members come to the same state. With nothing
 //! left to do they leave it at that.
 
-use quorate::client::v1::NodeStatus;
-use quorate::client::v1::Role;
+use quorate::client::v1::{NodeStatus, Role};
 
 use super::Verdict;
 

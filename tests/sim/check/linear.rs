@@ -1,9 +1,7 @@
 //! S1, as somebody sees it who knows nothing of logs and revisions: small histories of one quota, for which
 //! an order is searched that agrees with real time and with every answer.
 
-use stateright::semantics::ConsistencyTester as _;
-use stateright::semantics::LinearizabilityTester;
-use stateright::semantics::SequentialSpec;
+use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester, SequentialSpec};
 
 use super::Verdict;
 

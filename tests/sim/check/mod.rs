@@ -40,21 +40,18 @@ mod real_time;
 pub mod stops;
 mod stream;
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use counters::Ledger;
 use quorate::client::v1::Event;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::event::Body;
 use quorate::codec::event;
-use quorate::ledger::ResourceId;
-use quorate::ledger::State;
+use quorate::ledger::{ResourceId, State};
 
 use crate::fair::FAIR;
 use crate::tenants::is_by_tenant;
-use crate::workload::Asked;
-use crate::workload::Operation;
-use counters::Ledger;
+use crate::workload::{Asked, Operation};
 
 /// What is wrong, in words.
 pub type Verdict = Result<(), String>;

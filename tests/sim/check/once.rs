@@ -4,13 +4,8 @@ use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 
-use super::Verdict;
-use super::is_by_time;
-use super::is_outside_history;
-use super::operations;
-use crate::workload::Asked;
-use crate::workload::Operation;
-use crate::workload::Told;
+use super::{Verdict, is_by_time, is_outside_history, operations};
+use crate::workload::{Asked, Operation, Told};
 
 /// Every answered command has taken effect once, and its event says what its client was told.
 pub fn check(events: &[Event], history: &[Operation]) -> Verdict {

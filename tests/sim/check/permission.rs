@@ -1,7 +1,6 @@
 //! S9: no effect without permission. Keys and grants are followed through the events, with none of the ledger's code.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::client::v1::Event;
 use quorate::client::v1::access_changed::Change;
@@ -9,8 +8,7 @@ use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::event::Body;
 use uuid::Uuid;
 
-use super::Verdict;
-use super::command;
+use super::{Verdict, command};
 use crate::tenants::is_by_tenant;
 use crate::trace;
 

@@ -3,8 +3,7 @@
 
 use prost::Message as _;
 use quorate::audit::replay::Replay;
-use quorate::client::v1::Event;
-use quorate::client::v1::GetCheckpointResponse;
+use quorate::client::v1::{Event, GetCheckpointResponse};
 use quorate::codec::event::Recorded;
 use quorate::codec::merkle;
 use quorate::codec::merkle::Edge;

@@ -3,13 +3,7 @@
 use quorate::client::v1::Event;
 
 use super::Verdict;
-use crate::fair::BURST;
-use crate::fair::FAIR;
-use crate::fair::LIMIT;
-use crate::fair::PER_SECOND;
-use crate::fair::PERIOD_MS;
-use crate::fair::ROLLOVER;
-use crate::fair::TICKETS;
+use crate::fair::{BURST, FAIR, LIMIT, PER_SECOND, PERIOD_MS, ROLLOVER, TICKETS};
 
 /// Checks every growth of what is taken of the rated quota.
 pub fn check(events: &[Event]) -> Verdict {

@@ -5,10 +5,7 @@ use std::time::Duration;
 use quorate::client::v1::Event;
 use uuid::Uuid;
 
-use super::Verdict;
-use super::is_by_time;
-use super::is_outside_history;
-use super::operations;
+use super::{Verdict, is_by_time, is_outside_history, operations};
 use crate::workload::Operation;
 
 /// What was answered before another was first sent also comes before it.

@@ -7,10 +7,7 @@ use quorate::client::v1::rejection::Reason;
 use uuid::Uuid;
 
 use super::*;
-use crate::quotas::CHANGED;
-use crate::quotas::CLOCKED;
-use crate::quotas::RESOURCE;
-use crate::quotas::amount;
+use crate::quotas::{CHANGED, CLOCKED, RESOURCE, amount};
 use crate::workload::Told;
 
 /// Events as the ledger would make them, and the clients they belong to.

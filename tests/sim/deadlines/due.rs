@@ -3,22 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use quorate::client::v1::ClockKind;
-use quorate::client::v1::Event;
-use quorate::client::v1::Rejected;
 use quorate::client::v1::event::Body;
-use quorate::client::v1::limit;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::v1::scheduled::Plan;
+use quorate::client::v1::{ClockKind, Event, Rejected, limit};
 use quorate::ledger::transfer::MAX_LOANS;
 
-use crate::check::Verdict;
-use crate::check::clock::Clock;
-use crate::check::clock::Turn;
-use crate::check::elsewhere;
+use crate::check::clock::{Clock, Turn};
+use crate::check::{Verdict, elsewhere};
 use crate::quotas::CLOCKED;
-use crate::workload::Asked;
-use crate::workload::Operation;
+use crate::workload::{Asked, Operation};
 
 /// What a deadline is of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

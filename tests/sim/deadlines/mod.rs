@@ -19,17 +19,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+pub use due::Deadline;
+use due::deadlines;
 use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
 
 use crate::check::Verdict;
-use crate::cluster::EPOCH;
-use crate::cluster::MAX_CLOCK_STEP;
-use crate::cluster::SKEW_MS;
+use crate::cluster::{EPOCH, MAX_CLOCK_STEP, SKEW_MS};
 use crate::faults::WRONG_BY;
 use crate::workload::Operation;
-pub use due::Deadline;
-use due::deadlines;
 
 /// How far log time may be from the time of the simulation: a clock that is followed may be that
 /// far from one that is right, and the right ones differ.

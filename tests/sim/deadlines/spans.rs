@@ -2,12 +2,10 @@
 //! nothing, so this is counted, and over all seeds each kind of deadline must have had each of these
 //! in between.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorate::client::v1::Event;
-use quorate::client::v1::NodeStatus;
 use quorate::client::v1::event::Body;
+use quorate::client::v1::{Event, NodeStatus};
 
 use super::Deadline;
 use super::due::Kind;

@@ -5,15 +5,10 @@ use quorate::client::v1::event::Body;
 use quorate::client::v1::scheduled::Plan;
 use uuid::Uuid;
 
-use super::due::End;
-use super::due::Kind;
+use super::due::{End, Kind};
 use super::*;
-use crate::quotas::CLOCKED;
-use crate::quotas::RESOURCE;
-use crate::quotas::ROOT;
-use crate::quotas::amount;
-use crate::workload::Asked;
-use crate::workload::Told;
+use crate::quotas::{CLOCKED, RESOURCE, ROOT, amount};
+use crate::workload::{Asked, Told};
 
 const SECOND: u64 = 1_000;
 

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use rand::RngExt as _;
-use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 
-use crate::cluster::Cluster;
-use crate::cluster::SKEW_MS;
+use crate::cluster::{Cluster, SKEW_MS};
 
 /// How long a clock stays as it was set, in milliseconds: longer than a new leader asks for clocks.
 const CLOCK_MS: std::ops::Range<u64> = 500..4_000;

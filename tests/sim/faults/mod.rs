@@ -4,24 +4,19 @@
 mod clocks;
 mod script;
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+pub use clocks::{Clocks, WRONG_AT_MOST, WRONG_BY};
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+use script::{Action, Script};
 
 use crate::check::progress::Lasted;
 use crate::cluster::Cluster;
 use crate::operator::Operator;
 use crate::trace;
-pub use clocks::Clocks;
-pub use clocks::WRONG_AT_MOST;
-pub use clocks::WRONG_BY;
-use script::Action;
-use script::Script;
 
 /// How long the cluster is left alone after a fault.
 const QUIET_MS: std::ops::Range<u64> = 200..1_500;

@@ -8,11 +8,9 @@ use quorate::store::simulated::Defect;
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
-use super::Fault;
-use super::SLOW;
+use super::{Fault, SLOW};
 use crate::cluster::Cluster;
-use crate::operator::Operator;
-use crate::operator::Task;
+use crate::operator::{Operator, Task};
 
 /// How long a fault lasts, in milliseconds.
 const LASTING_MS: std::ops::Range<u64> = 400..3_000;

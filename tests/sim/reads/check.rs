@@ -6,24 +6,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate::client::Read;
-use quorate::client::v1::Event;
-use quorate::client::v1::Hold;
 use quorate::client::v1::event::Body;
+use quorate::client::v1::{Event, Hold};
 use quorate::codec::view;
 use quorate::ledger::State;
 
-use super::Answer;
-use super::Met;
-use super::Reply;
-use super::Shown;
 use super::moment::expected_quotas;
-use crate::check::Verdict;
-use crate::check::fold;
+use super::{Answer, Met, Reply, Shown};
+use crate::check::{Verdict, fold};
 use crate::cluster::EPOCH;
 use crate::deadlines::TOLERANCE;
-use crate::workload::Asked;
-use crate::workload::Operation;
-use crate::workload::Told;
+use crate::workload::{Asked, Operation, Told};
 
 /// Checks all replies against all events, and against what was known when. Returns what readers met.
 pub fn check_reads(events: &[Event], history: &[Operation], replies: &[Reply]) -> Result<Met, String> {

@@ -16,26 +16,17 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::Read;
-use quorate::client::v1::Hold;
-use quorate::client::v1::ListHoldsRequest;
-use quorate::client::v1::Quota;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+pub use check::check_reads;
+use quorate::client::v1::{Hold, ListHoldsRequest, Quota};
+use quorate::client::{Client, ClientError, Read};
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::cluster::EPOCH;
-use crate::cluster::HOSTS;
+use crate::cluster::{EPOCH, HOSTS};
 use crate::trace;
-use crate::workload::History;
-use crate::workload::Told;
-use crate::workload::now;
-
-pub use check::check_reads;
+use crate::workload::{History, Told, now};
 
 /// The most that an answer may be old of those that may be.
 const LONGEST_LAG_MS: u64 = 3_000;

@@ -7,9 +7,7 @@ use std::time::Duration;
 use quorate::client::Read;
 use quorate::client::v1::Quota;
 use quorate::codec::view;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::State;
+use quorate::ledger::{Name, Path, State};
 use rust_decimal::Decimal;
 
 use super::Reply;

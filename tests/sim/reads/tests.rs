@@ -1,32 +1,18 @@
 //! The log witness sees what it should.
 
-use quorate::client::v1::CreateScopeRequest;
-use quorate::client::v1::Event;
-use quorate::client::v1::EventsCompacted;
-use quorate::client::v1::Policy;
-use quorate::client::v1::SetQuotaRequest;
 use quorate::client::v1::batch_command::Command as Message;
 use quorate::client::v1::event::Body;
-use quorate::codec::command;
-use quorate::codec::event;
-use quorate::codec::view;
-use quorate::ledger::Command;
-use quorate::ledger::Labels;
-use quorate::ledger::Path;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::State;
-use quorate::ledger::apply::Stamp;
-use quorate::ledger::apply::apply;
+use quorate::client::v1::{CreateScopeRequest, Event, EventsCompacted, Policy, SetQuotaRequest};
+use quorate::codec::{command, event, view};
+use quorate::ledger::apply::{Stamp, apply};
 use quorate::ledger::command::CreateScope;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::UpgradeCluster;
+use quorate::ledger::version::{NEWEST, UpgradeCluster};
+use quorate::ledger::{Command, Labels, Path, Request, RequestId, State};
 use uuid::Uuid;
 
 use super::*;
 use crate::quotas::amount;
-use crate::workload::Asked;
-use crate::workload::Operation;
+use crate::workload::{Asked, Operation};
 
 const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)

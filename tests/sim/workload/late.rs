@@ -6,18 +6,13 @@
 
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientOptions;
+use quorate::client::{Client, ClientOptions};
 use rand::RngExt as _;
 use uuid::Uuid;
 
-use super::Asked;
-use super::User;
-use super::now;
-use super::request;
 use super::request::Answer;
-use crate::cluster::HOSTS;
-use crate::cluster::member;
+use super::{Asked, User, now, request};
+use crate::cluster::{HOSTS, member};
 use crate::net::channels;
 use crate::trace;
 

@@ -15,31 +15,22 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::ClientOptions;
+use late::Late;
 use quorate::client::v1::CreateScopeRequest;
 use quorate::client::v1::rejection::Reason;
-use rand::RngExt as _;
-use rand::SeedableRng as _;
+use quorate::client::{Client, ClientError, ClientOptions};
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+use request::Answer;
 use tokio::time::sleep;
 use tonic::Code;
 use uuid::Uuid;
 
 use crate::cluster::Members;
 use crate::net::channels;
-use crate::quotas;
-use crate::quotas::CHANGED;
-use crate::quotas::CHANGED_TO;
-use crate::quotas::CLOCKED;
-use crate::quotas::RESOURCE;
-use crate::quotas::ROOT;
-use crate::quotas::SCOPES;
+use crate::quotas::{CHANGED, CHANGED_TO, CLOCKED, RESOURCE, ROOT, SCOPES};
 use crate::shape::Shape;
-use crate::trace;
-use late::Late;
-use request::Answer;
+use crate::{quotas, trace};
 
 /// The most that one reservation asks for.
 const MOST: u64 = 4;

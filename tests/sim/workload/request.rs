@@ -1,27 +1,17 @@
 //! What a client sends for each thing that it asks for, and what was decided as the answer says it.
 
-use quorate::client::Client;
-use quorate::client::ClientError;
-use quorate::client::v1::CommitRequest;
-use quorate::client::v1::CompactEventsRequest;
-use quorate::client::v1::Line;
-use quorate::client::v1::OverrideQuotaRequest;
-use quorate::client::v1::Policy;
-use quorate::client::v1::ReleaseRequest;
-use quorate::client::v1::ReserveRequest;
-use quorate::client::v1::SetQuotaRequest;
-use quorate::client::v1::TransferQuotaRequest;
+use quorate::client::v1::{
+    CommitRequest, CompactEventsRequest, Line, OverrideQuotaRequest, Policy, ReleaseRequest, ReserveRequest,
+    SetQuotaRequest, TransferQuotaRequest,
+};
+use quorate::client::{Client, ClientError};
 use tonic::Status;
 use tonic_types::StatusExt as _;
 use uuid::Uuid;
 
-use super::Asked;
-use super::Told;
+use super::{Asked, Told};
 use crate::quotas;
-use crate::quotas::CHANGED;
-use crate::quotas::LENDERS;
-use crate::quotas::LENT;
-use crate::quotas::ROOT;
+use crate::quotas::{CHANGED, LENDERS, LENT, ROOT};
 
 /// What was decided, and whether that was news.
 #[derive(Debug, Clone)]

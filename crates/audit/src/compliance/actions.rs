@@ -1,18 +1,14 @@
 //! Findings of single events: uses of force, and changes of access.
 
-use super::Query;
-use super::TOP;
-use super::report::Check;
-use super::report::Finding;
-use super::report::Findings;
-use quorate_ledger::Path;
-use quorate_ledger::State;
-use quorate_ledger::access::ANONYMOUS;
-use quorate_ledger::access::Principal;
+use quorate_ledger::access::{ANONYMOUS, Principal};
+use quorate_ledger::{Path, State};
 use quorate_proto::v1;
 use quorate_proto::v1::access_changed::Change;
 use quorate_proto::v1::batch_command::Command;
 use quorate_proto::v1::event::Body;
+
+use super::report::{Check, Finding, Findings};
+use super::{Query, TOP};
 
 /// Takes in an event of the window. `state` is that before its log entry, if it can be rebuilt.
 pub(super) fn take(query: &Query, event: &v1::Event, state: Option<&State>, findings: &mut Findings) {

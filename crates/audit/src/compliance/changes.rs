@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-
-use super::Query;
-use super::report::Author;
-use super::report::Check;
-use super::report::Finding;
-use super::report::Findings;
 use quorate_describe::utc;
 use quorate_ledger::Revision;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 use quorate_proto::v1::scheduled::Plan;
+use serde_json::Value;
+
+use super::Query;
+use super::report::{Author, Check, Finding, Findings};
 
 /// More events than a rule writes at one scope: it sets at most 64 quotas, and deletes those of the template before.
 const LOOK_AHEAD: usize = 1_024;

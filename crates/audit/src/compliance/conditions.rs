@@ -2,24 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use rust_decimal::Decimal;
-
-use super::Query;
-use super::TOP;
-use super::report::Check;
-use super::report::Finding;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Quota;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
-use quorate_ledger::access::ANONYMOUS;
-use quorate_ledger::access::Principal;
+use quorate_ledger::access::{ANONYMOUS, Principal};
 use quorate_ledger::quota::Enforcement;
 use quorate_ledger::scope::Account;
+use quorate_ledger::{LogTime, Name, Path, Quota, ResourceId, Scope, ScopeId, State};
+use rust_decimal::Decimal;
+
+use super::report::{Check, Finding};
+use super::{Query, TOP};
 
 /// Ten years: the look-ahead for a quota that no event touches.
 const HORIZON_MS: u64 = 3_653 * 24 * 60 * 60 * 1000;

@@ -1,16 +1,12 @@
 //! The evidence that an export has for a window, and the retention check.
 
-use super::Query;
-use super::is_within;
-use super::report::Check;
-use super::report::Finding;
-use super::report::Findings;
-use super::report::Window;
 use quorate_describe::utc;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
+
+use super::report::{Check, Finding, Findings, Window};
+use super::{Query, is_within};
 
 pub(super) struct Coverage<'a> {
     query: &'a Query,

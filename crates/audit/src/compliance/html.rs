@@ -2,12 +2,9 @@
 
 use std::fmt;
 
-use super::report::CheckResult;
-use super::report::Finding;
-use super::report::Report;
-use quorate_describe::escape;
-use quorate_describe::span_text;
-use quorate_describe::utc;
+use quorate_describe::{escape, span_text, utc};
+
+use super::report::{CheckResult, Finding, Report};
 
 const STYLE: &str = include_str!("report.css");
 

@@ -21,20 +21,17 @@ mod timeline;
 
 use std::io::BufRead;
 
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_describe::utc;
+use quorate_ledger::{LogTime, Path};
 use unicode_normalization::UnicodeNormalization as _;
 
 use self::changes::Changes;
 use self::coverage::Coverage;
-use self::report::Findings;
 pub use self::report::Report;
-use self::report::SignedCheckpoint;
+use self::report::{Findings, SignedCheckpoint};
 use self::timeline::Timeline;
-use super::AuditError;
-use super::verify;
-use quorate_codec::proof::signed_note::NoteVerifier;
-use quorate_describe::utc;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
+use super::{AuditError, verify};
 
 /// The scope above all trees.
 const TOP: &str = "/";

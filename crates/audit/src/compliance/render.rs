@@ -2,11 +2,9 @@
 
 use std::io;
 
-use super::report::CheckResult;
-use super::report::Finding;
-use super::report::Report;
-use quorate_describe::escape;
-use quorate_describe::utc;
+use quorate_describe::{escape, utc};
+
+use super::report::{CheckResult, Finding, Report};
 
 const COLUMNS: [&str; 16] = [
     "record",

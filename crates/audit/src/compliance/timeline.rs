@@ -3,28 +3,17 @@
 //! Only the subjects that an event has changed are examined, and those that time has changed. A condition that begins
 //! and ends within one log entry never held, since no time passes there.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_codec as codec;
+use quorate_ledger::access::AccessChange;
+use quorate_ledger::{Body, Event, LogTime, ResourceId, Revision, ScopeId, State};
+use quorate_proto::v1;
 
 use super::Query;
-use super::conditions::Condition;
-use super::conditions::Observation;
-use super::conditions::Sample;
-use super::conditions::Subject;
-use super::report::Author;
-use super::report::Finding;
-use super::report::Findings;
+use super::conditions::{Condition, Observation, Sample, Subject};
+use super::report::{Author, Finding, Findings};
 use crate::AuditError;
-use quorate_codec as codec;
-use quorate_ledger::Body;
-use quorate_ledger::Event;
-use quorate_ledger::LogTime;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
-use quorate_ledger::access::AccessChange;
-use quorate_proto::v1;
 
 /// A condition that still holds.
 struct Interval {

@@ -1,17 +1,11 @@
 //! Compliance reports of ledgers whose times are exact. Times are in seconds after `NOW`, which is a midnight.
 
-use serde_json::Value;
-use serde_json::json;
-
-use super::Ledger;
-use super::NOW;
-use super::exported;
-use super::written;
-use crate::compliance::Query;
-use crate::compliance::ReportError;
-use crate::compliance::compute;
-use crate::export::Form;
 use quorate_proto::v1;
+use serde_json::{Value, json};
+
+use super::{Ledger, NOW, exported, written};
+use crate::compliance::{Query, ReportError, compute};
+use crate::export::Form;
 
 fn create(path: &str) -> Value {
     json!({"create_scope": {"path": path}})

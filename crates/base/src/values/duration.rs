@@ -1,7 +1,6 @@
 //! Lengths of time: `1h30m`, `1.5h`, `2w`, or ISO 8601 such as `PT1H`. A day is 24 hours.
 
-use jiff::Span;
-use jiff::SpanRelativeTo;
+use jiff::{Span, SpanRelativeTo};
 
 const FORM: &str = "write a duration like 500ms, 10s, 1h30m, 1.5h, 30d, 2w or PT1H";
 

@@ -1,10 +1,8 @@
 //! Resource names and quantities of Kubernetes, and what they are in a ledger. Names are those of a `ResourceQuota`.
 
-use rust_decimal::Decimal;
-use rust_decimal::RoundingStrategy;
+use rust_decimal::{Decimal, RoundingStrategy};
 
-use super::quantity::Quantity;
-use super::quantity::Target;
+use super::quantity::{Quantity, Target};
 use super::unit::ratio;
 
 pub const BYTES: &str = "B";

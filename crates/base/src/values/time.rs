@@ -1,7 +1,6 @@
 //! Points in time: RFC 3339, or a date alone.
 
-use jiff::civil::Time;
-use jiff::civil::date;
+use jiff::civil::{Time, date};
 use jiff::fmt::temporal::Pieces;
 
 /// Milliseconds since the Unix epoch.

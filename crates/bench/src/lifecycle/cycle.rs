@@ -2,17 +2,16 @@
 //!
 //! Knows nothing of how commands are sent or timed.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use crate::draw::Draw;
-use crate::draw::Random;
-use crate::realistic::Realistic;
-use crate::tree::Tree;
 use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::batch_result::Result as Answer;
+
+use crate::draw::{Draw, Random};
+use crate::realistic::Realistic;
+use crate::tree::Tree;
 
 /// Values of the label `queue`.
 const QUEUES: usize = 16;

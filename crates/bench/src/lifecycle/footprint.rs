@@ -9,21 +9,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::Cycle;
-use super::Lifecycle;
-use super::fill;
-use crate::BenchError;
-use crate::Figure;
-use crate::Observer;
-use crate::Options;
-use crate::Plan;
-use crate::Report;
-use crate::Usage;
+use super::{Cycle, Lifecycle, fill};
 use crate::draw::Draw;
-use crate::load;
-use crate::spawn::Cluster;
-use crate::spawn::PATIENCE;
+use crate::spawn::{Cluster, PATIENCE};
 use crate::tree::Tree;
+use crate::{BenchError, Figure, Observer, Options, Plan, Report, Usage, load};
 
 /// Longer than the allocator keeps freed pages.
 const QUIET_SECONDS: u64 = 6;

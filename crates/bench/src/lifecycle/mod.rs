@@ -11,25 +11,14 @@ pub(super) mod footprint;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_client::{Client, Read, new_request_id, v1};
 use tokio::sync::Mutex;
 
 pub(super) use self::cycle::Cycle;
-use super::BenchError;
-use super::Figure;
-use super::Observer;
-use super::Options;
-use super::Plan;
-use super::Report;
-use super::Target;
-use super::Work;
 use super::draw::Draw;
-use super::load;
 use super::site::Site;
 use super::tree::Tree;
-use quorate_client::Client;
-use quorate_client::Read;
-use quorate_client::new_request_id;
-use quorate_client::v1;
+use super::{BenchError, Figure, Observer, Options, Plan, Report, Target, Work, load};
 
 /// Holds that are reserved per call before the measurement.
 const FILL_CHUNK: usize = 4_096;

@@ -8,23 +8,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
+use quorate_client::v1::batch_command::Command;
+use quorate_client::{ClientError, new_request_id, number_commands, numbered_request_id, v1};
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Asker;
-use crate::draw::Draw;
-use crate::draw::Random;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
-use crate::realistic::JOB_LENGTH;
-use crate::realistic::Realistic;
+use crate::draw::{Draw, Random};
+use crate::meter::{Outcome, Outcomes};
+use crate::realistic::{JOB_LENGTH, Realistic};
 use crate::tree::Tree;
-use quorate_client::ClientError;
-use quorate_client::new_request_id;
-use quorate_client::number_commands;
-use quorate_client::numbered_request_id;
-use quorate_client::v1;
-use quorate_client::v1::batch_command::Command;
 
 /// How many commands are made ahead at least…
 const COMMANDS_AHEAD: usize = 65_536;
@@ -155,8 +148,7 @@ impl Asker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Shape;
-    use crate::Skew;
+    use crate::{Shape, Skew};
 
     #[test]
     fn batches_reach_most_leaves_of_a_large_tree() {

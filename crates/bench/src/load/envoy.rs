@@ -3,29 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_client::channel_settings;
+use quorate_proto::Codec;
+use quorate_proto::envoy::{Code, Descriptor, Entry, PATH, RateLimitRequest, RateLimitResponse};
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 
 use super::Asker;
-use crate::BenchError;
-use crate::Figure;
-use crate::Observer;
-use crate::Options;
-use crate::Plan;
-use crate::Report;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
+use crate::meter::{Outcome, Outcomes};
 use crate::site::Site;
 use crate::tree::Tree;
-use quorate_client::channel_settings;
-use quorate_proto::Codec;
-use quorate_proto::envoy::Code;
-use quorate_proto::envoy::Descriptor;
-use quorate_proto::envoy::Entry;
-use quorate_proto::envoy::PATH;
-use quorate_proto::envoy::RateLimitRequest;
-use quorate_proto::envoy::RateLimitResponse;
+use crate::{BenchError, Figure, Observer, Options, Plan, Report};
 
 const DOMAIN: &str = "bench";
 

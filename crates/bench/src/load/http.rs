@@ -4,23 +4,19 @@ use std::error::Error;
 use std::time::Duration;
 
 use http_body_util::BodyExt as _;
-use hyper::Method;
-use hyper::Request;
-use hyper::StatusCode;
 use hyper::client::conn::http1;
-use hyper::header;
+use hyper::{Method, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
+use quorate_base::values::quota_id;
+use quorate_client::Read;
 use serde_json::json;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::Asker;
 use crate::HttpCall;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
+use crate::meter::{Outcome, Outcomes};
 use crate::tree::RESOURCE;
-use quorate_base::values::quota_id;
-use quorate_client::Read;
 
 /// Between two attempts to connect.
 const PAUSE: Duration = Duration::from_millis(50);

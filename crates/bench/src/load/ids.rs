@@ -1,10 +1,8 @@
 //! Request ids by the thousand.
 
+use quorate_client::{new_request_id, numbered_request_id};
 use tokio::time::Instant;
 use uuid::Uuid;
-
-use quorate_client::new_request_id;
-use quorate_client::numbered_request_id;
 
 /// How many ids follow from one that is made: a new one asks the system for chance and time.
 const RUN: u64 = 1_024;

@@ -1,11 +1,10 @@
 //! Batches of reserves, commits and releases. They cannot be made ahead: each names holds from earlier answers.
 
+use quorate_client::{new_request_id, v1};
 use tokio::sync::OwnedMutexGuard;
 
 use super::Asker;
 use crate::lifecycle::Cycle;
-use quorate_client::new_request_id;
-use quorate_client::v1;
 
 impl Asker {
     pub(super) async fn lifecycle(self, mut cycle: OwnedMutexGuard<Cycle>, size: usize) {

@@ -2,13 +2,11 @@
 
 use std::collections::VecDeque;
 
+use quorate_client::{ClientError, v1};
 use tokio::time::Instant;
 
 use super::Asker;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
-use quorate_client::ClientError;
-use quorate_client::v1;
+use crate::meter::{Outcome, Outcomes};
 
 /// How many holds each client has under way before it goes on with the oldest.
 const UNDER_WAY: usize = 8;

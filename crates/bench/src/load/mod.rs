@@ -14,34 +14,21 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_client::{Client, v1};
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::ids::Ids;
-use self::watch::Begun;
-use self::watch::Watchers;
-use super::BenchError;
-use super::Figure;
-use super::Interval;
-use super::NodeUse;
-use super::Observer;
-use super::Options;
-use super::Plan;
-use super::Report;
-use super::Target;
-use super::Usage;
-use super::Work;
+use self::watch::{Begun, Watchers};
 use super::course::Course;
-use super::draw::Draw;
-use super::draw::Random;
+use super::draw::{Draw, Random};
 use super::lifecycle::Cycle;
 use super::meter::Meter;
 use super::realistic::Realistic;
 use super::site::Site;
 use super::tree::Tree;
-use quorate_client::Client;
-use quorate_client::v1;
+use super::{BenchError, Figure, Interval, NodeUse, Observer, Options, Plan, Report, Target, Usage, Work};
 
 /// How often it is told how far it has come.
 const TOLD: Duration = Duration::from_millis(250);

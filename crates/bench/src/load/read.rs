@@ -1,10 +1,10 @@
 //! Reads of the quota of a leaf.
 
-use super::Asker;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
-use crate::tree::RESOURCE;
 use quorate_client::Read;
+
+use super::Asker;
+use crate::meter::{Outcome, Outcomes};
+use crate::tree::RESOURCE;
 
 impl Asker {
     pub(super) async fn read(mut self, read: Read) {

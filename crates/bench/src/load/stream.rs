@@ -4,17 +4,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use futures_util::stream::poll_fn;
+use quorate_client::v1::batch_command::Command;
+use quorate_client::{ClientError, Submission, number_commands, v1};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Asker;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
-use quorate_client::ClientError;
-use quorate_client::Submission;
-use quorate_client::number_commands;
-use quorate_client::v1;
-use quorate_client::v1::batch_command::Command;
+use crate::meter::{Outcome, Outcomes};
 
 /// How long a client waits that has lost its stream.
 const PAUSE: Duration = Duration::from_millis(50);

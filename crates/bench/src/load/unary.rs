@@ -1,8 +1,7 @@
 //! One reservation per call.
 
 use super::Asker;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
+use crate::meter::{Outcome, Outcomes};
 
 impl Asker {
     pub(super) async fn unary(mut self) {

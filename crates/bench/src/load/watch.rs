@@ -1,28 +1,21 @@
 //! Reservations, and those who watch them: how long each takes from when it should have begun until it
 //! has reached somebody who watches.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::PoisonError;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_client::v1::event::Body;
+use quorate_client::v1::watch_request::Start;
+use quorate_client::v1::watch_response::Item;
+use quorate_client::{Client, Watcher, v1};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::Asker;
 use crate::BenchError;
-use crate::meter::Meter;
-use crate::meter::Outcome;
-use crate::meter::Outcomes;
+use crate::meter::{Meter, Outcome, Outcomes};
 use crate::tree::Tree;
-use quorate_client::Client;
-use quorate_client::Watcher;
-use quorate_client::v1;
-use quorate_client::v1::event::Body;
-use quorate_client::v1::watch_request::Start;
-use quorate_client::v1::watch_response::Item;
 
 /// How long a watch is silent at most: so long is waited at the end, too.
 const BOOKMARK_MS: u32 = 200;

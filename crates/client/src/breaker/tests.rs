@@ -4,15 +4,12 @@ use std::cell::Cell;
 use std::collections::HashMap;
 use std::io;
 
-use tonic::ConnectError;
-use tonic::Response;
-use tonic_types::ErrorDetails;
-use tonic_types::StatusExt as _;
+use tonic::{ConnectError, Response};
+use tonic_types::{ErrorDetails, StatusExt as _};
 
 use super::*;
-use crate::ClientOptions;
-use crate::new_request_id;
 use crate::retry::Repeat;
+use crate::{ClientOptions, new_request_id};
 
 const COOLDOWN: Duration = Duration::from_secs(60);
 

@@ -3,16 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_proto::v1::{BackupChunk, CreateBackupRequest};
 use tokio::time::timeout;
 use tonic::Streaming;
 
 use super::call;
-use crate::Client;
-use crate::ClientError;
-use crate::retry::Repeat;
-use crate::retry::words;
-use quorate_proto::v1::BackupChunk;
-use quorate_proto::v1::CreateBackupRequest;
+use crate::retry::{Repeat, words};
+use crate::{Client, ClientError};
 
 /// A node may be silent for so long between two chunks, or for the client's timeout if that is longer.
 const SILENCE: Duration = Duration::from_secs(60);

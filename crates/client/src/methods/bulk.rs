@@ -3,22 +3,15 @@
 use bytes::Bytes;
 use futures_util::Stream;
 use prost::Message as _;
-use tonic::Status;
-use tonic::Streaming;
+use quorate_proto::v1::*;
 use tonic::codegen::http::uri::PathAndQuery;
+use tonic::{Status, Streaming};
 use uuid::Uuid;
 
-use super::call;
-use super::encoded;
-use super::version;
-use crate::Client;
-use crate::ClientError;
+use super::{call, encoded, version};
 use crate::identity::number_commands;
-use crate::rejection_of;
-use crate::retry::Repeat;
-use crate::retry::was_not_reached;
-use crate::retry::words;
-use quorate_proto::v1::*;
+use crate::retry::{Repeat, was_not_reached, words};
+use crate::{Client, ClientError, rejection_of};
 
 impl Client {
     /// Many commands in one call: all or nothing when the message is `atomic`, each on its own

@@ -1,10 +1,10 @@
 //! The nodes and who they are to each other. These calls have no request_id.
 
-use super::call;
-use crate::Client;
-use crate::ClientError;
-use crate::retry::Repeat;
 use quorate_proto::v1::*;
+
+use super::call;
+use crate::retry::Repeat;
+use crate::{Client, ClientError};
 
 impl Client {
     /// Forms the cluster from the members in the configuration of the node asked.

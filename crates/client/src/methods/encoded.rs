@@ -5,17 +5,14 @@ use std::marker::PhantomData;
 
 use bytes::Bytes;
 use prost::Message;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
+use quorate_proto::{Decoder, Undecoded};
 use tonic::client::Grpc;
 use tonic::codec::Codec;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
 
 use crate::DECODE_LIMIT_BYTES;
-use quorate_proto::Decoder;
-use quorate_proto::Undecoded;
 
 /// Sends an encoded message, as the stubs send theirs.
 pub(super) async fn unary<A: Message + Default + Send + 'static>(

@@ -2,11 +2,8 @@
 
 use uuid::Uuid;
 
-use super::call;
-use super::command;
-use super::command_or_question;
-use crate::Client;
-use crate::ClientError;
+use super::{call, command, command_or_question};
 use crate::retry::Repeat;
+use crate::{Client, ClientError};
 
 quorate_proto::client_methods!();

@@ -1,10 +1,8 @@
 //! Reads by idempotency key.
 
 use super::call;
-use crate::Client;
-use crate::ClientError;
 use crate::retry::Repeat;
-use crate::v1;
+use crate::{Client, ClientError, v1};
 
 impl Client {
     /// The hold that was reserved with an idempotency key: live, or closed within the key's window.

@@ -1,14 +1,11 @@
 //! Changes of a hold that take their arguments one by one.
 
+use quorate_proto::v1::*;
 use uuid::Uuid;
 
-use super::call;
-use super::command;
-use super::command_or_question;
-use crate::Client;
-use crate::ClientError;
+use super::{call, command, command_or_question};
 use crate::retry::Repeat;
-use quorate_proto::v1::*;
+use crate::{Client, ClientError};
 
 impl Client {
     /// Lets a hold live for `ttl_ms` from log time now.

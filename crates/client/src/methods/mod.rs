@@ -21,13 +21,6 @@ mod replay;
 mod version;
 mod watch;
 
-use tonic::transport::Channel;
-
-pub use self::backup::Backup;
-pub use self::bulk::Submission;
-pub use self::plans::Rollout;
-pub use self::watch::Watcher;
-use super::DECODE_LIMIT_BYTES;
 use quorate_proto::v1::auth_client::AuthClient;
 use quorate_proto::v1::automation_client::AutomationClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
@@ -37,6 +30,13 @@ use quorate_proto::v1::ledger_client::LedgerClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::quotas_client::QuotasClient;
 use quorate_proto::v1::what_if_client::WhatIfClient;
+use tonic::transport::Channel;
+
+pub use self::backup::Backup;
+pub use self::bulk::Submission;
+pub use self::plans::Rollout;
+pub use self::watch::Watcher;
+use super::DECODE_LIMIT_BYTES;
 
 fn ledger(channel: Channel) -> LedgerClient<Channel> {
     LedgerClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)

@@ -7,20 +7,13 @@ use std::time::Duration;
 use futures_util::stream;
 use prost::Message as _;
 use tokio::time::timeout;
-use tonic::Code;
-use tonic::Status;
+use tonic::{Code, Status};
 use uuid::Uuid;
 
 use super::call;
-use crate::Client;
-use crate::ClientError;
-use crate::Read;
-use crate::numbered_request_id;
-use crate::rejection_of;
-use crate::retry::Repeat;
-use crate::retry::words;
-use crate::v1;
+use crate::retry::{Repeat, words};
 use crate::v1::rejection::Reason;
+use crate::{Client, ClientError, Read, numbered_request_id, rejection_of, v1};
 
 /// Most items of one command, and most changes.
 const MAX_ITEMS: usize = 8_192;

@@ -4,11 +4,11 @@
 //! Of a list each call is one page: the first has the token "", and size 0 is the server's default. A
 //! page may be empty and still have a token for the next.
 
-use super::call;
-use crate::Client;
-use crate::ClientError;
-use crate::retry::Repeat;
 use quorate_proto::v1::*;
+
+use super::call;
+use crate::retry::Repeat;
+use crate::{Client, ClientError};
 
 /// What the tree, the catalogue and the templates are.
 impl Client {

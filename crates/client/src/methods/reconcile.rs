@@ -1,10 +1,8 @@
 //! Reconcile, which is safe to repeat without a request id.
 
 use super::call;
-use crate::Client;
-use crate::ClientError;
 use crate::retry::Repeat;
-use crate::v1;
+use crate::{Client, ClientError, v1};
 
 impl Client {
     /// Compares the holds of a subtree with an inventory, and with `apply` repairs the drift. After a retry, the

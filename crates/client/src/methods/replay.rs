@@ -1,11 +1,8 @@
 //! What-if, which needs all the time of a call in one try.
 
 use super::call;
-use crate::Client;
-use crate::ClientError;
-use crate::Read;
 use crate::retry::Repeat;
-use crate::v1;
+use crate::{Client, ClientError, Read, v1};
 
 impl Client {
     /// Who would have been denied or admitted if a plan had held throughout a window. The replay is truncated when

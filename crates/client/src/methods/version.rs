@@ -6,13 +6,10 @@ use std::sync::atomic::Ordering;
 use tonic::Status;
 
 use super::call;
-use crate::Client;
-use crate::ClientError;
 use crate::retry::Repeat;
-use crate::v1;
 use crate::v1::batch_command::Command;
-use crate::v1::rejection::PreconditionFailed;
-use crate::v1::rejection::Reason;
+use crate::v1::rejection::{PreconditionFailed, Reason};
+use crate::{Client, ClientError, v1};
 
 /// The first cluster version whose members all know these fields.
 const SINCE: u32 = 13;

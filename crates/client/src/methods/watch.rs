@@ -2,23 +2,15 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::timeout;
-use tonic::Status;
-use tonic::Streaming;
-
-use crate::Client;
-use crate::ClientError;
-use crate::rejection_of;
-use crate::retry::FIRST_PAUSE;
-use crate::retry::LONGEST_PAUSE;
-use crate::retry::may_go_better_elsewhere;
-use crate::retry::words;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_proto::v1::watch_request::Start;
 use quorate_proto::v1::watch_response::Item;
 use quorate_proto::v1::*;
+use tokio::time::{Instant, timeout};
+use tonic::{Status, Streaming};
+
+use crate::retry::{FIRST_PAUSE, LONGEST_PAUSE, may_go_better_elsewhere, words};
+use crate::{Client, ClientError, rejection_of};
 
 /// What a node takes for the longest silence when it is not told, in milliseconds.
 const DEFAULT_BOOKMARK_MS: u32 = 5_000;

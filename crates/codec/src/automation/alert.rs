@@ -1,24 +1,11 @@
 //! Alerts and their notices.
 
-use super::choice;
-use super::named;
-use super::number_of;
-use super::optional_name;
-use super::required;
-use crate::command::name;
-use crate::command::path;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::automation::Alert;
-use quorate_ledger::automation::AlertKind;
-use quorate_ledger::automation::ConditionKey;
-use quorate_ledger::automation::Named;
-use quorate_ledger::automation::Notice;
-use quorate_ledger::automation::Notification;
-use quorate_ledger::automation::Severity;
+use quorate_ledger::automation::{Alert, AlertKind, ConditionKey, Named, Notice, Notification, Severity};
+use quorate_ledger::{Malformed, Name, ResourceId, ScopeId};
 use quorate_proto::v1;
+
+use super::{choice, named, number_of, optional_name, required};
+use crate::command::{name, path};
 
 const KINDS: [AlertKind; 6] = [
     AlertKind::Utilization,

@@ -1,22 +1,14 @@
 //! The commands.
 
-use super::alert::decode_alert;
-use super::decode_rule;
-use super::encode_alert;
-use super::encode_rule;
-use super::named;
-use super::required;
-use super::texts;
-use crate::command::Message;
-use crate::command::name;
-use crate::command::path;
-use crate::command::within;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
 use quorate_ledger::automation::AutomationChange as Change;
 use quorate_ledger::quota::MAX_DURATION_MS;
 use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
+
+use super::alert::decode_alert;
+use super::{decode_rule, encode_alert, encode_rule, named, required, texts};
+use crate::command::{Message, name, path, within};
 
 pub(crate) fn decode_command(message: Message) -> Result<Command, Malformed> {
     Ok(Command::Automation(Box::new(match message {

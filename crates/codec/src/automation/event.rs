@@ -1,29 +1,18 @@
 //! The events.
 
-use super::alert::condition_key;
-use super::alert::decode_alert;
-use super::alert::decode_notice;
-use super::decode_rule;
-use super::encode_alert;
-use super::encode_notice;
-use super::encode_rule;
-use super::encode_source;
-use super::named;
-use super::optional_name;
-use super::rule::decode_source;
-use super::texts;
-use crate::command::name;
-use crate::command::path;
-use crate::number;
-use quorate_ledger::Body;
-use quorate_ledger::Malformed;
-use quorate_ledger::automation::AutomationEvent as Event;
-use quorate_ledger::automation::LimitScaled;
-use quorate_ledger::automation::RuleApplied;
-use quorate_ledger::automation::ScanAdvanced;
+use quorate_ledger::automation::{AutomationEvent as Event, LimitScaled, RuleApplied, ScanAdvanced};
 use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::{Body, Malformed};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;
+
+use super::alert::{condition_key, decode_alert, decode_notice};
+use super::rule::decode_source;
+use super::{
+    decode_rule, encode_alert, encode_notice, encode_rule, encode_source, named, optional_name, texts,
+};
+use crate::command::{name, path};
+use crate::number;
 
 pub(crate) fn decode_event(message: Message) -> Result<Body, Malformed> {
     Ok(Body::Automation(Box::new(match message {

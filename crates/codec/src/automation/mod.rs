@@ -6,25 +6,16 @@ mod event;
 mod row;
 mod rule;
 
-pub use self::alert::encode_alert;
-pub use self::alert::encode_notice;
-pub use self::alert::encode_notification;
-pub(super) use self::command::decode_command;
-pub(super) use self::command::encode_command;
-pub(super) use self::event::decode_event;
-pub(super) use self::event::encode_event;
-pub(super) use self::row::decode_entry;
-pub(super) use self::row::encode_entry;
-pub(super) use self::rule::decode_autoscale;
-pub(super) use self::rule::decode_rule;
-pub(super) use self::rule::encode_autoscale;
-pub use self::rule::encode_rule;
-pub use self::rule::encode_source;
-use super::command::name;
-use super::command::path;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
 use quorate_ledger::automation::Named;
+use quorate_ledger::{Malformed, Name};
+
+pub use self::alert::{encode_alert, encode_notice, encode_notification};
+pub(super) use self::command::{decode_command, encode_command};
+pub(super) use self::event::{decode_event, encode_event};
+pub(super) use self::row::{decode_entry, encode_entry};
+pub(super) use self::rule::{decode_autoscale, decode_rule, encode_autoscale};
+pub use self::rule::{encode_rule, encode_source};
+use super::command::{name, path};
 
 fn named(scope: &str, text: &str) -> Result<Named, Malformed> {
     Ok(Named { scope: path("scope", scope)?, name: name("name", text)? })

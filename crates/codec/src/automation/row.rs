@@ -2,33 +2,18 @@
 
 use std::sync::Arc;
 
-use super::alert;
-use super::alert::condition_key;
-use super::alert::decode_notice;
-use super::encode_notice;
-use super::encode_notification;
-use super::encode_source;
-use super::optional_name;
-use super::required;
-use super::rule;
-use crate::command::name;
-use crate::number;
-use quorate_ledger::Malformed;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::automation::Assignment;
-use quorate_ledger::automation::Condition;
-use quorate_ledger::automation::Cursor;
-use quorate_ledger::automation::DenialWindow;
-use quorate_ledger::automation::Direction;
-use quorate_ledger::automation::Entry;
-use quorate_ledger::automation::Monitor;
-use quorate_ledger::automation::Notification;
-use quorate_ledger::automation::Placed;
-use quorate_ledger::automation::Scaler;
-use quorate_ledger::automation::Scan;
+use quorate_ledger::automation::{
+    Assignment, Condition, Cursor, DenialWindow, Direction, Entry, Monitor, Notification, Placed, Scaler,
+    Scan,
+};
+use quorate_ledger::{Malformed, ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::automation_row::Entry as Message;
+
+use super::alert::{condition_key, decode_notice};
+use super::{alert, encode_notice, encode_notification, encode_source, optional_name, required, rule};
+use crate::command::name;
+use crate::number;
 
 pub(crate) fn encode_entry(entry: &Entry) -> storage::AutomationRow {
     let row = |id, ScopeId(scope_id), resource_id, entry| storage::AutomationRow {

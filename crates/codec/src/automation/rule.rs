@@ -1,24 +1,13 @@
 //! Rules, and the autoscale policy.
 
+use quorate_ledger::automation::{AssignmentRule, Autoscale, Named, Pattern, Selector, Source, Step};
+use quorate_ledger::{Malformed, Name};
+use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use super::choice;
-use super::named;
-use super::number_of;
-use super::required;
-use crate::command::name;
-use crate::command::tree;
+use super::{choice, named, number_of, required};
+use crate::command::{name, tree};
 use crate::number;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::automation::AssignmentRule;
-use quorate_ledger::automation::Autoscale;
-use quorate_ledger::automation::Named;
-use quorate_ledger::automation::Pattern;
-use quorate_ledger::automation::Selector;
-use quorate_ledger::automation::Source;
-use quorate_ledger::automation::Step;
-use quorate_proto::v1;
 
 const SOURCES: [Source; 4] = [Source::Rule, Source::Clamped, Source::Blocked, Source::Manual];
 

@@ -2,24 +2,15 @@
 
 use std::sync::Arc;
 
-use super::encode_labels;
-use super::labels;
-use crate::number;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::command::Commit;
-use quorate_ledger::command::HoldAmount;
-use quorate_ledger::command::Line;
-use quorate_ledger::command::Mode;
-use quorate_ledger::command::Release;
-use quorate_ledger::command::Renew;
-use quorate_ledger::command::Reserve;
-use quorate_ledger::command::ReserveBooked;
-use quorate_ledger::command::Resize;
+use quorate_ledger::command::{
+    Commit, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked, Resize,
+};
 use quorate_ledger::hold::Tags;
+use quorate_ledger::{Command, Malformed, Name, Path};
 use quorate_proto::v1;
+
+use super::{encode_labels, labels};
+use crate::number;
 
 /// Most holders that a denial names per blocking quota.
 const MAX_HOLDERS: u32 = 10;

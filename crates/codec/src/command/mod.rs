@@ -22,38 +22,21 @@ mod template;
 mod timed;
 pub(super) mod tree;
 
-use super::access;
-use super::automation;
-use super::idempotency;
-use super::idempotency::Keys;
-use super::settings;
-pub(super) use plain::read_plain_reserve;
-pub(super) use plain::write_plain_reserve;
-use quorate_ledger::Command;
-use quorate_ledger::Labels;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::RequestId;
-use quorate_ledger::command::Batch;
-use quorate_ledger::command::Forced;
-use quorate_ledger::command::MAX_BATCH;
-use quorate_ledger::command::UpdateResource;
-use quorate_ledger::version::UnusedIds;
-use quorate_ledger::version::UpgradeCluster;
+pub(super) use plain::{read_plain_reserve, write_plain_reserve};
+use quorate_ledger::command::{Batch, Forced, MAX_BATCH, UpdateResource};
+use quorate_ledger::version::{UnusedIds, UpgradeCluster};
+use quorate_ledger::{Command, Labels, LogTime, Malformed, Name, Path, RequestId};
 pub(super) use quorate_proto::storage::v1::request::Command as Logged;
 use quorate_proto::v1;
 use quorate_proto::v1::access_changed::Change;
 pub use quorate_proto::v1::batch_command::Command as Message;
-pub(super) use template::encode_planned_template;
-pub(super) use template::planned_template;
-pub(super) use timed::decode_counts;
-pub(super) use timed::encode_counts;
-pub(super) use tree::decode_child_policy;
-pub(super) use tree::decode_resource;
-pub(super) use tree::encode_child_policy;
+pub(super) use template::{encode_planned_template, planned_template};
+pub(super) use timed::{decode_counts, encode_counts};
 pub use tree::encode_resource;
+pub(super) use tree::{decode_child_policy, decode_resource, encode_child_policy};
+
+use super::idempotency::Keys;
+use super::{access, automation, idempotency, settings};
 
 /// Reads the request id of a client.
 pub fn request_id(text: &str) -> Result<RequestId, Malformed> {

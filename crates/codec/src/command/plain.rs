@@ -6,22 +6,15 @@
 
 use std::sync::Arc;
 
+use quorate_ledger::command::{Line, MAX_LINES, Mode, Reserve};
+use quorate_ledger::hold::Tags;
+use quorate_ledger::labels::MAX_LABELS;
+use quorate_ledger::{Command, Labels, Name, Path};
 use smallvec::SmallVec;
 
 use super::hold;
-use crate::fields::Fields;
-use crate::fields::Writer;
+use crate::fields::{Fields, Writer};
 use crate::hold::write_tags;
-use quorate_ledger::Command;
-use quorate_ledger::Labels;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::command::Line;
-use quorate_ledger::command::MAX_LINES;
-use quorate_ledger::command::Mode;
-use quorate_ledger::command::Reserve;
-use quorate_ledger::hold::Tags;
-use quorate_ledger::labels::MAX_LABELS;
 
 const WHAT: &str = "a reservation";
 
@@ -136,17 +129,13 @@ fn line(message: &[u8], last: &mut Option<Name>) -> Option<Line> {
 #[cfg(test)]
 mod tests {
     use prost::Message as _;
+    use quorate_ledger::text::MAX_BYTES;
+    use quorate_ledger::{RequestId, Stamp};
+    use quorate_proto::v1;
 
     use super::*;
     use crate::batch;
-    use crate::command::Message;
-    use crate::command::decode;
-    use crate::command::encode;
-    use crate::command::encode_logged;
-    use quorate_ledger::RequestId;
-    use quorate_ledger::Stamp;
-    use quorate_ledger::text::MAX_BYTES;
-    use quorate_proto::v1;
+    use crate::command::{Message, decode, encode, encode_logged};
 
     fn encoded(reserve: v1::ReserveRequest) -> Vec<u8> {
         v1::BatchCommand { tag: 0, command: Some(Message::Reserve(reserve)) }.encode_to_vec()

@@ -1,23 +1,14 @@
 //! Commands on quotas.
 
-use super::name;
-use super::path;
-use super::time;
-use crate::mask;
-use crate::number;
-use crate::policy;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::command::AdjustQuota;
-use quorate_ledger::command::CancelSchedule;
-use quorate_ledger::command::DeleteQuota;
-use quorate_ledger::command::LockQuota;
-use quorate_ledger::command::OverrideQuota;
-use quorate_ledger::command::SetQuota;
-use quorate_ledger::command::TransferQuota;
-use quorate_ledger::command::UnlockQuota;
+use quorate_ledger::command::{
+    AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, OverrideQuota, SetQuota, TransferQuota, UnlockQuota,
+};
 use quorate_ledger::quota::PolicyField;
+use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
+
+use super::{name, path, time};
+use crate::{mask, number, policy};
 
 pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Command, Malformed> {
     let scope = path("scope", &message.scope)?;

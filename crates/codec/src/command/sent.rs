@@ -1,25 +1,18 @@
 //! Commands as clients send them by the thousand, in batches and streams: of a usual reservation no message is made.
 
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
-use prost::DecodeError;
-use prost::Message as _;
-
-use super::plain::RESERVE;
-use super::plain::read_reserve_request;
-use crate::batch::Canonical;
-use crate::batch::Prepared;
-use crate::batch::Unhashed;
-use crate::familiar::Familiar;
-use crate::fields::Fields;
-use quorate_ledger::Command;
-use quorate_ledger::Name;
-use quorate_ledger::RequestId;
+use prost::{DecodeError, Message as _};
 use quorate_ledger::command::MAX_BATCH;
 use quorate_ledger::warm::TOGETHER;
+use quorate_ledger::{Command, Name, RequestId};
 use quorate_proto::v1;
+
+use super::plain::{RESERVE, read_reserve_request};
+use crate::batch::{Canonical, Prepared, Unhashed};
+use crate::familiar::Familiar;
+use crate::fields::Fields;
 
 const WHAT: &str = "a batch";
 
@@ -206,10 +199,11 @@ pub fn independent_commands(batch: &[u8]) -> Option<Vec<Range<usize>>> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_ledger::Request;
+
     use super::*;
     use crate::command;
     use crate::command::Message;
-    use quorate_ledger::Request;
 
     fn reservation(tag: u64) -> v1::BatchCommand {
         let line = |scope: &str| v1::Line {

@@ -1,17 +1,11 @@
 //! Commands on templates, and whole plans.
 
-use super::name;
-use super::path;
-use crate::plan;
-use crate::policy;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::command::ApplyTemplate;
-use quorate_ledger::command::MAX_BATCH;
-use quorate_ledger::command::Plan;
-use quorate_ledger::command::PutTemplate;
-use quorate_ledger::command::TemplateQuota;
+use quorate_ledger::command::{ApplyTemplate, MAX_BATCH, Plan, PutTemplate, TemplateQuota};
+use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
+
+use super::{name, path};
+use crate::{plan, policy};
 
 pub(super) fn put_template(message: v1::PutTemplateRequest) -> Result<Command, Malformed> {
     let v1::PutTemplateRequest { name, description, quotas, if_version, .. } = message;

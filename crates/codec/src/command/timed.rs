@@ -1,26 +1,15 @@
 //! Commands that spend, price and book.
 
-use super::hold::encode_lines;
-use super::hold::lines;
-use super::labels;
-use super::name;
-use super::path;
-use super::time;
-use crate::hold::encode_tags;
-use crate::number;
-use crate::timing;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::command::Consume;
-use quorate_ledger::command::CountDenials;
-use quorate_ledger::command::CreateBooking;
-use quorate_ledger::command::Refund;
-use quorate_ledger::command::Repeat;
-use quorate_ledger::command::ResetQuota;
-use quorate_ledger::command::SetPrice;
+use quorate_ledger::command::{Consume, CountDenials, CreateBooking, Refund, Repeat, ResetQuota, SetPrice};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
+
+use super::hold::{encode_lines, lines};
+use super::{labels, name, path, time};
+use crate::hold::encode_tags;
+use crate::{number, timing};
 
 const INHERIT: &str = "inherit";
 

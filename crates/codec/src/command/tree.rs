@@ -1,21 +1,11 @@
 //! Commands on scopes and resources.
 
-use super::encode_labels;
-use super::labels;
-use super::name;
-use super::path;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::command::CreateScope;
-use quorate_ledger::command::DeleteScope;
-use quorate_ledger::command::MoveScope;
-use quorate_ledger::command::UpdateScope;
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::tree::Schema;
+use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
+use quorate_ledger::tree::{ChildPolicy, Schema};
+use quorate_ledger::{Command, Malformed, Name, Resource, ResourceKind};
 use quorate_proto::v1;
+
+use super::{encode_labels, labels, name, path};
 
 pub(super) fn create_scope(message: v1::CreateScopeRequest) -> Result<Command, Malformed> {
     CreateScope::new(

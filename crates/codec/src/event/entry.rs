@@ -4,24 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use prost::Message;
+use quorate_ledger::access::Identity;
+use quorate_ledger::apply::{RefusedClock, Stamp};
+use quorate_ledger::{Request, RequestId, Revision};
+use quorate_proto::v1;
 
-use super::Corrupt;
-use super::Position;
-use super::WHAT;
-use super::array;
-use super::stored::Happened;
-use super::stored::Stored;
-use crate::batch::fingerprint_of;
-use crate::batch::fingerprint_of_encoded;
+use super::stored::{Happened, Stored};
+use super::{Corrupt, Position, WHAT, array};
+use crate::batch::{fingerprint_of, fingerprint_of_encoded};
 use crate::command;
 use crate::command::Logged;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
-use quorate_ledger::access::Identity;
-use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::apply::Stamp;
-use quorate_proto::v1;
 
 /// An event in full, with the request that it answers alone. Finding that out takes most of the
 /// time of reading a log entry back, and can be done for each event by itself.
@@ -109,9 +101,7 @@ enum Asked<'a> {
 
 /// A batch has as many commands as events; a plan and a template are one command.
 fn in_parts<'a>(event: &Stored<'_>, commands: &[&'a [u8]], of: u32) -> Result<Asked<'a>, Corrupt> {
-    use v1::batch_command::Command::ApplyAndPrune;
-    use v1::batch_command::Command::ApplyPlan;
-    use v1::batch_command::Command::ApplyTemplate;
+    use v1::batch_command::Command::{ApplyAndPrune, ApplyPlan, ApplyTemplate};
     let messages = commands.iter().map(|command| message(event, command));
     let messages: Vec<v1::BatchCommand> = messages.collect::<Result<_, _>>()?;
     let is_document = |command: &v1::BatchCommand| {

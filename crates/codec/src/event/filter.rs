@@ -1,14 +1,13 @@
 //! Which events a reader wants.
 
+use quorate_ledger::{Malformed, Name, Path};
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
+
 use super::kinds::Kind;
 use super::names;
 use super::names::Named;
 use crate::command;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_proto::v1;
-use quorate_proto::v1::event::Body;
 
 /// The kinds of events: the names of their bodies.
 pub const KINDS: [&str; Body::FIELD_NAMES.len()] = Body::FIELD_NAMES;
@@ -149,10 +148,10 @@ fn is_at_or_below(path: &str, top: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use prost_reflect::DescriptorPool;
-
-    use super::*;
     use quorate_proto::v1::batch_command::Command;
     use quorate_proto::v1::rejection::Reason;
+
+    use super::*;
 
     fn filter(message: v1::EventFilter) -> Filter {
         Filter::decode(Some(message)).expect("a filter")

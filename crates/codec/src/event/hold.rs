@@ -2,29 +2,15 @@
 
 use std::num::NonZeroU64;
 
-use super::Decimals;
-use super::Message;
-use super::WHAT;
-use super::decode_amount;
-use crate::Corrupt;
-use crate::command::name;
-use crate::command::path;
-use crate::hold::decode_tags;
-use crate::hold::encode_tags;
-use crate::number;
-use crate::rejection;
-use crate::required;
-use quorate_ledger::Body;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::ScopeId;
-use quorate_ledger::event::EventLine;
-use quorate_ledger::event::HoldAfter;
-use quorate_ledger::event::Overrun;
-use quorate_ledger::event::OverrunReason;
-use quorate_ledger::event::Reserved;
+use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Reserved};
 use quorate_ledger::hold::Origin;
+use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
 use quorate_proto::v1;
+
+use super::{Decimals, Message, WHAT, decode_amount};
+use crate::command::{name, path};
+use crate::hold::{decode_tags, encode_tags};
+use crate::{Corrupt, number, rejection, required};
 
 pub(super) fn encode(body: &Body) -> Message {
     match body {

@@ -1,9 +1,10 @@
 //! The kinds of events that a filter can name.
 
-use super::filter::KINDS;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 use quorate_proto::v1::rejection::Reason;
+
+use super::filter::KINDS;
 
 /// Events of one kind, or rejections for one reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -26,55 +26,31 @@ mod write;
 
 use std::sync::Arc;
 
-use rust_decimal::Decimal;
-
-use super::Corrupt;
-use super::access;
-use super::array;
-use super::automation;
-use super::command::name;
-use super::command::path;
-use super::cost;
-use super::idempotency;
-use super::number;
-use super::policy::decode_clock;
-use super::policy::encode_clock;
-use super::rejection;
-use super::required;
-use super::settings;
-use super::sum::Sum;
-pub use entry::Recorded;
-pub use entry::decode_entry;
+pub use entry::{Recorded, decode_entry};
 pub use names::names_scope;
-use quorate_ledger::Amount;
-use quorate_ledger::Body;
-use quorate_ledger::Cause;
-use quorate_ledger::Event;
-use quorate_ledger::RequestId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
 use quorate_ledger::access::Identity;
 use quorate_ledger::epoch::EpochCause;
-use quorate_ledger::event::Annotated;
-use quorate_ledger::event::Part;
-use quorate_ledger::event::Touched;
+use quorate_ledger::event::{Annotated, Part, Touched};
 use quorate_ledger::key::KeyedCause;
 use quorate_ledger::quota::Clocks;
 use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::{Amount, Body, Cause, Event, RequestId, ResourceId, ScopeId};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;
-pub(super) use tree::decode_rules;
-pub(super) use tree::decode_template;
-pub(super) use tree::decode_versions;
-pub(super) use tree::encode_rules;
-pub(super) use tree::encode_template;
-pub(super) use tree::encode_versions;
+use rust_decimal::Decimal;
+pub(super) use tree::{
+    decode_rules, decode_template, decode_versions, encode_rules, encode_template, encode_versions,
+};
 #[cfg(test)]
 pub(super) use write::Unwritten;
 #[cfg(test)]
 pub(super) use write::write;
-pub use write::write_alone;
-pub use write::write_entry;
+pub use write::{write_alone, write_entry};
+
+use super::command::{name, path};
+use super::policy::{decode_clock, encode_clock};
+use super::sum::Sum;
+use super::{Corrupt, access, array, automation, cost, idempotency, number, rejection, required, settings};
 
 const WHAT: &str = "an event";
 

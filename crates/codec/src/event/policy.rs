@@ -1,22 +1,12 @@
 //! What happened to quotas.
 
-use super::Decimals;
-use super::Message;
-use super::WHAT;
-use super::decode_amount;
-use super::decode_optional;
-use super::encode_optional;
-use crate::Corrupt;
-use crate::policy;
-use crate::rejection;
-use crate::required;
-use quorate_ledger::Body;
-use quorate_ledger::Policy;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
 use quorate_ledger::event::TransferSide;
 use quorate_ledger::quota::ClockKind;
+use quorate_ledger::{Body, Policy, ResourceId, ScopeId};
 use quorate_proto::v1;
+
+use super::{Decimals, Message, WHAT, decode_amount, decode_optional, encode_optional};
+use crate::{Corrupt, policy, rejection, required};
 
 pub(super) fn encode(body: &Body) -> Message {
     match body {

@@ -8,22 +8,16 @@
 //! | `Touched` | what it touched |
 
 use prost::Message as _;
-use rust_decimal::Decimal;
-
-use super::Position;
-use super::WHAT;
-use super::write::CREDENTIAL;
-use super::write::GROUPS;
-use super::write::KEY;
-use super::write::PRINCIPAL;
-use crate::Corrupt;
-use crate::fields::Fields;
-use quorate_ledger::HoldId;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
 use quorate_ledger::event::Part;
+use quorate_ledger::{HoldId, LogTime, Revision};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
+use rust_decimal::Decimal;
+
+use super::write::{CREDENTIAL, GROUPS, KEY, PRINCIPAL};
+use super::{Position, WHAT};
+use crate::Corrupt;
+use crate::fields::Fields;
 
 /// An event in its bytes.
 #[derive(Debug, Clone)]

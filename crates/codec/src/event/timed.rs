@@ -1,34 +1,16 @@
 //! What was spent, priced and booked.
 
-use super::Decimals;
-use super::WHAT;
-use super::decode_total;
-use super::hold::decode_line;
-use super::hold::decode_origin;
-use super::hold::decode_overruns;
-use super::hold::encode_line;
-use super::hold::encode_origin;
-use super::hold::encode_overruns;
-use crate::Corrupt;
-use crate::booking;
-use crate::command::decode_counts;
-use crate::command::encode_counts;
-use crate::command::encode_labels;
-use crate::command::labels;
-use crate::cost;
-use crate::number;
-use crate::rejection::decode_name;
-use crate::rejection::decode_path;
-use crate::rejection::decode_quota;
-use crate::rejection::encode_quota;
-use quorate_ledger::Body;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
 use quorate_ledger::booking::BookingEnd;
-use quorate_ledger::event::EventLine;
-use quorate_ledger::event::Spend;
+use quorate_ledger::event::{EventLine, Spend};
+use quorate_ledger::{Body, ResourceId, ScopeId};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;
+
+use super::hold::{decode_line, decode_origin, decode_overruns, encode_line, encode_origin, encode_overruns};
+use super::{Decimals, WHAT, decode_total};
+use crate::command::{decode_counts, encode_counts, encode_labels, labels};
+use crate::rejection::{decode_name, decode_path, decode_quota, encode_quota};
+use crate::{Corrupt, booking, cost, number};
 
 /// An event with only the fields that prices and bookings add.
 pub(super) fn encode_annotations(body: &Body) -> v1::Event {

@@ -2,35 +2,20 @@
 
 use std::sync::Arc;
 
-use super::Decimals;
-use super::Message;
-use super::WHAT;
-use super::hold::decode_overruns;
-use super::hold::encode_overruns;
-use crate::Corrupt;
-use crate::command::Labelled;
-use crate::command::decode_child_policy;
-use crate::command::decode_resource;
-use crate::command::encode_child_policy;
-use crate::command::encode_labels;
-use crate::command::encode_resource;
-use crate::command::labels;
-use crate::command::name;
-use crate::command::path;
-use crate::policy;
-use crate::required;
-use quorate_ledger::Body;
-use quorate_ledger::Labels;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
 use quorate_ledger::amount::MAX_DECIMALS;
 use quorate_ledger::resource::Raised;
 use quorate_ledger::template::Template;
-use quorate_ledger::tree::Schema;
-use quorate_ledger::tree::TreeRules;
+use quorate_ledger::tree::{Schema, TreeRules};
+use quorate_ledger::{Body, Labels, Name, Path, ResourceId, ScopeId};
 use quorate_proto::v1;
+
+use super::hold::{decode_overruns, encode_overruns};
+use super::{Decimals, Message, WHAT};
+use crate::command::{
+    Labelled, decode_child_policy, decode_resource, encode_child_policy, encode_labels, encode_resource,
+    labels, name, path,
+};
+use crate::{Corrupt, policy, required};
 
 pub(super) fn encode(body: &Body) -> Message {
     match body {

@@ -8,26 +8,19 @@ use std::iter::Zip;
 use std::num::NonZeroU64;
 use std::slice;
 
-use super::Position;
-use super::encode_body;
+use quorate_ledger::access::split_signed;
+use quorate_ledger::event::{EventLine, HoldAfter, Reserved, Touched};
+use quorate_ledger::hold::Origin;
+use quorate_ledger::quota::Clock;
+use quorate_ledger::{Body, Cause, Event, Request};
+use quorate_proto::v1;
+
 use super::hold::encode_overruns;
-use crate::block;
-use crate::command;
+use super::{Position, encode_body};
 use crate::command::Logged;
 use crate::fields::Writer;
 use crate::hold::write_tags;
-use quorate_ledger::Body;
-use quorate_ledger::Cause;
-use quorate_ledger::Event;
-use quorate_ledger::Request;
-use quorate_ledger::access::split_signed;
-use quorate_ledger::event::EventLine;
-use quorate_ledger::event::HoldAfter;
-use quorate_ledger::event::Reserved;
-use quorate_ledger::event::Touched;
-use quorate_ledger::hold::Origin;
-use quorate_ledger::quota::Clock;
-use quorate_proto::v1;
+use crate::{block, command};
 
 /// The block of the events that an entry led to. `requests` are those of the entry, in their order, with
 /// the command of each as it stands there; not every one of them led to an event.

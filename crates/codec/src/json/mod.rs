@@ -22,14 +22,12 @@ use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use quorate_proto::v1;
 use smallvec::SmallVec;
 
 use self::scan::Scan;
-use self::schema::Field;
-use self::schema::Kind;
-use self::schema::Schema;
+use self::schema::{Field, Kind, Schema};
 use super::fields::Writer;
-use quorate_proto::v1;
 
 /// What an export is made of.
 static RECORD: LazyLock<Schema> = LazyLock::new(|| Schema::of("quorate.v1.ExportRecord"));

@@ -3,10 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use prost_reflect::DescriptorPool;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::MessageDescriptor;
-
+use prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 use quorate_proto::v1;
 
 /// The number of the message that a schema is of.

@@ -1,10 +1,10 @@
 use std::collections::BTreeSet;
 
 use prost::Message as _;
-
-use super::*;
 use quorate_proto::v1;
 use quorate_proto::v1::export_record::Record;
+
+use super::*;
 
 fn exported(record: Record) -> v1::ExportRecord {
     v1::ExportRecord { record: Some(record), leaf_hash: vec![0xFB; 32] }

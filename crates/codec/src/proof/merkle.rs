@@ -9,13 +9,10 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use ct_merkle::ConsistencyProof;
-use ct_merkle::InclusionProof;
-use ct_merkle::RootHash;
+use ct_merkle::{ConsistencyProof, InclusionProof, RootHash};
 use sha2::Sha256;
 
-use crate::sha256::sha256;
-use crate::sha256::sha256_of_each;
+use crate::sha256::{sha256, sha256_of_each};
 
 /// A SHA-256 hash; in Base64 when it is shown, as in checkpoints.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Hash, PartialOrd, Ord)]

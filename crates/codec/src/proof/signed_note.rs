@@ -20,15 +20,12 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use ed25519_dalek::Signature;
-use ed25519_dalek::Signer as _;
-use ed25519_dalek::SigningKey;
-use ed25519_dalek::VerifyingKey;
+use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
+use quorate_ledger::LogTime;
 
 use super::merkle::Hash;
 use crate::digest::StateDigest;
 use crate::sha256::sha256;
-use quorate_ledger::LogTime;
 
 /// The signature type of Ed25519.
 const ED25519: u8 = 1;

@@ -18,31 +18,18 @@ use std::iter::Peekable;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use super::EMPTY;
-use super::HOLD;
-use super::ROWS;
-use super::WHAT;
-use super::hold_numbers;
-use super::write_hold_numbers;
-use super::write_hold_row;
-use super::write_hold_texts;
-use super::write_request_row;
-use crate::Corrupt;
-use crate::array;
-use crate::fields::Fields;
-use crate::fields::Writer;
-use crate::keys::FORMAT;
-use crate::local;
-use quorate_ledger::Amount;
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Hold;
-use quorate_ledger::RequestId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
 use quorate_ledger::amount::MAX_DECIMALS;
 use quorate_ledger::hold::HoldLine;
 use quorate_ledger::request::Decided;
+use quorate_ledger::{Amount, Grant, Granted, Hold, RequestId, ResourceId, ScopeId};
+
+use super::{
+    EMPTY, HOLD, ROWS, WHAT, hold_numbers, write_hold_numbers, write_hold_row, write_hold_texts,
+    write_request_row,
+};
+use crate::fields::{Fields, Writer};
+use crate::keys::FORMAT;
+use crate::{Corrupt, array, local};
 
 /// The fields of `Record` with runs.
 const HOLDS: u32 = 2;
@@ -267,11 +254,12 @@ fn read_requests(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::rows::encode;
     use quorate_ledger::Labels;
     use quorate_ledger::hold::Tags;
     use quorate_ledger::rows::Row;
+
+    use super::*;
+    use crate::rows::encode;
 
     fn line(resource: u32, decimals: u8, units: i128) -> HoldLine {
         let amount = |units| Amount::zero(decimals).of_units(units).expect("an amount");

@@ -1,17 +1,12 @@
 //! Rows of idempotency keys.
 
-use super::WHAT;
-use crate::Corrupt;
-use crate::array;
-use crate::required;
-use crate::verdict;
 use quorate_ledger::HoldId;
-use quorate_ledger::key::HoldKey;
-use quorate_ledger::key::Key;
-use quorate_ledger::key::KeyOutcome;
-use quorate_ledger::key::KeySlot;
+use quorate_ledger::key::{HoldKey, Key, KeyOutcome, KeySlot};
 use quorate_ledger::rows::Row;
 use quorate_proto::storage::v1 as storage;
+
+use super::WHAT;
+use crate::{Corrupt, array, required, verdict};
 
 pub(super) fn encode_key(slot: KeySlot, outcome: &KeyOutcome) -> storage::KeyRow {
     storage::KeyRow {

@@ -7,66 +7,33 @@ mod idempotency;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-pub use self::abridged::count;
-pub use self::abridged::in_full;
-use super::Corrupt;
-use super::access;
-use super::array;
-use super::automation;
-use super::booking;
-use super::command::decode_resource;
-use super::command::encode_labels;
-use super::command::encode_resource;
-use super::command::labels;
-use super::command::name;
-use super::cost;
-use super::event::Decimals;
-use super::event::decode_amount;
-use super::event::decode_rules;
-use super::event::decode_template;
-use super::event::decode_total;
-use super::event::decode_versions;
-use super::event::encode_rules;
-use super::event::encode_template;
-use super::event::encode_versions;
-use super::fields::Fields;
-use super::fields::Writer;
-use super::hold;
-use super::hold::write_tags;
-use super::keys;
-use super::keys::FORMAT;
-use super::local;
-use super::policy;
-use super::required;
-use super::settings;
-use super::timing;
-use super::verdict;
-use quorate_ledger::Hold;
-use quorate_ledger::Name;
-use quorate_ledger::Quota;
-use quorate_ledger::RequestId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
 use quorate_ledger::access::Permissions;
 use quorate_ledger::epoch::Epoch;
-use quorate_ledger::hold::Closing;
-use quorate_ledger::hold::HoldLine;
+use quorate_ledger::hold::{Closing, HoldLine};
 use quorate_ledger::meter::Meter;
-use quorate_ledger::quota::Clocks;
-use quorate_ledger::quota::Live;
+use quorate_ledger::quota::{Clocks, Live};
 use quorate_ledger::request::Decided;
-use quorate_ledger::rows::Count;
-use quorate_ledger::rows::PathHistory;
-use quorate_ledger::rows::Row;
-use quorate_ledger::rows::RowKey;
-use quorate_ledger::rows::TemplateId;
+use quorate_ledger::rows::{Count, PathHistory, Row, RowKey, TemplateId};
 use quorate_ledger::scope::Account;
 use quorate_ledger::state::Globals;
-use quorate_ledger::template;
 use quorate_ledger::transfer::Transfer;
+use quorate_ledger::{Hold, Name, Quota, RequestId, ResourceId, ScopeId, State, template};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::row::Row as Message;
+
+pub use self::abridged::{count, in_full};
+use super::command::{decode_resource, encode_labels, encode_resource, labels, name};
+use super::event::{
+    Decimals, decode_amount, decode_rules, decode_template, decode_total, decode_versions, encode_rules,
+    encode_template, encode_versions,
+};
+use super::fields::{Fields, Writer};
+use super::hold::write_tags;
+use super::keys::FORMAT;
+use super::{
+    Corrupt, access, array, automation, booking, cost, hold, keys, local, policy, required, settings, timing,
+    verdict,
+};
 
 const WHAT: &str = "rows of the state";
 const EMPTY: &str = "a record has none";

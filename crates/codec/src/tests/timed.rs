@@ -1,25 +1,13 @@
 //! Samples of what has to do with periods, rates, prices and bookings.
 
+use quorate_ledger::billing::{Billing, BillingLine, Charged, CostKey, Costing};
+use quorate_ledger::booking::{BookedLine, Booking, BookingEnd};
+use quorate_ledger::calendar::{Anchor, Every, Window, Zone};
+use quorate_ledger::meter::{Bucket, Meter, PeriodUse};
+use quorate_ledger::price::{PriceKey, PriceStep};
+use quorate_ledger::timing::{Rate, Timing};
+
 use super::*;
-use quorate_ledger::billing::Billing;
-use quorate_ledger::billing::BillingLine;
-use quorate_ledger::billing::Charged;
-use quorate_ledger::billing::CostKey;
-use quorate_ledger::billing::Costing;
-use quorate_ledger::booking::BookedLine;
-use quorate_ledger::booking::Booking;
-use quorate_ledger::booking::BookingEnd;
-use quorate_ledger::calendar::Anchor;
-use quorate_ledger::calendar::Every;
-use quorate_ledger::calendar::Window;
-use quorate_ledger::calendar::Zone;
-use quorate_ledger::meter::Bucket;
-use quorate_ledger::meter::Meter;
-use quorate_ledger::meter::PeriodUse;
-use quorate_ledger::price::PriceKey;
-use quorate_ledger::price::PriceStep;
-use quorate_ledger::timing::Rate;
-use quorate_ledger::timing::Timing;
 
 const SCOPE: ScopeId = ScopeId(3);
 const RESOURCE: ResourceId = ResourceId(4);

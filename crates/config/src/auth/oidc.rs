@@ -1,22 +1,17 @@
 //! OpenID Connect: discovery, the provider's signing keys, and the tokens that they sign.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use jsonwebtoken::Algorithm;
-use jsonwebtoken::DecodingKey;
-use jsonwebtoken::Validation;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::Jwk;
+use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::OidcSettings;
-use crate::is_secure_url;
+use crate::{OidcSettings, is_secure_url};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 

@@ -1,13 +1,14 @@
 //! When the last administrator's key is lost: a file in a data directory makes that node accept one token for a while.
 
 use std::io;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::token;
 use quorate_codec::access;
 use quorate_ledger::access::TokenHash;
-use std::io::Write as _;
+
+use super::token;
 
 pub(crate) const FILE: &str = "recovery-token";
 

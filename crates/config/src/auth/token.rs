@@ -1,10 +1,8 @@
 //! A token is a prefix, by which secret scanners find it, and 256 random bits in hex. So a fast hash is enough.
 
-use sha2::Digest;
-use sha2::Sha256;
-
 use quorate_codec::access::encode_hash;
 use quorate_ledger::access::TokenHash;
+use sha2::{Digest, Sha256};
 
 const PREFIX: &str = "qrt_";
 

@@ -4,21 +4,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::net::{Connection, Listener, Net, NetFuture, Origin};
 use rustls::pki_types::ServerName;
-use tokio::io::AsyncBufReadExt;
-use tokio::io::BufReader;
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::TlsConnector;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::Tls;
-use super::material;
-use super::node_name;
+use super::{Tls, material, node_name};
 use crate::TlsMode;
-use quorate_base::net::Connection;
-use quorate_base::net::Listener;
-use quorate_base::net::Net;
-use quorate_base::net::NetFuture;
-use quorate_base::net::Origin;
 
 /// The first byte of a TLS connection, and of no HTTP request.
 const HANDSHAKE_RECORD: u8 = 0x16;

@@ -10,18 +10,15 @@ pub mod authority;
 mod handshake;
 mod material;
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-pub use self::handshake::PeerNet;
-pub use self::handshake::Port;
-use self::material::Files;
-use self::material::Material;
-pub use self::material::provider;
-use crate::TlsSettings;
 use quorate_proto::v1;
+
+pub use self::handshake::{PeerNet, Port};
+pub use self::material::provider;
+use self::material::{Files, Material};
+use crate::TlsSettings;
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -1,18 +1,15 @@
 //! What the records of a backup add up to: the digest of the state and the root over the events. The writer signs
 //! these, and the verifier compares them with what was signed.
 
-use crate::replica::digest::StoredRows;
-use crate::replica::records;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::keys;
-use quorate_codec::local;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;
 use quorate_codec::proof::signed_note::Checkpoint;
+use quorate_codec::{Corrupt, block, keys, local};
 use quorate_proto::storage::v1 as storage;
-use quorate_store::STATE_SPACES;
-use quorate_store::Space;
+use quorate_store::{STATE_SPACES, Space};
+
+use crate::replica::digest::StoredRows;
+use crate::replica::records;
 
 const WHAT: &str = "the backup";
 

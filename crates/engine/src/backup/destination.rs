@@ -6,20 +6,13 @@ use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use object_store::ObjectStore;
-use object_store::ObjectStoreExt as _;
-use object_store::RetryConfig;
-use object_store::WriteMultipart;
-use object_store::aws::AmazonS3Builder;
-use object_store::aws::AmazonS3ConfigKey;
+use futures_util::{Stream, StreamExt as _};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-
+use object_store::{ObjectStore, ObjectStoreExt as _, RetryConfig, WriteMultipart};
 use quorate_config::BackupSettings;
-use quorate_config::backup::is_endpoint;
-use quorate_config::backup::is_label;
+use quorate_config::backup::{is_endpoint, is_label};
 use quorate_describe::utc;
 use quorate_ledger::LogTime;
 

@@ -8,13 +8,13 @@ use std::io;
 use std::io::Read;
 
 use prost::Message as _;
-
-use super::BackupError;
 use quorate_codec::packed;
 use quorate_codec::proof::merkle::Hash;
 use quorate_codec::sha256::sha256;
 use quorate_proto::storage::v1::BackupFrame;
 use quorate_proto::storage::v1::backup_frame::Frame;
+
+use super::BackupError;
 
 const MAGIC: &str = "quorate-backup-1\n";
 

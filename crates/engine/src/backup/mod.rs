@@ -22,11 +22,12 @@ mod tests;
 pub mod verify;
 pub mod write;
 
-use crate::raft::Member;
 use quorate_audit::AuditError;
 use quorate_codec::Corrupt;
 use quorate_config as config;
 use quorate_store::StoreError;
+
+use crate::raft::Member;
 
 /// A configured member, whose key is not known.
 fn member(configured: &config::Member) -> Member {

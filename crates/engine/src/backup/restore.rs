@@ -1,28 +1,22 @@
 //! From a backup to the data directory of a member of a new cluster.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::io::Read;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use super::BackupError;
-use super::roll_forward::Reached;
-use super::roll_forward::RollForward;
-use super::verify;
-use super::verify::Verified;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::bootstrap;
-use crate::raft::bootstrap::Bootstrap;
-use crate::raft::identity::Identity;
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_config::Config;
 use quorate_proto::v1;
-use quorate_store::Batch;
-use quorate_store::Store as _;
 use quorate_store::rocks::RocksStore;
+use quorate_store::{Batch, Store as _};
+
+use super::roll_forward::{Reached, RollForward};
+use super::verify::Verified;
+use super::{BackupError, verify};
+use crate::raft::bootstrap::Bootstrap;
+use crate::raft::identity::Identity;
+use crate::raft::{Member, NodeId, bootstrap};
 
 /// Marks a directory until its restore is complete.
 pub(super) const VERB: &str = "quorate backup restore";

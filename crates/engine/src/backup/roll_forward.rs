@@ -2,27 +2,20 @@
 
 use std::io::BufRead;
 
-use super::BackupError;
-use super::verify::Verified;
-use crate::replica::recovery;
 use quorate_audit::AuditError;
 use quorate_audit::replay::Replay;
 use quorate_audit::verify::follow;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::event::Position;
-use quorate_codec::event::Recorded;
-use quorate_codec::keys;
-use quorate_codec::packed;
-use quorate_codec::proof::merkle::Edge;
-use quorate_codec::proof::merkle::Hash;
+use quorate_codec::event::{Position, Recorded};
+use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_codec::{Corrupt, block, keys, packed};
 use quorate_describe::utc;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_ledger::{LogTime, Revision};
+use quorate_store::{Batch, Space, StateStore};
+
+use super::BackupError;
+use super::verify::Verified;
+use crate::replica::recovery;
 
 /// The last event to restore.
 #[derive(Debug, Clone, Copy)]

@@ -2,16 +2,6 @@
 
 use std::sync::Arc;
 
-use super::BackupError;
-use super::frame::FrameReader;
-use super::frame::FrameWriter;
-use super::verify::verify;
-use super::write::Source;
-use super::write::Witness;
-use super::write::Writer;
-use crate::replica::Replica;
-use crate::replica::entry::EntryBody;
-use crate::replica::entry::EntryId;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;
 use quorate_codec::proof::signed_note::NoteSigner;
@@ -19,6 +9,13 @@ use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::backup_frame::Frame;
 use quorate_store::Store as _;
 use quorate_store::rocks::RocksStore;
+
+use super::BackupError;
+use super::frame::{FrameReader, FrameWriter};
+use super::verify::verify;
+use super::write::{Source, Witness, Writer};
+use crate::replica::Replica;
+use crate::replica::entry::{EntryBody, EntryId};
 
 fn signer(seed: u8) -> Arc<NoteSigner> {
     Arc::new(NoteSigner::new("quorate/main/1".to_owned(), &[seed; 32]))

@@ -2,23 +2,17 @@
 
 use std::io::Read;
 
-use super::BackupError;
-use super::contents::Contents;
-use super::contents::SPACES;
-use super::frame;
-use super::frame::FrameReader;
-use quorate_codec::proof::merkle::Edge;
-use quorate_codec::proof::merkle::Hash;
-use quorate_codec::proof::signed_note::Checkpoint;
-use quorate_codec::proof::signed_note::NoteVerifier;
-use quorate_codec::proof::signed_note::SignedNote;
+use quorate_codec::proof::merkle::{Edge, Hash};
+use quorate_codec::proof::signed_note::{Checkpoint, NoteVerifier, SignedNote};
 use quorate_ledger::Revision;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
-use quorate_ledger::version::Version;
+use quorate_ledger::version::{NEWEST, OLDEST, Version};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::backup_frame::Frame;
 use quorate_store::Space;
+
+use super::contents::{Contents, SPACES};
+use super::frame::FrameReader;
+use super::{BackupError, frame};
 
 /// What a backup was found to be.
 #[derive(Debug)]

@@ -2,22 +2,18 @@
 
 use std::sync::Arc;
 
-use super::BackupError;
-use super::contents::Contents;
-use super::contents::SPACES;
-use super::frame;
-use super::frame::FrameWriter;
-use crate::replica::freeze::Frozen;
 use quorate_codec::keys;
-use quorate_codec::proof::merkle::Edge;
-use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_codec::proof::signed_note::NoteSigner;
 use quorate_ledger::Revision;
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::backup_frame::Frame;
-use quorate_store::Read;
-use quorate_store::Space;
-use quorate_store::StoreError;
+use quorate_store::{Read, Space, StoreError};
+
+use super::contents::{Contents, SPACES};
+use super::frame::FrameWriter;
+use super::{BackupError, frame};
+use crate::replica::freeze::Frozen;
 
 /// A frame ends with the record that reaches this size.
 const PAGE_BYTES: usize = 1 << 20;

@@ -16,17 +16,12 @@
 use std::collections::BTreeMap;
 
 use indexmap::IndexMap;
+use quorate_codec::fields::{Fields, Writer};
+use quorate_codec::{Corrupt, local};
 use rustc_hash::FxBuildHasher;
 
-use super::Account;
-use super::ProjectionError;
-use super::place_among;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_codec::Corrupt;
-use quorate_codec::fields::Fields;
-use quorate_codec::fields::Writer;
-use quorate_codec::local;
+use super::views::{ViewBatch, Views};
+use super::{Account, ProjectionError, place_among};
 
 const WHAT: &str = "the backlog of a projection";
 
@@ -309,13 +304,11 @@ fn each<T: Tally>(notes: &[u8], mut visit: impl FnMut(u32, u64, T::Note)) -> Res
 mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
+    use quorate_store::simulated::{Disk, SimulatedStore};
+    use quorate_store::{Batch, Store as _};
 
     use super::*;
     use crate::projection::usage::ABOUT;
-    use quorate_store::Batch;
-    use quorate_store::Store as _;
-    use quorate_store::simulated::Disk;
-    use quorate_store::simulated::SimulatedStore;
 
     impl Tally for Vec<u64> {
         type Note = ();

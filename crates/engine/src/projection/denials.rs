@@ -6,27 +6,19 @@
 //!
 //! Path and resource are empty when the reason names no quota. A root that is renamed takes its keys along.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::About;
-use super::Folded;
-use super::Projection;
-use super::ProjectionError;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_codec::Corrupt;
 use quorate_codec::event::stored::Happened;
-use quorate_codec::local;
+use quorate_codec::{Corrupt, local};
 use quorate_describe as describe;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Path, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_store::{Space, StateStore};
+
+use super::views::{ViewBatch, Views};
+use super::{About, Folded, Projection, ProjectionError};
 
 /// What it is.
 pub const ABOUT: About = About {

@@ -34,20 +34,12 @@ pub mod views;
 use std::sync::Arc;
 
 use bytes::Bytes;
-
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_codec::Corrupt;
-use quorate_codec::event::stored::Happened;
-use quorate_codec::event::stored::Touched;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
-use views::ViewBatch;
-use views::Views;
+use quorate_codec::event::stored::{Happened, Touched};
+use quorate_ledger::{LogTime, Revision};
+use quorate_store::{Batch, Space, StateStore, StoreError};
+use views::{ViewBatch, Views};
 
 /// A projection could not go on: a fault of this node.
 #[derive(Debug, thiserror::Error)]

@@ -7,22 +7,15 @@
 //!
 //! Tiles stay when events are removed: whatever was once shown to be in the ledger stays provable.
 
-use super::About;
-use super::Folded;
-use super::Projection;
-use super::ProjectionError;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_codec::Corrupt;
 use quorate_codec::proof::merkle;
-use quorate_codec::proof::merkle::Edge;
-use quorate_codec::proof::merkle::Hash;
-use quorate_codec::proof::merkle::Nodes;
+use quorate_codec::proof::merkle::{Edge, Hash, Nodes};
 use quorate_ledger::Revision;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_store::{Space, StateStore};
+
+use super::views::{ViewBatch, Views};
+use super::{About, Folded, Projection, ProjectionError};
 
 /// What it is.
 pub const ABOUT: About = About {

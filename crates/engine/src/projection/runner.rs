@@ -11,24 +11,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-
-use super::About;
-use super::Folded;
-use super::Journal;
-use super::Projection;
-use super::ProjectionError;
-use super::Written;
-use super::views::ViewBatch;
-use super::views::Views;
 use quorate_base::panics::isolate;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
 use quorate_codec::event::abridged::Reader;
-use quorate_codec::event::stored::Gist;
-use quorate_codec::event::stored::Stored;
-use quorate_codec::event::stored::Touched;
+use quorate_codec::event::stored::{Gist, Stored, Touched};
+use quorate_codec::{Corrupt, block};
 use quorate_ledger::Revision;
 use quorate_store::Batch;
+
+use super::views::{ViewBatch, Views};
+use super::{About, Folded, Journal, Projection, ProjectionError, Written};
 
 /// A page ends with the block with which it has so many bytes, abridged…
 const PAGE_BYTES: usize = 64 << 10;

@@ -2,18 +2,13 @@
 
 use bytes::Bytes;
 use prost::Message;
-
-use super::About;
-use super::ProjectionError;
-use quorate_codec::Corrupt;
 use quorate_codec::fields::Writer;
 use quorate_codec::keys::FORMAT;
-use quorate_codec::local;
+use quorate_codec::{Corrupt, local};
 use quorate_ledger::Revision;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use quorate_store::{Batch, Space, StateStore, StoreError};
+
+use super::{About, ProjectionError};
 
 /// How far a projection has come, under its number alone: format byte, version (4 bytes), revision (8).
 const HEADER: &str = "the revision of a projection";

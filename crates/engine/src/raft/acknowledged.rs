@@ -6,16 +6,12 @@
 //! says on every call how far the other has come, and one that has not come so far stops.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use tonic::Request;
 use tonic::metadata::MetadataMap;
 
-use super::types::LeaderId;
-use super::types::LogId;
-use super::types::NodeId;
-use super::types::Vote;
+use super::types::{LeaderId, LogId, NodeId, Vote};
 
 /// The metadata key with the index, and with the term and the node of the leader that was told.
 const KEY: &str = "quorate-acknowledged";

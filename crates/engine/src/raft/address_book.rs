@@ -3,11 +3,8 @@
 //! A copy of a data directory has the member's key, so the key alone cannot tell two such processes apart. An address
 //! can: only one process answers there. `node::membership::addresses` decides; `peers` and `fence` enforce.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::OnceLock;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -16,9 +13,7 @@ use openraft::type_config::alias::WatchReceiverOf;
 use tokio::time::Instant;
 
 use super::Raft;
-use super::types::Member;
-use super::types::NodeId;
-use super::types::TypeConfig;
+use super::types::{Member, NodeId, TypeConfig};
 
 /// A random number that tells one process of a member from another.
 pub type Incarnation = u64;

@@ -3,49 +3,27 @@
 //! The result looks as if the node had installed a snapshot whose last entry named the new members. Nothing is in the
 //! log, so a node that is added later gets a snapshot, and never replays the new log onto an empty state.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use openraft::EntryPayload;
-use openraft::Membership;
-use openraft::RaftLogReader as _;
+use openraft::{EntryPayload, Membership, RaftLogReader as _};
 use prost::Message as _;
+use quorate_codec::event::Position;
+use quorate_codec::sha256::sha256;
+use quorate_codec::{event, keys, local};
+use quorate_ledger::{Event, LogTime, Revision, epoch};
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_store::{Batch, Durability, LogStore, Opened, Space, StoreError};
 
-use super::Log;
-use super::Member;
-use super::NodeId;
-use super::StateMachine;
-use super::state_machine::decode_position;
-use super::state_machine::entry_id;
-use super::types::Entry;
-use super::types::LeaderId;
-use super::types::LogId;
-use super::types::StoredMembership;
-use super::types::Vote;
-use super::wire;
+use super::state_machine::{decode_position, entry_id};
+use super::types::{Entry, LeaderId, LogId, StoredMembership, Vote};
+use super::{Log, Member, NodeId, StateMachine, wire};
 use crate::replica::Replica;
 use crate::replica::entry::EntryId;
 use crate::replica::summary::EntrySummary;
-use quorate_codec::event;
-use quorate_codec::event::Position;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_codec::sha256::sha256;
-use quorate_ledger::Event;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_ledger::epoch;
-use quorate_proto::storage::v1 as storage;
-use quorate_proto::v1;
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::LogStore;
-use quorate_store::Opened;
-use quorate_store::Space;
-use quorate_store::StoreError;
 
 /// What a new cluster begins with.
 pub(crate) struct Bootstrap {

@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use tonic::Request;
-use tonic::Status;
 use tonic::service::Interceptor;
+use tonic::{Request, Status};
 
 use super::Peers;
-use super::address_book::AddressBook;
-use super::address_book::Incarnation;
+use super::address_book::{AddressBook, Incarnation};
 use super::types::NodeId;
 
 /// The address that the caller dialed.
@@ -78,9 +76,10 @@ impl Interceptor for Fence {
 
 #[cfg(test)]
 mod tests {
+    use quorate_base::net::TcpNet;
+
     use super::*;
     use crate::raft::address_book::Route;
-    use quorate_base::net::TcpNet;
 
     #[test]
     fn after_a_move_the_process_at_the_old_address_is_refused() {

@@ -1,18 +1,11 @@
 //! Who a data directory belongs to. The directory of another node or another cluster is refused
 //! before anything is read or written on its behalf.
 
-use serde::Deserialize;
-use serde::Serialize;
+use quorate_codec::{Corrupt, keys, local};
+use quorate_store::{Batch, Durability, LogStore, Space, StoreError};
+use serde::{Deserialize, Serialize};
 
 use super::types::NodeId;
-use quorate_codec::Corrupt;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::LogStore;
-use quorate_store::Space;
-use quorate_store::StoreError;
 
 /// The owner of a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

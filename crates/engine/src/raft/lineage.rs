@@ -49,9 +49,10 @@ fn epoch_id(epochs: &Epochs) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_ledger::epoch::Epoch;
     use quorate_proto::storage::v1::Lineage;
+
+    use super::*;
 
     fn restored(fingerprint: u64, id: Option<u64>) -> Epochs {
         let lineage = Some(Lineage { epoch: 1, fingerprint, ..Lineage::default() });

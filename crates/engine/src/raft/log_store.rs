@@ -8,37 +8,19 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
-use std::ops::Bound;
-use std::ops::RangeBounds;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::ops::{Bound, RangeBounds};
+use std::sync::{Arc, Mutex, MutexGuard};
 
-use openraft::LogState;
-use openraft::OptionalSend;
-use openraft::RaftLogReader;
-use openraft::storage::IOFlushed;
-use openraft::storage::RaftLogStorage;
-use tokio::sync::oneshot;
-use tokio::sync::watch;
-
-use super::types::Entry;
-use super::types::LogId;
-use super::types::TypeConfig;
-use super::types::Vote;
-use super::wire;
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::{LogState, OptionalSend, RaftLogReader};
 use quorate_base::long_work::aside;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::LogStore;
-use quorate_store::Space;
-use quorate_store::StoreError;
-use quorate_store::WITHOUT_QUORUM;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::{Corrupt, keys, local};
+use quorate_store::{Batch, Durability, LogStore, Space, StoreError, WITHOUT_QUORUM};
+use tokio::sync::{oneshot, watch};
+
+use super::types::{Entry, LogId, TypeConfig, Vote};
+use super::wire;
 
 /// How many bytes of entries stay in memory, not counting those that are not yet on disk.
 const CACHE_BYTES: usize = 16 << 20;

@@ -28,20 +28,13 @@ pub mod wire;
 
 use std::sync::Arc;
 
-use tokio::sync::watch;
-
 pub use fault::Faults;
 pub use log_store::Log;
 pub use peers::Peers;
+use quorate_base::planted::{Bug, planted};
 pub use state_machine::StateMachine;
-pub use types::Member;
-pub use types::NodeId;
-pub use types::Payload;
-pub use types::Reply;
-pub use types::TypeConfig;
-
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use tokio::sync::watch;
+pub use types::{Member, NodeId, Payload, Reply, TypeConfig};
 
 /// The consensus engine of this node.
 pub type Raft = openraft::Raft<TypeConfig, StateMachine>;

@@ -4,58 +4,34 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use futures_util::Stream;
-use futures_util::StreamExt as _;
 use futures_util::future::ready;
-use futures_util::stream;
-use openraft::OptionalSend;
-use openraft::RaftNetworkFactory;
-use openraft::RaftNetworkV2;
-use openraft::base::BoxFuture;
-use openraft::base::BoxStream;
-use openraft::errors::RPCError;
-use openraft::errors::ReplicationClosed;
-use openraft::errors::StreamingError;
-use openraft::errors::Unreachable;
-use openraft::network::RPCOption;
-use openraft::network::stream_append_sequential;
-use openraft::raft::AppendEntriesRequest;
-use openraft::raft::AppendEntriesResponse;
-use openraft::raft::SnapshotResponse;
-use openraft::raft::StreamAppendResult;
-use openraft::raft::TransferLeaderRequest;
-use openraft::raft::TransferLeaderResponse;
-use openraft::raft::VoteRequest;
-use openraft::raft::VoteResponse;
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
+use openraft::base::{BoxFuture, BoxStream};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{RPCOption, stream_append_sequential};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
+};
+use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use quorate_codec::sha256::Sha256;
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::peer::v1::raft_client::RaftClient;
+use quorate_store as store;
 use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::sleep_until;
+use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 use super::acknowledged::Acknowledged;
 use super::fault::Faults;
 use super::pace::with_next_entry;
-use super::peers::MAX_MESSAGE_BYTES;
-use super::peers::PeerChannel;
-use super::peers::Peers;
-use super::peers::Purpose;
-use super::purge::KeptFrom;
-use super::purge::SentLog;
-use super::purge::Snapshots;
+use super::peers::{MAX_MESSAGE_BYTES, PeerChannel, Peers, Purpose};
+use super::purge::{KeptFrom, SentLog, Snapshots};
 use super::slow_link::Heartbeats;
 use super::snapshot::SnapshotData;
 use super::turns::Turns;
-use super::types::Member;
-use super::types::NodeId;
-use super::types::SnapshotMeta;
-use super::types::TypeConfig;
-use super::types::Vote;
+use super::types::{Member, NodeId, SnapshotMeta, TypeConfig, Vote};
 use super::wire;
-use quorate_codec::sha256::Sha256;
-use quorate_proto::peer::v1 as peer;
-use quorate_proto::peer::v1::raft_client::RaftClient;
-use quorate_store as store;
 
 /// How long opening an append stream may take. What comes after is guarded by keepalive.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -6,13 +6,11 @@
 
 use std::time::Duration;
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
 use futures_util::stream::unfold;
+use futures_util::{Stream, StreamExt as _};
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use super::types::TypeConfig;
 

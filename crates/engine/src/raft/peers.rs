@@ -5,33 +5,24 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
-use tonic::Request;
-use tonic::Status;
+use quorate_base::net::{Net, Origin};
+use quorate_ledger::version::{NEWEST, OLDEST, Version};
 use tonic::metadata::MetadataValue;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
-use tonic::transport::Channel;
-use tonic::transport::Endpoint;
-use tonic::transport::Uri;
+use tonic::transport::{Channel, Endpoint, Uri};
+use tonic::{Request, Status};
 use tower::service_fn;
 
 use super::address_book::AddressBook;
 use super::fault::Faults;
-use super::fence;
-use super::lineage;
-use super::types::Member;
-use super::types::NodeId;
+use super::types::{Member, NodeId};
+use super::{fence, lineage};
 use crate::replica::version::SharedVersion;
-use quorate_base::net::Net;
-use quorate_base::net::Origin;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
-use quorate_ledger::version::Version;
 
 /// Largest message between nodes. An append holds at most a few batches, each bounded; this only
 /// stops nonsense.

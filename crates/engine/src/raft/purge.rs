@@ -10,31 +10,20 @@
 
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
 use futures_util::stream::unfold;
+use futures_util::{Stream, StreamExt as _};
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use openraft::errors::RPCError;
-use openraft::errors::Unreachable;
+use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::StreamAppendResult;
 use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::sleep_until;
+use tokio::time::{Instant, sleep, sleep_until};
 
-use super::Faults;
-use super::Log;
-use super::Raft;
-use super::Settings;
-use super::types::LogId;
-use super::types::NodeId;
-use super::types::TypeConfig;
+use super::types::{LogId, NodeId, TypeConfig};
+use super::{Faults, Log, Raft, Settings};
 
 /// So many times as much as usual is kept for those who are on the way: one that is never done must not fill the disk
 /// of its leader.
@@ -257,8 +246,7 @@ mod tests {
 
     use futures_util::stream;
     use openraft::vote::RaftLeaderId as _;
-    use tokio::time::advance;
-    use tokio::time::timeout;
+    use tokio::time::{advance, timeout};
 
     use super::super::types::LogId;
     use super::*;

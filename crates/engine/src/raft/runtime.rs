@@ -6,12 +6,10 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
 
-use openraft::AsyncRuntime;
-use openraft::OptionalSend;
+use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use rand::SeedableRng;
-use rand::rngs::SmallRng;
-use rand::rngs::ThreadRng;
+use rand::rngs::{SmallRng, ThreadRng};
 
 thread_local! {
     static SEEDED: RefCell<Option<SmallRng>> = const { RefCell::new(None) };

@@ -2,35 +2,22 @@
 
 use std::sync::Arc;
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{Stream, StreamExt as _, stream};
 use openraft::Snapshot;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-use tonic::Streaming;
-use tonic::metadata::MetadataMap;
-
-use super::Log;
-use super::Raft;
-use super::acknowledged;
-use super::fault::Faults;
-use super::snapshot::SnapshotData;
-use super::types::SnapshotMeta;
-use super::types::Vote;
-use super::wire;
-use crate::replica::Replica;
 use quorate_base::long_work::aside;
 use quorate_codec::Corrupt;
 use quorate_codec::sha256::Sha256;
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::raft_server;
-use quorate_store::Received;
-use quorate_store::SnapshotFile;
-use quorate_store::SnapshotReceiver;
-use quorate_store::StoreError;
-use quorate_store::WITHOUT_QUORUM;
+use quorate_store::{Received, SnapshotFile, SnapshotReceiver, StoreError, WITHOUT_QUORUM};
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::fault::Faults;
+use super::snapshot::SnapshotData;
+use super::types::{SnapshotMeta, Vote};
+use super::{Log, Raft, acknowledged, wire};
+use crate::replica::Replica;
 
 /// Answers the consensus engines of the other nodes.
 pub struct RaftService {

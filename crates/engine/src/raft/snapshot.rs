@@ -3,17 +3,12 @@
 use std::io;
 use std::sync::Arc;
 
-use openraft::RaftSnapshotBuilder;
-use openraft::Snapshot;
-
-use super::types::SnapshotMeta;
-use super::types::TypeConfig;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use openraft::{RaftSnapshotBuilder, Snapshot};
+use quorate_base::planted::{Bug, planted};
 use quorate_store as store;
-use quorate_store::Received;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use quorate_store::{Received, StateStore, StoreError};
+
+use super::types::{SnapshotMeta, TypeConfig};
 
 /// The data of a snapshot: made here, or received from another node.
 #[derive(Clone)]

@@ -3,43 +3,23 @@
 use std::io;
 use std::sync::Arc;
 
-use futures_util::Stream;
-use futures_util::TryStreamExt as _;
-use openraft::EntryPayload;
-use openraft::OptionalSend;
-use openraft::Snapshot;
-use openraft::storage::EntryResponder;
-use openraft::storage::RaftStateMachine;
-use tokio::task::yield_now;
-
-use super::snapshot;
-use super::snapshot::Builder;
-use super::snapshot::SnapshotData;
-use super::types::Entry;
-use super::types::LeaderId;
-use super::types::LogId;
-use super::types::Reply;
-use super::types::SnapshotMeta;
-use super::types::StoredMembership;
-use super::types::TypeConfig;
-use super::wire;
-use crate::replica::Replica;
-use crate::replica::entry::EntryBody;
-use crate::replica::entry::EntryId;
-use crate::replica::entry::LogPosition;
-use crate::replica::recovery;
-use crate::replica::recovery::AppliedState;
-use crate::replica::recovery::RecoveryError;
-use quorate_base::long_work::aside;
-use quorate_base::long_work::aside_if;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
-use quorate_codec::packed;
+use futures_util::{Stream, TryStreamExt as _};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend, Snapshot};
+use quorate_base::long_work::{aside, aside_if};
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::{Corrupt, packed};
 use quorate_ledger::Outcome;
 use quorate_store as store;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use quorate_store::{StateStore, StoreError};
+use tokio::task::yield_now;
+
+use super::snapshot::{Builder, SnapshotData};
+use super::types::{Entry, LeaderId, LogId, Reply, SnapshotMeta, StoredMembership, TypeConfig};
+use super::{snapshot, wire};
+use crate::replica::entry::{EntryBody, EntryId, LogPosition};
+use crate::replica::recovery::{AppliedState, RecoveryError};
+use crate::replica::{Replica, recovery};
 
 /// So many bytes of an entry take about as long as it takes another thread to take over.
 const LONG_ENTRY: usize = 16 << 10;

@@ -7,25 +7,16 @@
 
 use std::collections::VecDeque;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
-use std::task::Context;
-use std::task::Poll;
-use std::task::Waker;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::ready;
 use futures_util::stream::poll_fn;
+use futures_util::{Stream, StreamExt as _, ready};
 use openraft::errors::RPCError;
-use openraft::raft::AppendEntriesRequest;
-use openraft::raft::StreamAppendResult;
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use tokio::sync::oneshot;
 
-use super::types::LogId;
-use super::types::TypeConfig;
+use super::types::{LogId, TypeConfig};
 
 type Answer = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
@@ -209,8 +200,7 @@ impl<S> Drop for Wanted<S> {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::FutureExt as _;
-    use futures_util::stream;
+    use futures_util::{FutureExt as _, stream};
 
     use super::*;
     use crate::raft::types::Vote;

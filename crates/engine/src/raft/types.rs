@@ -3,11 +3,10 @@
 use std::fmt;
 
 use bytes::Bytes;
-use serde::Deserialize;
-use serde::Serialize;
+use quorate_ledger::Outcome;
+use serde::{Deserialize, Serialize};
 
 use super::runtime::Runtime;
-use quorate_ledger::Outcome;
 
 /// The number of a node; never used again after the node is gone.
 pub type NodeId = u64;

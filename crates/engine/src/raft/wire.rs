@@ -2,27 +2,16 @@
 
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
-use openraft::raft::AppendEntriesRequest;
-use openraft::raft::StreamAppendError;
-use openraft::raft::StreamAppendResult;
-use openraft::raft::TransferLeaderError;
-use openraft::raft::TransferLeaderRequest;
-use openraft::raft::TransferLeaderResponse;
-use openraft::raft::VoteRequest;
-use openraft::raft::VoteResponse;
-
-use super::types::Entry;
-use super::types::LeaderId;
-use super::types::LogId;
-use super::types::Member;
-use super::types::Payload;
-use super::types::StoredMembership;
-use super::types::TypeConfig;
-use super::types::Vote;
+use openraft::raft::{
+    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
+};
 use quorate_codec::Corrupt;
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
+
+use super::types::{Entry, LeaderId, LogId, Member, Payload, StoredMembership, TypeConfig, Vote};
 
 type Membership = openraft::Membership<u64, Member>;
 

@@ -2,14 +2,10 @@
 
 use quorate_base::long_work::aside_if;
 use quorate_codec::Corrupt;
-use quorate_codec::batch::Decoded;
-use quorate_codec::batch::Reader;
+use quorate_codec::batch::{Decoded, Reader};
 use quorate_codec::event::Position;
 use quorate_codec::event::abridged::AbridgedEntry;
-use quorate_ledger::Applying;
-use quorate_ledger::Outcome;
-use quorate_ledger::Stamp;
-use quorate_ledger::State;
+use quorate_ledger::{Applying, Outcome, Stamp, State};
 
 #[cfg(test)]
 thread_local! {

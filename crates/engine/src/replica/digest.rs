@@ -1,24 +1,17 @@
 //! The digest of the state, from the rows as they are stored: nobody waits for it meanwhile.
 
 use std::io;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_codec::counted::Counted;
+use quorate_codec::digest::{DigestOfRows, StateDigest};
+use quorate_codec::{Corrupt, keys, rows};
+use quorate_ledger::rows::Row;
+use quorate_ledger::{LogTime, Revision, State};
 use tokio::time::sleep;
 
-use super::Replica;
-use super::records;
-use quorate_codec::Corrupt;
-use quorate_codec::counted::Counted;
-use quorate_codec::digest::DigestOfRows;
-use quorate_codec::digest::StateDigest;
-use quorate_codec::keys;
-use quorate_codec::rows;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_ledger::rows::Row;
+use super::{Replica, records};
 
 /// How long to wait for somebody else who writes.
 const BUSY: Duration = Duration::from_millis(1);

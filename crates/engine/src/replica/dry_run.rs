@@ -4,17 +4,13 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::Replica;
-use super::recovery;
-use super::recovery::AppliedState;
 use quorate_base::long_work::aside;
-use quorate_base::panics::catch;
-use quorate_base::panics::fatal;
+use quorate_base::panics::{catch, fatal};
 use quorate_ledger as ledger;
-use quorate_ledger::LogTime;
-use quorate_ledger::Request;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
+use quorate_ledger::{LogTime, Request, Revision, State};
+
+use super::recovery::AppliedState;
+use super::{Replica, recovery};
 
 impl Replica {
     /// What a request would lead to at a time, or at that of the last entry if that is later: decides
@@ -87,21 +83,17 @@ impl Replica {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::replica::entry::EntryBody;
-    use crate::replica::entry::EntryId;
     use quorate_base::panics::Panicked;
     use quorate_base::panics::planting::bug;
-    use quorate_codec::batch;
-    use quorate_codec::command;
     use quorate_codec::command::Message;
-    use quorate_ledger::RequestId;
-    use quorate_ledger::Stamp;
+    use quorate_codec::{batch, command};
+    use quorate_ledger::{RequestId, Stamp};
     use quorate_proto::v1;
-    use quorate_store::Batch;
-    use quorate_store::Store as _;
-    use quorate_store::simulated::Disk;
-    use quorate_store::simulated::SimulatedStore;
+    use quorate_store::simulated::{Disk, SimulatedStore};
+    use quorate_store::{Batch, Store as _};
+
+    use super::*;
+    use crate::replica::entry::{EntryBody, EntryId};
 
     const NOW: LogTime = 1_800_000_000_000;
 

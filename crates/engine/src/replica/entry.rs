@@ -1,7 +1,6 @@
 //! Log entries and positions in the log, free of the consensus engine's types.
 
 use bytes::Bytes;
-
 use quorate_codec::Corrupt;
 use quorate_proto::storage::v1 as storage;
 

@@ -3,26 +3,20 @@
 //! A restore runs on each node by itself and must leave the same bytes on all, so it cannot choose a unique epoch id.
 //! It stores a lineage instead, and the first log entry with a time begins the epoch, before anything else.
 
-use std::sync::Arc;
-use std::sync::RwLock;
-use std::sync::RwLockReadGuard;
+use std::sync::{Arc, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
-
-use super::NO_PANIC;
-use super::Replica;
-use super::entry::EntryId;
-use super::recent_events::Fresh;
-use super::recovery::AppliedState;
-use quorate_codec::Corrupt;
 use quorate_codec::batch::epoch_clock;
-use quorate_codec::event;
-use quorate_codec::keys;
+use quorate_codec::{Corrupt, event, keys};
 use quorate_ledger::Revision;
 use quorate_ledger::epoch::Epoch;
 use quorate_proto::storage::v1 as storage;
-use quorate_store::Batch;
-use quorate_store::Space;
+use quorate_store::{Batch, Space};
+
+use super::entry::EntryId;
+use super::recent_events::Fresh;
+use super::recovery::AppliedState;
+use super::{NO_PANIC, Replica};
 
 /// The epochs that a replica has applied, readable without its lock.
 #[derive(Debug, Clone, Default)]

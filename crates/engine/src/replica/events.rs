@@ -4,16 +4,13 @@ use std::borrow::Cow;
 use std::io;
 use std::ops::Range;
 
-use super::Replica;
-use super::recent_events::Fresh;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::keys;
+use quorate_codec::{Corrupt, block, keys};
 use quorate_ledger::Revision;
 use quorate_proto::v1;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use quorate_store::{Space, StateStore, StoreError};
+
+use super::Replica;
+use super::recent_events::Fresh;
 
 /// A page of events has at most so many bytes, or one event: a thousand readers that take
 /// nothing more have one each on its way.

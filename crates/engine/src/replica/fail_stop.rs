@@ -2,10 +2,11 @@
 
 use std::sync::atomic::Ordering;
 
+use quorate_base::panics;
+
 use super::Replica;
 use super::entry::EntryId;
 use super::summary::EntrySummary;
-use quorate_base::panics;
 
 impl Replica {
     /// Runs a step of applying an entry. A panic is raised again, and not returned, while the caller still holds its

@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::sleep;
-
-use super::Replica;
 use quorate_base::long_work::aside;
 use quorate_base::panics::fatal;
 use quorate_ledger::Revision;
 use quorate_ledger::version::Version;
-use quorate_store::Snapshot;
-use quorate_store::StoreError;
+use quorate_store::{Snapshot, StoreError};
+use tokio::time::sleep;
+
+use super::Replica;
 
 /// How long to wait for those who read stored rows.
 const BUSY: Duration = Duration::from_millis(5);

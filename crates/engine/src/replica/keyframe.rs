@@ -10,27 +10,17 @@
 //!
 //! Requests are left out: nobody reads them, and they are most of the rows.
 
-use super::Replica;
-use super::point_in_time::PastError;
-use super::point_in_time::ROWS_PER_STEP;
-use super::point_in_time::Steps;
-use super::point_in_time::Stop;
-use super::records;
-use super::recovery::RecoveryError;
-use super::recovery::revision_of_rows;
-use super::write_behind::Behind;
 use quorate_base::long_work::aside;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
+use quorate_base::planted::{Bug, planted};
 use quorate_codec::counted::Counted;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_codec::rows;
+use quorate_codec::{Corrupt, keys, local, rows};
 use quorate_ledger::Revision;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_store::{Batch, Space, StateStore};
+
+use super::point_in_time::{PastError, ROWS_PER_STEP, Steps, Stop};
+use super::recovery::{RecoveryError, revision_of_rows};
+use super::write_behind::Behind;
+use super::{Replica, records};
 
 /// A keyframe is due after so many events for every row of the last one.
 const EVENTS_PER_ROW: u64 = 4;

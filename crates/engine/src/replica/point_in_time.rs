@@ -9,33 +9,19 @@
 
 use std::time::Duration;
 
+use quorate_base::long_work::aside;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::counted::Counted;
+use quorate_codec::{Corrupt, block, keys};
+use quorate_ledger::{LogTime, Revision, State};
+use quorate_store::{Batch, Space, StateStore, StoreError};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use super::Replica;
-use super::Written;
 use super::events::visit_blocks;
-use super::keyframe;
-use super::records;
-use super::recovery::RecoveryError;
-use super::recovery::Rows;
-use super::recovery::fold_block;
-use super::recovery::revision_of_rows;
+use super::recovery::{RecoveryError, Rows, fold_block, revision_of_rows};
 use super::write_behind::Behind;
-use quorate_base::long_work::aside;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::counted::Counted;
-use quorate_codec::keys;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use super::{Replica, Written, keyframe, records};
 
 /// A step ends with the record with which it has read, or written, so many rows.
 pub(super) const ROWS_PER_STEP: usize = 1_000;

@@ -3,12 +3,9 @@
 //! What nobody takes in time is forgotten; it is in the store.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-
 use quorate_ledger::Revision;
 
 /// Blocks that take so many bytes together are kept, or one that is larger. An entry of 4,096 reservations

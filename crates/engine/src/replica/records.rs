@@ -3,19 +3,12 @@
 //!
 //! One space after the other, they are in the order of their keys.
 
-use quorate_codec::keys;
-use quorate_codec::rows;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
+use quorate_codec::{keys, rows};
 use quorate_ledger::key::KeySlot;
 use quorate_ledger::rows::RowKey;
-use quorate_ledger::warm::TOGETHER;
-use quorate_ledger::warm::warm_rows;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use quorate_ledger::warm::{TOGETHER, warm_rows};
+use quorate_ledger::{RequestId, Revision, State};
+use quorate_store::{Batch, Space, StateStore, StoreError};
 
 /// The spaces with rows.
 pub const WITH_REQUESTS: &[Space] = &[Space::Rows, Space::Holds, Space::Closed, Space::Requests];
@@ -125,10 +118,10 @@ pub fn scan(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use quorate_ledger::ResourceId;
-    use quorate_ledger::ScopeId;
     use quorate_ledger::rows::TemplateId;
+    use quorate_ledger::{ResourceId, ScopeId};
+
+    use super::*;
 
     #[test]
     fn one_space_after_the_other_has_all_rows_in_their_order() {

@@ -3,29 +3,18 @@
 
 use std::ops::RangeBounds;
 
-use super::entry::EntryId;
-use super::entry::LogPosition;
+use quorate_codec::counted::Counted;
+use quorate_codec::{Corrupt, event, keys, local, rows};
+use quorate_ledger::loading::Loading;
+use quorate_ledger::rows::Row;
+use quorate_ledger::{Event, LogTime, Resource, ResourceId, Revision, State};
+use quorate_proto::storage::v1 as storage;
+use quorate_store::{Space, StateStore, StoreError};
+
+use super::entry::{EntryId, LogPosition};
 use super::events::visit_from;
 use super::records;
 use super::write_behind::Behind;
-use quorate_codec::Corrupt;
-use quorate_codec::counted::Counted;
-use quorate_codec::event;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_codec::rows;
-use quorate_ledger::Event;
-use quorate_ledger::LogTime;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_ledger::loading::Loading;
-use quorate_ledger::rows::Row;
-use quorate_proto::storage::v1 as storage;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
 
 /// What a state store holds.
 #[derive(Debug)]

@@ -2,15 +2,14 @@
 
 use std::fmt;
 
-use super::entry::EntryId;
 use quorate_base::panics;
-use quorate_codec::Corrupt;
-use quorate_codec::batch;
+use quorate_codec::{Corrupt, batch};
 use quorate_describe::utc;
-use quorate_ledger::LogTime;
-use quorate_ledger::Request;
 use quorate_ledger::access::Identity;
+use quorate_ledger::{LogTime, Request};
 use quorate_proto::storage::v1 as storage;
+
+use super::entry::EntryId;
 
 /// An entry may have thousands of commands; its text names this many.
 const COMMANDS_SHOWN: usize = 8;

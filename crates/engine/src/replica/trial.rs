@@ -1,20 +1,16 @@
 //! Applies log entries to a copy of the state in memory, so that a recovery finds a failure before it writes.
 
-use super::Replica;
-use super::decide::decide;
-use super::epoch;
-use super::records;
-use super::recovery::AppliedState;
-use super::recovery::RecoveryError;
-use super::summary::attempt;
 use quorate_codec::batch;
 use quorate_codec::batch::Reader;
 use quorate_codec::event::Position;
-use quorate_ledger::Event;
-use quorate_ledger::LogTime;
-use quorate_ledger::Stamp;
 use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::{Event, LogTime, Stamp};
 use quorate_store::Batch;
+
+use super::decide::decide;
+use super::recovery::{AppliedState, RecoveryError};
+use super::summary::attempt;
+use super::{Replica, epoch, records};
 
 /// Enough for 80 million holds to expire.
 const MAX_TICKS: usize = 10_000;

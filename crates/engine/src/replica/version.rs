@@ -1,19 +1,15 @@
 //! What follows the cluster version outside the ledger: the format of the data directory, and the peer handshake.
 
-use std::sync::Arc;
-use std::sync::RwLockWriteGuard;
-use std::sync::atomic::AtomicU32;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, RwLockWriteGuard};
+
+use quorate_ledger::version::{NEWEST, OLDEST, Version};
+use quorate_store as store;
+use quorate_store::StoreError;
 
 use super::Replica;
 use super::epoch::SharedEpochs;
 use super::recovery::AppliedState;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
-use quorate_ledger::version::Version;
-use quorate_store as store;
-use quorate_store::StoreError;
 
 const _: () =
     assert!(OLDEST == store::FORMAT && NEWEST == store::NEWEST_FORMAT, "a format is a cluster version");

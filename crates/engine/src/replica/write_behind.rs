@@ -7,17 +7,13 @@
 
 use std::collections::VecDeque;
 
-use super::recovery::RecoveryError;
-use quorate_codec::Corrupt;
 use quorate_codec::counted::Counted;
-use quorate_codec::keys;
-use quorate_ledger::Revision;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
-use quorate_ledger::rows::Count;
-use quorate_ledger::rows::RowKey;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_codec::{Corrupt, keys};
+use quorate_ledger::rows::{Count, RowKey};
+use quorate_ledger::{Revision, ScopeId, State};
+use quorate_store::{Space, StateStore};
+
+use super::recovery::RecoveryError;
 
 /// One row is written for so many accounts that changed: it takes about as long as what is counted at all of them.
 const CHANGED_PER_ROW: usize = 8;

@@ -1,20 +1,16 @@
 //! Projections of more scopes than are settled at a time.
 
 use quorate_engine::projection;
-use quorate_engine::projection::history;
 use quorate_engine::projection::history::Subject::Quota;
-use quorate_engine::projection::holders;
-use quorate_engine::projection::runner::Next;
-use quorate_engine::projection::runner::Runner;
-use quorate_engine::projection::usage;
+use quorate_engine::projection::runner::{Next, Runner};
 use quorate_engine::projection::usage::Period;
 use quorate_engine::projection::views::Views;
+use quorate_engine::projection::{history, holders, usage};
 use quorate_ledger::Revision;
 use quorate_node::journal;
 
 use crate::layout::digest;
-use crate::past::install;
-use crate::past::snapshot_of;
+use crate::past::{install, snapshot_of};
 use crate::support::*;
 
 on_both_stores! {

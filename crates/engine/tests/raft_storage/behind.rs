@@ -7,17 +7,12 @@ use quorate_codec::keys;
 use quorate_engine::raft::types::Entry;
 use quorate_engine::replica::Replica as Applied;
 use quorate_ledger::Command;
-use quorate_ledger::command::DeleteScope;
-use quorate_ledger::command::NewPolicy;
-use quorate_ledger::command::Release;
+use quorate_ledger::command::{DeleteScope, NewPolicy, Release};
 use quorate_ledger::quota::Enforcement;
 use quorate_ledger::rows::RowKey;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_store::{Space, StateStore};
 
-use crate::past::install;
-use crate::past::seen;
-use crate::past::snapshot_of;
+use crate::past::{install, seen, snapshot_of};
 use crate::support::*;
 
 on_both_stores! {

@@ -1,31 +1,20 @@
 //! After a failed write what is in memory and what is stored have parted: nothing more is written. And who writes
 //! does not wait for others who do.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures_util::stream;
-use openraft::EntryPayload;
-use openraft::RaftSnapshotBuilder as _;
 use openraft::storage::RaftStateMachine as _;
+use openraft::{EntryPayload, RaftSnapshotBuilder as _};
 use quorate_codec::batch;
 use quorate_engine::raft::StateMachine;
-use quorate_engine::replica::Replica as Applied;
-use quorate_engine::replica::Written;
-use quorate_store::Batch;
-use quorate_store::Read;
-use quorate_store::Received;
-use quorate_store::Snapshot;
-use quorate_store::SnapshotFile;
-use quorate_store::SnapshotReceiver;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
-use quorate_store::StoreFuture;
-use quorate_store::VisitAll;
+use quorate_engine::replica::{Replica as Applied, Written};
+use quorate_store::{
+    Batch, Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
+    StoreFuture, VisitAll,
+};
 
 use crate::support::*;
 

@@ -8,20 +8,15 @@ use std::sync::Arc;
 
 use openraft::storage::RaftLogStorage as _;
 use quorate_engine::projection;
-use quorate_engine::projection::runner::Next;
-use quorate_engine::projection::runner::Runner;
+use quorate_engine::projection::runner::{Next, Runner};
 use quorate_engine::raft::Log;
 use quorate_engine::raft::types::Vote;
-use quorate_engine::replica::Replica as Applied;
-use quorate_engine::replica::records;
+use quorate_engine::replica::{Replica as Applied, records};
 use quorate_node::journal;
-use quorate_store::Space;
-use quorate_store::Store as _;
 use quorate_store::rocks::RocksStore;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
-use sha2::Digest as _;
-use sha2::Sha256;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use quorate_store::{Space, Store as _};
+use sha2::{Digest as _, Sha256};
 
 use crate::support::*;
 

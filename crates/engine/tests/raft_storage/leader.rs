@@ -3,34 +3,20 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::stream;
-use openraft::EntryPayload;
-use openraft::ReadPolicy;
-use quorate_base::net::Connection;
-use quorate_base::net::Listener;
-use quorate_base::net::Net;
+use futures_util::{Stream, StreamExt as _, stream};
+use openraft::{EntryPayload, ReadPolicy};
+use quorate_base::net::{Connection, Listener, Net};
 use quorate_engine::raft;
-use quorate_engine::raft::Log;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::Peers;
-use quorate_engine::raft::Raft;
-use quorate_engine::raft::StateMachine;
+use quorate_engine::raft::{Log, Member, Peers, Raft, StateMachine};
 use quorate_engine::replica::Replica as Applied;
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::raft_server;
-use tokio::sync::mpsc;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-use tonic::Streaming;
+use tonic::{Request, Response, Status, Streaming};
 
 use crate::support::*;
 

@@ -1,24 +1,14 @@
 //! The log: what is there after a restart, what is readable when, and that a hole is no log.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use openraft::storage::RaftLogReader as _;
-use openraft::storage::RaftLogStorage as _;
+use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
 use quorate_codec::keys;
 use quorate_engine::raft::Log;
-use quorate_engine::raft::types::Entry;
-use quorate_engine::raft::types::Vote;
-use quorate_store::Batch;
-use quorate_store::Done;
-use quorate_store::Durability;
-use quorate_store::LogStore;
-use quorate_store::Read;
-use quorate_store::Space;
-use quorate_store::StoreError;
+use quorate_engine::raft::types::{Entry, Vote};
+use quorate_store::{Batch, Done, Durability, LogStore, Read, Space, StoreError};
 use tokio::sync::oneshot;
 
 use crate::support::*;

@@ -5,36 +5,21 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 
-use openraft::storage::RaftSnapshotBuilder as _;
-use openraft::storage::RaftStateMachine as _;
-use quorate_codec::batch;
-use quorate_codec::event;
-use quorate_codec::keys;
+use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
+use quorate_codec::{batch, event, keys};
 use quorate_engine::raft::StateMachine;
 use quorate_engine::raft::snapshot::SnapshotData;
-use quorate_engine::raft::types::Entry;
-use quorate_engine::raft::types::SnapshotMeta;
-use quorate_engine::replica::Replica as Applied;
+use quorate_engine::raft::types::{Entry, SnapshotMeta};
 use quorate_engine::replica::events::OpenBlock;
-use quorate_engine::replica::keyframe;
 use quorate_engine::replica::point_in_time::PastError;
-use quorate_ledger::Command;
-use quorate_ledger::Labels;
-use quorate_ledger::Path;
-use quorate_ledger::RequestId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::State;
-use quorate_ledger::command::CreateScope;
-use quorate_ledger::command::DeleteScope;
-use quorate_ledger::rows::Row;
-use quorate_ledger::rows::RowKey;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_engine::replica::{Replica as Applied, keyframe};
+use quorate_ledger::command::{CreateScope, DeleteScope};
+use quorate_ledger::rows::{Row, RowKey};
+use quorate_ledger::{Command, Labels, Path, RequestId, ResourceId, State};
+use quorate_store::{Batch, Space, StateStore};
 use tokio::task::yield_now;
 
-use crate::requests::request;
-use crate::requests::request_id;
+use crate::requests::{request, request_id};
 use crate::support::*;
 
 on_both_stores! {

@@ -3,31 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::storage::RaftSnapshotBuilder as _;
-use openraft::storage::RaftStateMachine as _;
+use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
 use quorate_base::net::TcpNet;
-use quorate_engine::raft::Log;
-use quorate_engine::raft::Peers;
-use quorate_engine::raft::Settings;
-use quorate_engine::raft::StateMachine;
 use quorate_engine::raft::service::RaftService;
 use quorate_engine::raft::snapshot::SnapshotData;
-use quorate_engine::raft::types::SnapshotMeta;
-use quorate_engine::raft::types::Vote;
-use quorate_engine::raft::wire;
+use quorate_engine::raft::types::{SnapshotMeta, Vote};
+use quorate_engine::raft::{Log, Peers, Settings, StateMachine, wire};
 use quorate_engine::replica::Replica as Applied;
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::raft_client::RaftClient;
 use quorate_proto::peer::v1::raft_server::RaftServer;
 use quorate_store::Snapshot;
-use sha2::Digest as _;
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
-use tonic::Code;
-use tonic::Status;
-use tonic::transport::Channel;
-use tonic::transport::Server;
+use tonic::transport::{Channel, Server};
+use tonic::{Code, Status};
 
 use crate::support::*;
 

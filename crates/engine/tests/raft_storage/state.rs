@@ -5,25 +5,16 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use prost::Message;
-use quorate_codec::batch;
-use quorate_codec::block;
 use quorate_codec::digest::StateDigest;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_codec::packed;
-use quorate_codec::rows;
-use quorate_engine::replica::Replica as Applied;
+use quorate_codec::{batch, block, keys, local, packed, rows};
 use quorate_engine::replica::events::OpenBlock;
-use quorate_engine::replica::records;
+use quorate_engine::replica::{Replica as Applied, records};
 use quorate_ledger::RequestId;
 use quorate_ledger::request::WINDOW_MS;
 use quorate_ledger::rows::RowKey;
 use quorate_proto::storage::v1 as storage;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::Store as _;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use quorate_store::{Space, StateStore, Store as _};
 
 use crate::support::*;
 

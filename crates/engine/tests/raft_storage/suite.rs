@@ -3,17 +3,12 @@
 use std::path::PathBuf;
 
 use openraft::StorageError;
-use openraft::testing::log::StoreBuilder;
-use openraft::testing::log::Suite;
-use quorate_engine::raft::Log;
-use quorate_engine::raft::StateMachine;
-use quorate_engine::raft::TypeConfig;
+use openraft::testing::log::{StoreBuilder, Suite};
+use quorate_engine::raft::{Log, StateMachine, TypeConfig};
 use quorate_engine::replica::Replica as Applied;
-use quorate_store::Opened;
-use quorate_store::Store as _;
 use quorate_store::rocks::RocksStore;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use quorate_store::{Opened, Store as _};
 
 use crate::support::temp_dir;
 

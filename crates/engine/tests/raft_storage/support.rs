@@ -3,50 +3,24 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use openraft::EntryPayload;
-use openraft::Membership;
 use openraft::entry::RaftEntry as _;
-use openraft::storage::IOFlushed;
-use openraft::storage::RaftLogStorage as _;
-use openraft::storage::RaftStateMachine as _;
+use openraft::storage::{IOFlushed, RaftLogStorage as _, RaftStateMachine as _};
 use openraft::type_config::TypeConfigExt as _;
+use openraft::{EntryPayload, Membership};
 use quorate_codec::batch;
 use quorate_codec::digest::StateDigest;
-use quorate_engine::raft::Log;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::Payload;
-use quorate_engine::raft::StateMachine;
-use quorate_engine::raft::TypeConfig;
-use quorate_engine::raft::types::Entry;
-use quorate_engine::raft::types::LogId;
-use quorate_engine::raft::types::StoredMembership;
-use quorate_engine::raft::wire;
+use quorate_engine::raft::types::{Entry, LogId, StoredMembership};
+use quorate_engine::raft::{Log, Member, Payload, StateMachine, TypeConfig, wire};
 use quorate_engine::replica::Replica as Applied;
 use quorate_engine::replica::events::OpenBlock;
-use quorate_ledger::Command;
-use quorate_ledger::Labels;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::command::Commit;
-use quorate_ledger::command::CreateScope;
-use quorate_ledger::command::Line;
-use quorate_ledger::command::NewLimit;
-use quorate_ledger::command::NewPolicy;
-use quorate_ledger::command::Release;
-use quorate_ledger::command::Reserve;
-use quorate_ledger::command::SetQuota;
-use quorate_store::Batch;
-use quorate_store::Opened;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::Store;
+use quorate_ledger::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+use quorate_ledger::{Command, Labels, Name, Path};
 use quorate_store::rocks::RocksStore;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use quorate_store::{Batch, Opened, Space, StateStore, Store};
 use tempfile::TempDir;
 
-use crate::requests::request;
-use crate::requests::request_id;
+use crate::requests::{request, request_id};
 
 /// One node's storage, which can be opened again and again.
 pub struct Subject {

@@ -1,8 +1,6 @@
 //! Where in a file the times and the values stand.
 
-use super::Options;
-use super::numbers;
-use super::times;
+use super::{Options, numbers, times};
 
 /// The first of those that find the data wins: a file with semicolons may have decimal commas.
 const SEPARATORS: [u8; 4] = *b";\t|,";

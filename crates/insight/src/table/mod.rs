@@ -7,8 +7,7 @@ mod numbers;
 mod tests;
 mod times;
 
-use self::layout::Layout;
-use self::layout::Row;
+use self::layout::{Layout, Row};
 pub use self::times::DateOrder;
 use super::series::Sample;
 

@@ -1,8 +1,6 @@
 //! A column of times, as spreadsheets and monitoring tools write them. One without an offset is in UTC.
 
-use jiff::civil::Date;
-use jiff::civil::Time;
-use jiff::civil::date;
+use jiff::civil::{Date, Time, date};
 
 use crate::series::DAY_MS;
 

@@ -2,42 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::ADMIN;
-use super::ANONYMOUS;
-use super::API_KEY_EXISTS;
-use super::Allowed;
-use super::ApiKey;
-use super::Permission;
-use super::Permissions;
-use super::Permit;
-use super::Principal;
-use super::PrincipalName;
-use super::TokenHash;
-use super::UNKNOWN_API_KEY;
-use super::UNKNOWN_ROLE;
+use quorate_base::planted::{Bug, planted};
+
 use super::permission::shipped;
-use super::permission_denied;
-use super::refusal;
 use super::rights::lacks;
-use crate::Body;
-use crate::Command;
-use crate::LogTime;
-use crate::Malformed;
-use crate::Name;
-use crate::Path;
-use crate::Rejection;
-use crate::ScopeId;
-use crate::State;
-use crate::automation::AssignmentRule;
-use crate::automation::Named;
+use super::{
+    ADMIN, ANONYMOUS, API_KEY_EXISTS, Allowed, ApiKey, Permission, Permissions, Permit, Principal,
+    PrincipalName, TokenHash, UNKNOWN_API_KEY, UNKNOWN_ROLE, permission_denied, refusal,
+};
+use crate::automation::{AssignmentRule, Named};
 use crate::command::MAX_BATCH;
-use crate::decide;
-use crate::decide::Context;
-use crate::decide::Decided;
-use crate::decide::Decision;
+use crate::decide::{Context, Decided, Decision};
 use crate::rows::RowKey;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::{Body, Command, LogTime, Malformed, Name, Path, Rejection, ScopeId, State, decide};
 
 /// Each is looked at for every line of a command.
 const MAX_GRANTS: usize = 1_024;

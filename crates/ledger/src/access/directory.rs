@@ -1,18 +1,12 @@
 //! The principals that have an API key or a grant.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::Asker;
-use super::PrincipalName;
-use crate::LogTime;
-use crate::Name;
-use crate::Path;
-use crate::ScopeId;
-use crate::State;
+use super::{Asker, PrincipalName};
 use crate::rows::RowKey;
+use crate::{LogTime, Name, Path, ScopeId, State};
 
 /// The SHA-256 of a token.
 pub type TokenHash = [u8; 32];

@@ -9,12 +9,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::TokenHash;
-use crate::Command;
-use crate::Malformed;
-use crate::Request;
-use crate::text::check_length;
-use crate::text::check_printable;
-use crate::text::is_space;
+use crate::text::{check_length, check_printable, is_space};
+use crate::{Command, Malformed, Request};
 
 const SEPARATOR: char = '\u{1f}';
 

@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use sha2::Digest as _;
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 
 use super::identity::principal_of;
-use crate::request::Fingerprint;
-use crate::request::Request;
-use crate::request::RequestId;
+use crate::request::{Fingerprint, Request, RequestId};
 
 /// A principal as the table of request ids knows it: 64 bits of the hash of its name.
 pub(crate) type Owner = u64;

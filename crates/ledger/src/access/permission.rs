@@ -1,8 +1,6 @@
 //! Permissions, and roles as sets of them.
 
-use crate::Malformed;
-use crate::Name;
-use crate::State;
+use crate::{Malformed, Name, State};
 
 macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {

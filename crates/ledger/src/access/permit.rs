@@ -4,34 +4,16 @@
 
 use std::collections::BTreeMap;
 
-use super::Permission;
-use super::Permissions;
-use super::PlanWithGrants;
-use super::Rights;
-use super::permission_denied;
+use quorate_base::planted::{Bug, planted};
+
 use super::rights::lacks;
-use crate::Body;
-use crate::Command;
-use crate::HoldId;
-use crate::LogTime;
-use crate::Path;
-use crate::Rejection;
-use crate::State;
+use super::{Permission, Permissions, PlanWithGrants, Rights, permission_denied};
 use crate::automation::AutomationEvent;
-use crate::booking;
 use crate::booking::BookingId;
-use crate::command::ByHoldKey;
-use crate::command::Consume;
-use crate::command::HoldAmount;
-use crate::command::Mode;
-use crate::command::MoveScope;
-use crate::command::Plan;
-use crate::command::Reserve;
-use crate::command::Subject;
+use crate::command::{ByHoldKey, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject};
 use crate::event::OverrunReason;
 use crate::settings::Setting;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, booking};
 
 pub(crate) type Allowed = Result<(), Rejection>;
 

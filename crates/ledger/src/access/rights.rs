@@ -2,22 +2,12 @@
 
 use std::sync::Arc;
 
-use super::ANONYMOUS;
-use super::Identity;
-use super::Permission;
-use super::Permissions;
-use super::Permit;
-use super::Principal;
-use super::credential_of;
 use super::identity::is_signed;
-use super::permission_denied;
-use super::unauthenticated;
-use crate::HoldId;
-use crate::LogTime;
-use crate::Path;
-use crate::Rejection;
-use crate::Revision;
-use crate::State;
+use super::{
+    ANONYMOUS, Identity, Permission, Permissions, Permit, Principal, credential_of, permission_denied,
+    unauthenticated,
+};
+use crate::{HoldId, LogTime, Path, Rejection, Revision, State};
 
 /// The sum of a principal's grants, at one revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

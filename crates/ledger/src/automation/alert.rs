@@ -1,18 +1,7 @@
 //! The definition of an alert.
 
-use super::DAY_MS;
-use super::HOUR_MS;
-use super::MINUTE_MS;
-use super::Placed;
-use super::notice;
-use crate::LogTime;
-use crate::Malformed;
-use crate::Name;
-use crate::Resource;
-use crate::ResourceKind;
-use crate::Revision;
-use crate::ScopeId;
-use crate::State;
+use super::{DAY_MS, HOUR_MS, MINUTE_MS, Placed, notice};
+use crate::{LogTime, Malformed, Name, Resource, ResourceKind, Revision, ScopeId, State};
 
 const MAX_CHANNELS: usize = 8;
 const MAX_PERCENT: u32 = 1000;

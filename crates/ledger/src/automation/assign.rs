@@ -1,35 +1,17 @@
 //! Gives a scope the quotas of its rule, and makes the scope of a first reserve.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::AutomationEvent;
-use super::Entry;
-use super::Named;
-use super::RuleApplied;
 use super::react::Recorder;
-use super::refusal;
 use super::rule::Candidate;
-use crate::Body;
-use crate::Command;
-use crate::Event;
-use crate::Labels;
-use crate::LogTime;
-use crate::Name;
-use crate::Path;
-use crate::Policy;
-use crate::Rejection;
-use crate::ResourceId;
-use crate::Revision;
-use crate::Scope;
-use crate::ScopeId;
-use crate::State;
-use crate::command::CreateScope;
-use crate::command::DeleteQuota;
-use crate::decide;
-use crate::decide::Decision;
-use crate::decide::automatic;
+use super::{AutomationEvent, Entry, Named, RuleApplied, refusal};
+use crate::command::{CreateScope, DeleteQuota};
+use crate::decide::{Decision, automatic};
 use crate::rows::RowKey;
+use crate::{
+    Body, Command, Event, Labels, LogTime, Name, Path, Policy, Rejection, ResourceId, Revision, Scope,
+    ScopeId, State, decide,
+};
 
 /// Who decides a quota of a scope that a rule has matched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

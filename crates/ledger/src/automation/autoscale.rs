@@ -5,14 +5,8 @@ use std::borrow::Cow;
 use rust_decimal::Decimal;
 
 use super::MINUTE_MS;
-use crate::Amount;
-use crate::Limit;
-use crate::Malformed;
-use crate::Policy;
-use crate::ResourceId;
-use crate::Scope;
-use crate::State;
 use crate::quota::MAX_DURATION_MS;
+use crate::{Amount, Limit, Malformed, Policy, ResourceId, Scope, State};
 
 /// Shorter times would let one quota fill the log.
 const MIN_DURATION_MS: u64 = 100;

@@ -1,32 +1,16 @@
 //! The commands on rules, alerts and channels: their permissions and their decisions.
 
-use super::Alert;
-use super::AssignmentRule;
-use super::AutomationEvent;
-use super::ConditionKey;
-use super::Monitor;
-use super::Placed;
-use super::Severity;
-use super::UNKNOWN_ALERT;
-use super::UNKNOWN_RULE;
 use super::notice::Occasion;
-use super::refusal;
-use crate::Malformed;
-use crate::Name;
-use crate::Path;
-use crate::Rejection;
-use crate::Revision;
-use crate::ScopeId;
-use crate::State;
-use crate::access::Allowed;
-use crate::access::Permission;
-use crate::access::Permit;
+use super::{
+    Alert, AssignmentRule, AutomationEvent, ConditionKey, Monitor, Placed, Severity, UNKNOWN_ALERT,
+    UNKNOWN_RULE, refusal,
+};
+use crate::access::{Allowed, Permission, Permit};
 use crate::cost::Cost;
-use crate::decide::Context;
-use crate::decide::Decided;
-use crate::decide::unchanged;
+use crate::decide::{Context, Decided, unchanged};
 use crate::non_growing::Grows;
 use crate::rejection::QuotaName;
+use crate::{Malformed, Name, Path, Rejection, Revision, ScopeId, State};
 
 /// At one scope. They bound the work for a new scope, and for a quota that is touched.
 const MAX_RULES: usize = 1024;

@@ -3,34 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_base::planted::{Bug, planted};
 use smallvec::SmallVec;
 
-use super::AlertKind;
-use super::AutomationEvent;
-use super::DAY_MS;
-use super::Entry;
-use super::EntryKey;
-use super::Monitor;
-use super::Notice;
-use super::Placed;
-use super::QuotaId;
-use super::Severity;
 use super::notice::Occasion;
-use crate::LogTime;
-use crate::Quota;
-use crate::Rejection;
-use crate::ResourceId;
-use crate::Revision;
-use crate::ScopeId;
-use crate::State;
-use crate::calendar::span_text;
-use crate::calendar::time_text;
+use super::{
+    AlertKind, AutomationEvent, DAY_MS, Entry, EntryKey, Monitor, Notice, Placed, QuotaId, Severity,
+};
+use crate::calendar::{span_text, time_text};
 use crate::event::Touched;
 use crate::meter::Standing;
 use crate::quota::ClockKind;
 use crate::scope::Account;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::{LogTime, Quota, Rejection, ResourceId, Revision, ScopeId, State};
 
 /// How far ahead a crossing by accrual is looked for.
 const HORIZON_MS: u64 = 3660 * DAY_MS;

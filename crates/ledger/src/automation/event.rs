@@ -2,19 +2,10 @@
 
 use rust_decimal::Decimal;
 
-use super::Alert;
-use super::AssignmentRule;
-use super::ConditionKey;
-use super::Named;
-use super::Notice;
-use super::Source;
-use crate::Body;
-use crate::LogTime;
-use crate::Name;
-use crate::Path;
-use crate::Revision;
+use super::{Alert, AssignmentRule, ConditionKey, Named, Notice, Source};
 use crate::decide::Decision;
 use crate::rejection::QuotaName;
+use crate::{Body, LogTime, Name, Path, Revision};
 
 /// None of them touches an account: limits change by ordinary events before them.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,25 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Alert;
-use super::Assignment;
-use super::AutomationEvent;
-use super::Entry;
-use super::EntryKey;
-use super::Monitor;
-use super::Named;
-use super::Placed;
-use super::Scaler;
-use super::Source;
 use super::scan::Purpose;
-use crate::Body;
-use crate::Cause;
-use crate::Event;
-use crate::Path;
-use crate::Policy;
-use crate::ResourceId;
-use crate::ScopeId;
-use crate::State;
+use super::{Alert, Assignment, AutomationEvent, Entry, EntryKey, Monitor, Named, Placed, Scaler, Source};
+use crate::{Body, Cause, Event, Path, Policy, ResourceId, ScopeId, State};
 
 impl State {
     /// Folds one of their own events.

@@ -1,19 +1,7 @@
 //! The report of a crossing, and its message template.
 
-use super::AlertKind;
-use super::ConditionKey;
-use super::Monitor;
-use super::Named;
-use super::Placed;
-use super::Severity;
-use super::percent_text;
-use crate::LogTime;
-use crate::Name;
-use crate::Path;
-use crate::ResourceId;
-use crate::Revision;
-use crate::Scope;
-use crate::State;
+use super::{AlertKind, ConditionKey, Monitor, Named, Placed, Severity, percent_text};
+use crate::{LogTime, Name, Path, ResourceId, Revision, Scope, State};
 
 const MAX_TEMPLATE: usize = 512;
 /// Placeholders can stand for long paths.

@@ -3,13 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::Entry;
-use super::EntryKey;
-use super::Notice;
-use crate::LogTime;
-use crate::Name;
-use crate::Revision;
-use crate::State;
+use super::{Entry, EntryKey, Notice};
+use crate::{LogTime, Name, Revision, State};
 
 /// The most notifications that wait for one channel. Beyond it the oldest is dropped and counted.
 pub const MAX_BACKLOG: usize = 100_000;

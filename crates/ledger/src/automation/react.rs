@@ -3,18 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_base::planted::{Bug, planted};
+
 use super::EntryKey;
-use crate::Body;
-use crate::Cause;
-use crate::Event;
-use crate::LogTime;
-use crate::ScopeId;
-use crate::State;
 use crate::apply::happened_as;
-use crate::decide::Context;
-use crate::decide::Decision;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::decide::{Context, Decision};
+use crate::{Body, Cause, Event, LogTime, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
 const SCAN_BUDGET: usize = 2048;

@@ -2,16 +2,8 @@
 
 use std::cmp::Reverse;
 
-use super::Pattern;
-use super::Placed;
-use super::Selector;
-use crate::Labels;
-use crate::Name;
-use crate::Path;
-use crate::Revision;
-use crate::Scope;
-use crate::ScopeId;
-use crate::State;
+use super::{Pattern, Placed, Selector};
+use crate::{Labels, Name, Path, Revision, Scope, ScopeId, State};
 
 /// The rule of `scope update --default-template`, which gives way to the others at its scope.
 const DEFAULT: &str = "default";

@@ -3,33 +3,17 @@
 //! Under steady load it cannot oscillate, since no step crosses the opposite threshold. Under periodic load a raise
 //! after a cut shows that the lull was temporary, and the stabilization window grows to twice that lull.
 
+use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
-use super::AutomationEvent;
-use super::Autoscale;
-use super::DAY_MS;
-use super::Entry;
-use super::EntryKey;
-use super::HOUR_MS;
-use super::LimitScaled;
-use super::QuotaId;
-use super::Step;
-use super::percent_text;
 use super::react::Recorder;
-use crate::Amount;
-use crate::Limit;
-use crate::LogTime;
-use crate::Policy;
-use crate::Quota;
-use crate::Scope;
-use crate::State;
+use super::{
+    AutomationEvent, Autoscale, DAY_MS, Entry, EntryKey, HOUR_MS, LimitScaled, QuotaId, Step, percent_text,
+};
 use crate::calendar::span_text;
-use crate::decide::Context;
-use crate::decide::automatic;
-use crate::decide::quota_name;
 use crate::decide::transfer::most;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::decide::{Context, automatic, quota_name};
+use crate::{Amount, Limit, LogTime, Policy, Quota, Scope, State};
 
 /// A longer lull is a change of the load, not a cycle.
 const LONGEST_LULL_MS: u64 = 31 * DAY_MS;

@@ -2,17 +2,11 @@
 
 use std::ops::Bound;
 
-use super::AutomationEvent;
-use super::Entry;
-use super::EntryKey;
-use super::ScanAdvanced;
 use super::react::Recorder;
 use super::rule::relative;
-use crate::Revision;
-use crate::Scope;
-use crate::ScopeId;
-use crate::State;
+use super::{AutomationEvent, Entry, EntryKey, ScanAdvanced};
 use crate::name::MAX_DEPTH;
+use crate::{Revision, Scope, ScopeId, State};
 
 /// Matching this many rules costs about as much as an event.
 const RULES_PER_UNIT: usize = 64;

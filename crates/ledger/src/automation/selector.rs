@@ -1,8 +1,7 @@
 //! Label selectors as in Kubernetes, and path patterns.
 
 use crate::Labels;
-use crate::labels::check_key;
-use crate::labels::check_text;
+use crate::labels::{check_key, check_text};
 use crate::text::check_printable;
 
 const MAX_SELECTOR_BYTES: usize = 1024;

@@ -1,31 +1,14 @@
 //! The state of rules, autoscaling and alerts as rows, and the indexes that follow from them.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::Assignment;
-use super::AssignmentRule;
-use super::Condition;
-use super::ConditionKey;
-use super::Cursor;
-use super::Monitor;
-use super::Named;
-use super::Notice;
-use super::Notification;
-use super::QuotaId;
-use super::Scaler;
-use super::Scan;
-use crate::LogTime;
-use crate::Name;
-use crate::Path;
-use crate::ResourceId;
-use crate::Revision;
-use crate::Scope;
-use crate::ScopeId;
-use crate::State;
-use crate::rows::BadRows;
-use crate::rows::RowKey;
+use super::{
+    Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Named, Notice, Notification,
+    QuotaId, Scaler, Scan,
+};
+use crate::rows::{BadRows, RowKey};
+use crate::{LogTime, Name, Path, ResourceId, Revision, Scope, ScopeId, State};
 
 /// A rule or an alert at its scope, which it follows through moves.
 #[derive(Debug, Clone, PartialEq, Eq)]

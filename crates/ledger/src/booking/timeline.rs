@@ -4,16 +4,13 @@
 
 use std::num::NonZeroU64;
 
-use super::Booking;
-use super::BookingId;
 use super::steps::Steps;
+use super::{Booking, BookingId};
 use crate::LogTime;
-use crate::hold::HoldId;
-use crate::hold::HoldLine;
+use crate::hold::{HoldId, HoldLine};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
-use crate::state::Due;
-use crate::state::State;
+use crate::state::{Due, State};
 
 /// A scope and a resource.
 pub(crate) type Place = (ScopeId, ResourceId);

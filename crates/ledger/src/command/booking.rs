@@ -2,21 +2,13 @@
 
 use std::sync::Arc;
 
-use super::Command;
-use super::check_reason;
-use super::hold::HoldAmount;
-use super::hold::Reserve;
-use super::hold::check_lines_of_tree;
+use super::hold::{HoldAmount, Reserve, check_lines_of_tree};
 use super::policy::check_duration;
+use super::{Command, check_reason};
 use crate::LogTime;
-use crate::booking::BookingId;
-use crate::booking::MAX_WINDOWS;
+use crate::booking::{BookingId, MAX_WINDOWS};
 use crate::bounds::END_OF_TIME;
-use crate::calendar::Calendar;
-use crate::calendar::DAY_MS;
-use crate::calendar::Every;
-use crate::calendar::Window;
-use crate::calendar::Zone;
+use crate::calendar::{Calendar, DAY_MS, Every, Window, Zone};
 use crate::rejection::Malformed;
 
 /// How a booking repeats.

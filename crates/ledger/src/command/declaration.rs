@@ -1,68 +1,22 @@
 //! Every command, declared once. No property has a default, so none can be forgotten.
 
-use super::AdjustQuota;
-use super::ApplyAndPrune;
-use super::ApplyTemplate;
-use super::Batch;
-use super::ByHoldKey;
-use super::CancelSchedule;
-use super::Commit;
-use super::Consume;
-use super::CountDenials;
-use super::CreateBooking;
-use super::CreateScope;
-use super::DeleteQuota;
-use super::DeleteScope;
-use super::Forced;
-use super::HoldAmount;
-use super::Keyed;
-use super::Line;
-use super::LockQuota;
-use super::MoveScope;
-use super::OverrideQuota;
-use super::Plan;
-use super::PutTemplate;
-use super::Refund;
-use super::Release;
-use super::Renew;
-use super::Reserve;
-use super::ReserveBooked;
-use super::ResetQuota;
-use super::Resize;
-use super::SetPrice;
-use super::SetQuota;
-use super::TransferQuota;
-use super::UnlockQuota;
-use super::UpdateResource;
-use super::UpdateScope;
-use crate::HoldId;
-use crate::Name;
-use crate::Path;
-use crate::Resource;
-use crate::Revision;
-use crate::access;
-use crate::access::AccessChange;
-use crate::access::Allowed;
-use crate::access::Permission;
-use crate::access::Permission::Book;
-use crate::access::Permission::Cluster;
-use crate::access::Permission::Resources;
-use crate::access::Permission::Scopes;
-use crate::access::Permission::Settle;
-use crate::access::Permit;
-use crate::access::PlanWithGrants;
-use crate::automation;
+use super::{
+    AdjustQuota, ApplyAndPrune, ApplyTemplate, Batch, ByHoldKey, CancelSchedule, Commit, Consume,
+    CountDenials, CreateBooking, CreateScope, DeleteQuota, DeleteScope, Forced, HoldAmount, Keyed, Line,
+    LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, Reserve, ReserveBooked,
+    ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
+};
+use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
+use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
 use crate::automation::AutomationChange;
 use crate::booking::BookingId;
 use crate::cost::Cost;
-use crate::decide;
-use crate::decide::Context;
-use crate::decide::Decided;
+use crate::decide::{Context, Decided};
 use crate::key::Key;
 use crate::non_growing::Grows;
 use crate::settings::Settings;
-use crate::version::UpgradeCluster;
-use crate::version::Version;
+use crate::version::{UpgradeCluster, Version};
+use crate::{HoldId, Name, Path, Resource, Revision, access, automation, decide};
 
 /// What a command is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

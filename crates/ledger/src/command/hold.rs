@@ -7,12 +7,9 @@ use rust_decimal::Decimal;
 
 use super::policy::check_duration;
 use crate::amount::MAX_AMOUNT;
-use crate::hold::HoldId;
-use crate::hold::Tags;
-use crate::labels::Labels;
-use crate::labels::check_text;
-use crate::name::Name;
-use crate::name::Path;
+use crate::hold::{HoldId, Tags};
+use crate::labels::{Labels, check_text};
+use crate::name::{Name, Path};
 use crate::rejection::Malformed;
 
 /// Most lines of one reservation.

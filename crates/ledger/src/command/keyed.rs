@@ -2,8 +2,7 @@
 
 use super::Command;
 use crate::hold::HoldId;
-use crate::key::Key;
-use crate::key::KeyFingerprint;
+use crate::key::{Key, KeyFingerprint};
 use crate::rejection::Malformed;
 
 /// A command under an idempotency key. Made by `codec::idempotency`, which knows how to hash.

@@ -23,53 +23,22 @@ mod spend;
 pub mod template;
 pub mod tree;
 
+pub use booking::{CreateBooking, Forced, Repeat, ReserveBooked};
+pub use declaration::{Command, Subject};
+pub use hold::{Commit, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
+pub use keyed::{ByHoldKey, Keyed};
+pub use plan::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
+pub use policy::{
+    AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, NewLimit, NewPolicy, OverrideQuota, SetQuota,
+    TransferQuota, UnlockQuota,
+};
+pub use resource::UpdateResource;
+pub use spend::{Consume, CountDenials, MAX_COUNTED, Refund, ResetQuota, SetPrice};
+pub use template::{ApplyTemplate, PutTemplate, TemplateQuota};
+pub use tree::{CreateScope, DeleteScope, MoveScope, UpdateScope};
+
 use super::automation::AutomationChange;
 use super::rejection::Malformed;
-pub use booking::CreateBooking;
-pub use booking::Forced;
-pub use booking::Repeat;
-pub use booking::ReserveBooked;
-pub use declaration::Command;
-pub use declaration::Subject;
-pub use hold::Commit;
-pub use hold::HoldAmount;
-pub use hold::Line;
-pub use hold::MAX_LINES;
-pub use hold::Mode;
-pub use hold::Release;
-pub use hold::Renew;
-pub use hold::Reserve;
-pub use hold::Resize;
-pub use keyed::ByHoldKey;
-pub use keyed::Keyed;
-pub use plan::ApplyAndPrune;
-pub use plan::Plan;
-pub use plan::PlannedQuota;
-pub use plan::PlannedScope;
-pub use policy::AdjustQuota;
-pub use policy::CancelSchedule;
-pub use policy::DeleteQuota;
-pub use policy::LockQuota;
-pub use policy::NewLimit;
-pub use policy::NewPolicy;
-pub use policy::OverrideQuota;
-pub use policy::SetQuota;
-pub use policy::TransferQuota;
-pub use policy::UnlockQuota;
-pub use resource::UpdateResource;
-pub use spend::Consume;
-pub use spend::CountDenials;
-pub use spend::MAX_COUNTED;
-pub use spend::Refund;
-pub use spend::ResetQuota;
-pub use spend::SetPrice;
-pub use template::ApplyTemplate;
-pub use template::PutTemplate;
-pub use template::TemplateQuota;
-pub use tree::CreateScope;
-pub use tree::DeleteScope;
-pub use tree::MoveScope;
-pub use tree::UpdateScope;
 
 /// Most characters of a reason.
 pub const MAX_REASON: usize = 256;

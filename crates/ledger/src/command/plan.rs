@@ -6,12 +6,10 @@ use super::MAX_BATCH;
 use super::policy::NewPolicy;
 use super::template::PutTemplate;
 use crate::labels::Labels;
-use crate::name::Name;
-use crate::name::Path;
+use crate::name::{Name, Path};
 use crate::rejection::Malformed;
 use crate::resource::Resource;
-use crate::tree::ChildPolicy;
-use crate::tree::Schema;
+use crate::tree::{ChildPolicy, Schema};
 
 /// What there should be. What it does not name stays as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

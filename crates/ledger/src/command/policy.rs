@@ -5,22 +5,15 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::check_reason;
-use crate::LogTime;
-use crate::Revision;
 use crate::amount::MAX_AMOUNT;
-use crate::name::Name;
-use crate::name::Path;
-use crate::quota::Enforcement;
-use crate::quota::MAX_DURATION_MS;
-use crate::quota::MAX_OVERCOMMIT;
-use crate::quota::OVERCOMMIT_DECIMALS;
-use crate::quota::OnReduce;
-use crate::quota::PolicyField;
+use crate::name::{Name, Path};
+use crate::quota::{
+    Enforcement, MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS, OnReduce, PolicyField,
+};
 use crate::rejection::Malformed;
-use crate::timing;
 use crate::timing::Timing;
-use crate::version;
 use crate::version::Version;
+use crate::{LogTime, Revision, timing, version};
 
 /// A limit as a client names it, not yet at the scale of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

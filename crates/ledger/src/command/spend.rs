@@ -4,16 +4,13 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::hold::HoldAmount;
-use super::hold::check_lines_of_tree;
+use super::hold::{HoldAmount, check_lines_of_tree};
 use super::policy::check_limit;
 use crate::LogTime;
 use crate::hold::Tags;
-use crate::name::Name;
-use crate::name::Path;
+use crate::name::{Name, Path};
 use crate::price::COST;
-use crate::rejection::Malformed;
-use crate::rejection::QuotaName;
+use crate::rejection::{Malformed, QuotaName};
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use super::check_reason;
 use super::policy::NewPolicy;
-use crate::name::Name;
-use crate::name::Path;
+use crate::name::{Name, Path};
 use crate::rejection::Malformed;
 
 /// Most quotas of one template.

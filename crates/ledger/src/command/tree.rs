@@ -1,12 +1,9 @@
 //! Commands on scopes.
 
 use crate::labels::Labels;
-use crate::name::MAX_DEPTH;
-use crate::name::Name;
-use crate::name::Path;
+use crate::name::{MAX_DEPTH, Name, Path};
 use crate::rejection::Malformed;
-use crate::tree::ChildPolicy;
-use crate::tree::Schema;
+use crate::tree::{ChildPolicy, Schema};
 
 /// Makes a scope below an existing one, or a new tree.
 #[derive(Debug, Clone, PartialEq, Eq)]

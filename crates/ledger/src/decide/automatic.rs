@@ -1,20 +1,11 @@
 //! Changes of limits that nobody asked for. They pass the same checks as those of a command.
 
-use super::Context;
-use super::Decided;
-use super::booked;
 use super::place::Limits;
-use super::policy;
 use super::quota::change_policy;
 use super::transfer::most;
-use crate::Amount;
-use crate::Limit;
-use crate::Policy;
-use crate::Rejection;
-use crate::ResourceId;
-use crate::Scope;
-use crate::State;
+use super::{Context, Decided, booked, policy};
 use crate::quota::Terms;
+use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
 
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;

@@ -1,41 +1,23 @@
 //! What bookings keep out: holds that reach into them, and limits below them.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
 use super::charge::Admitted;
-use super::explain::coming_limits;
-use super::explain::returns;
+use super::explain::{coming_limits, returns};
 use super::joint::Step;
-use super::precondition_failed;
-use super::quota_name;
-use crate::LogTime;
-use crate::Revision;
+use super::{Context, Decided, Decision, Rejection, State, precondition_failed, quota_name};
 use crate::amount::Amount;
 use crate::booking::BookingId;
-use crate::booking::timeline::Jump;
-use crate::booking::timeline::Place;
-use crate::booking::timeline::Timeline;
-use crate::calendar::Window;
-use crate::calendar::time_text;
-use crate::event::Annotated;
-use crate::event::Body;
-use crate::event::Overrun;
-use crate::event::OverrunReason;
-use crate::event::TransferSide;
+use crate::booking::timeline::{Jump, Place, Timeline};
+use crate::calendar::{Window, time_text};
+use crate::event::{Annotated, Body, Overrun, OverrunReason, TransferSide};
 use crate::hold::HoldLine;
-use crate::quota::Limit;
-use crate::quota::Quota;
-use crate::rejection::Blocking;
-use crate::rejection::Rule;
+use crate::quota::{Limit, Quota};
+use crate::rejection::{Blocking, Rule};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
+use crate::{LogTime, Revision};
 
 /// Most bookings or holds that a conflict names.
 pub(super) const MOST_NAMED: usize = 16;

@@ -1,34 +1,19 @@
 //! What lines cost at every scope of their paths, and whether there is room for it.
 
+use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
-use super::Context;
-use super::State;
-use super::explain;
-use super::quota_name;
+use super::{Context, State, explain, quota_name};
 use crate::LogTime;
-use crate::amount::Amount;
-use crate::amount::number_of;
-use crate::bounds::CENTURY_HOURS;
-use crate::bounds::MAX_DEFICIT;
-use crate::bounds::Width;
-use crate::event::Overrun;
-use crate::event::OverrunReason;
-use crate::event::Touched;
+use crate::amount::{Amount, number_of};
+use crate::bounds::{CENTURY_HOURS, MAX_DEFICIT, Width};
+use crate::event::{Overrun, OverrunReason, Touched};
 use crate::hold::HoldId;
 use crate::meter::Metering;
-use crate::quota::Clocks;
-use crate::quota::Enforcement;
-use crate::quota::Quota;
-use crate::rejection::Blocking;
-use crate::rejection::Rejection;
-use crate::rejection::Rule;
+use crate::quota::{Clocks, Enforcement, Quota};
+use crate::rejection::{Blocking, Rejection, Rule};
 use crate::resource::ResourceId;
-use crate::scope::Account;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::scope::{Account, Scope, ScopeId};
 
 /// By how much something changes, in units of its resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

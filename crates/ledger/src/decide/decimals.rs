@@ -3,32 +3,18 @@
 //! No amount changes its value. Only an effective limit can: limit × overcommit is cut to the decimals, and less of
 //! it is cut afterwards. It rises by less than one former unit, so no use crosses it and no clock changes.
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::overflow::Exposure;
-use super::overflow::peak_limit;
-use super::unchanged;
+use super::overflow::{Exposure, peak_limit};
+use super::{Context, Decided, Decision, unchanged};
 use crate::amount::Amount;
-use crate::bounds::MAX_DEFICIT;
-use crate::bounds::MAX_HOURLY;
-use crate::bounds::MAX_UNITS;
-use crate::bounds::Width;
+use crate::bounds::{MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Width};
 use crate::command::UpdateResource;
 use crate::event::Body;
-use crate::hold::Hold;
-use crate::hold::HoldLine;
+use crate::hold::{Hold, HoldLine};
 use crate::name::Name;
-use crate::quota::Limit;
-use crate::quota::Planned;
-use crate::quota::Policy;
-use crate::rejection::Malformed;
-use crate::rejection::Rejection;
-use crate::resource::NEW_LEDGER_DECIMALS;
-use crate::resource::Raised;
-use crate::resource::ResourceId;
-use crate::scope::Account;
-use crate::scope::Scope;
+use crate::quota::{Limit, Planned, Policy};
+use crate::rejection::{Malformed, Rejection};
+use crate::resource::{NEW_LEDGER_DECIMALS, Raised, ResourceId};
+use crate::scope::{Account, Scope};
 use crate::state::State;
 use crate::tree::ChildPolicy;
 

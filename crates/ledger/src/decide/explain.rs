@@ -1,29 +1,18 @@
 //! Why there is no room, and when there will be.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::Context;
-use super::State;
-use super::charge::Admission;
-use super::charge::Charge;
-use super::quota_name;
-use crate::LogTime;
-use crate::Revision;
+use super::charge::{Admission, Charge};
+use super::{Context, State, quota_name};
 use crate::amount::Amount;
 use crate::bounds::Width;
-use crate::hold::HoldId;
-use crate::hold::HoldLine;
+use crate::hold::{HoldId, HoldLine};
 use crate::meter::Metering;
-use crate::quota::Limit;
-use crate::quota::Planned;
-use crate::quota::Quota;
-use crate::quota::Scheduled;
-use crate::rejection::Blocking;
-use crate::rejection::Rule;
-use crate::resource::ResourceId;
-use crate::resource::ResourceKind;
+use crate::quota::{Limit, Planned, Quota, Scheduled};
+use crate::rejection::{Blocking, Rule};
+use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::ScopeId;
+use crate::{LogTime, Revision};
 
 /// How many of the holds that expire next are looked at to tell when there will be room. A denial
 /// must not cost more the more holds there are.

@@ -3,22 +3,11 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use super::Context;
-use super::Rejection;
-use super::State;
-use super::bill;
-use super::booked;
-use super::booking;
-use super::charge;
-use super::charge::Admission;
-use super::charge::Admitted;
-use super::charge::Change;
-use super::overflow;
+use super::charge::{Admission, Admitted, Change};
+use super::{Context, Rejection, State, bill, booked, booking, charge, overflow};
 use crate::billing::Costing;
 use crate::booking::Booking;
-use crate::hold::Hold;
-use crate::hold::HoldLine;
-use crate::hold::Tags;
+use crate::hold::{Hold, HoldLine, Tags};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
 

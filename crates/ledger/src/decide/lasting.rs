@@ -5,11 +5,9 @@
 use std::borrow::Cow;
 
 use super::State;
-use super::transfer::Side;
-use super::transfer::most;
+use super::transfer::{Side, most};
 use crate::name::Path;
-use crate::quota::Limit;
-use crate::quota::Policy;
+use crate::quota::{Limit, Policy};
 use crate::resource::ResourceId;
 use crate::scope::Scope;
 use crate::transfer::Transfer;

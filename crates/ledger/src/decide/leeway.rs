@@ -3,15 +3,10 @@
 use rust_decimal::Decimal;
 
 use super::place::Limits;
-use crate::Amount;
-use crate::LogTime;
-use crate::ResourceId;
-use crate::Scope;
-use crate::ScopeId;
-use crate::State;
 use crate::amount::number_of;
 use crate::price::COST;
 use crate::tree::ChildPolicy;
+use crate::{Amount, LogTime, ResourceId, Scope, ScopeId, State};
 
 impl State {
     /// The least effective limit that the limits below allow. With bookings it is the present one.

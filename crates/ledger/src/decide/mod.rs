@@ -49,28 +49,19 @@ pub(super) mod tree;
 
 use std::sync::Arc;
 
-use super::LogTime;
-use super::Revision;
-use super::command::ByHoldKey;
-use super::command::Command;
-use super::command::Forced;
-use super::command::Keyed;
-use super::event::Body;
-use super::event::Touched;
-use super::name::Name;
-use super::name::Path;
-use super::rejection::Malformed;
-use super::rejection::QuotaName;
-use super::rejection::Rejection;
-use super::resource::ResourceId;
-use super::scope::Scope;
-use super::state::Due;
-use super::state::State;
-use super::version::UpgradeCluster;
-pub(super) use place::check_tree;
-pub(super) use place::check_where_it_is;
+pub(super) use place::{check_tree, check_where_it_is};
 pub(super) use policy::resolve;
 pub(super) use template::applied;
+
+use super::command::{ByHoldKey, Command, Forced, Keyed};
+use super::event::{Body, Touched};
+use super::name::{Name, Path};
+use super::rejection::{Malformed, QuotaName, Rejection};
+use super::resource::ResourceId;
+use super::scope::Scope;
+use super::state::{Due, State};
+use super::version::UpgradeCluster;
+use super::{LogTime, Revision};
 
 /// What a decision is made from.
 #[derive(Clone, Copy)]

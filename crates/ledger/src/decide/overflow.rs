@@ -7,30 +7,19 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-use super::Context;
 use super::joint::Step;
-use super::precondition_failed;
-use super::quota_name;
+use super::{Context, precondition_failed, quota_name};
 use crate::LogTime;
 use crate::amount::Amount;
-use crate::billing::Billing;
-use crate::billing::CostKey;
+use crate::billing::{Billing, CostKey};
 use crate::booking::timeline::Place;
-use crate::bounds::CENTURY_HOURS;
-use crate::bounds::MAX_HOURLY;
-use crate::bounds::MAX_UNITS;
-use crate::bounds::Width;
+use crate::bounds::{CENTURY_HOURS, MAX_HOURLY, MAX_UNITS, Width};
 use crate::calendar::HOUR_MS;
-use crate::hold::Hold;
-use crate::hold::HoldLine;
+use crate::hold::{Hold, HoldLine};
 use crate::price::Tariff;
-use crate::quota::Limit;
-use crate::quota::Planned;
-use crate::quota::Policy;
-use crate::quota::Quota;
+use crate::quota::{Limit, Planned, Policy, Quota};
 use crate::rejection::Rejection;
-use crate::resource::ResourceId;
-use crate::resource::ResourceKind;
+use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::Scope;
 use crate::state::State;
 

@@ -3,15 +3,12 @@
 //! What counts is the policy, never an override: an override is for a while, and what lies above
 //! holds meanwhile anyway.
 
-use super::State;
-use super::quota_name;
+use super::{State, quota_name};
 use crate::amount::Amount;
-use crate::quota::Limit;
-use crate::quota::Policy;
+use crate::quota::{Limit, Policy};
 use crate::rejection::Rejection;
 use crate::resource::ResourceId;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
+use crate::scope::{Scope, ScopeId};
 use crate::tree::ChildPolicy;
 
 /// Limits as they would be: those of the state, with some replaced.

@@ -5,14 +5,10 @@ use rust_decimal::Decimal;
 
 use super::State;
 use crate::amount::Amount;
-use crate::command::NewLimit;
-use crate::command::NewPolicy;
-use crate::quota::Limit;
-use crate::quota::Policy;
-use crate::quota::Terms;
+use crate::command::{NewLimit, NewPolicy};
+use crate::quota::{Limit, Policy, Terms};
 use crate::rejection::Malformed;
-use crate::resource::ResourceId;
-use crate::resource::ResourceKind;
+use crate::resource::{ResourceId, ResourceKind};
 
 /// The numbers of a policy at the scale of a resource; their combination is not looked at.
 pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {

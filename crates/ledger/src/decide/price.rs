@@ -1,23 +1,12 @@
 //! Setting prices.
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::overflow;
-use super::precondition_failed;
-use super::quota_name;
 use super::reserve::check_known;
+use super::{Context, Decided, Decision, Rejection, overflow, precondition_failed, quota_name};
 use crate::amount::Amount;
 use crate::calendar::time_text;
 use crate::command::SetPrice;
 use crate::event::Body;
-use crate::price::COST;
-use crate::price::MAX_STEPS;
-use crate::price::PriceKey;
-use crate::price::PriceStep;
-use crate::price::Tariff;
-use crate::price::with_step;
+use crate::price::{COST, MAX_STEPS, PriceKey, PriceStep, Tariff, with_step};
 use crate::rejection::Malformed;
 use crate::resource::ResourceKind;
 use crate::scope::Scope;

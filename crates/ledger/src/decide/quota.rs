@@ -2,42 +2,19 @@
 
 use std::sync::Arc;
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
 use super::charge::touched_by_policy;
-use super::find;
-use super::overflow;
 use super::place::Limits;
-use super::policy;
-use super::quota_name;
-use super::schedule;
-use super::unchanged;
+use super::{
+    Context, Decided, Decision, Rejection, State, find, overflow, policy, quota_name, schedule, unchanged,
+};
 use crate::Revision;
-use crate::amount::Amount;
-use crate::amount::MAX_AMOUNT;
-use crate::command::AdjustQuota;
-use crate::command::DeleteQuota;
-use crate::command::LockQuota;
-use crate::command::SetQuota;
-use crate::command::UnlockQuota;
+use crate::amount::{Amount, MAX_AMOUNT};
+use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
 use crate::event::Body;
-use crate::quota::Limit;
-use crate::quota::Lock;
-use crate::quota::OnReduce;
-use crate::quota::Planned;
-use crate::quota::Policy;
-use crate::quota::PolicyField;
-use crate::quota::Quota;
-use crate::rejection::BelowUse;
-use crate::rejection::Malformed;
-use crate::rejection::Mismatch;
-use crate::rejection::Taken;
+use crate::quota::{Limit, Lock, OnReduce, Planned, Policy, PolicyField, Quota};
+use crate::rejection::{BelowUse, Malformed, Mismatch, Taken};
 use crate::resource::ResourceId;
-use crate::scope::Account;
-use crate::scope::Scope;
+use crate::scope::{Account, Scope};
 
 pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     let SetQuota { policy: new, fields, .. } = command;

@@ -3,39 +3,19 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
-use super::booking;
-use super::charge::Admission;
-use super::charge::Change;
-use super::charge::Charge;
-use super::charge::admit;
-use super::charge::charges;
-use super::charge::check_locks;
-use super::joint;
+use super::charge::{Admission, Change, Charge, admit, charges, check_locks};
 use super::joint::Step;
-use super::quota_name;
 use super::transfer::most;
+use super::{Context, Decided, Decision, Rejection, State, booking, joint, quota_name};
 use crate::amount::Amount;
 use crate::booking::Booking;
-use crate::command::Line;
-use crate::command::Mode;
-use crate::command::Reserve;
-use crate::command::ReserveBooked;
-use crate::event::Annotated;
-use crate::event::Body;
-use crate::event::EventLine;
-use crate::event::Reserved;
+use crate::command::{Line, Mode, Reserve, ReserveBooked};
+use crate::event::{Annotated, Body, EventLine, Reserved};
 use crate::hold::HoldLine;
 use crate::quota::Quota;
-use crate::rejection::Malformed;
-use crate::rejection::Mismatch;
+use crate::rejection::{Malformed, Mismatch};
 use crate::resource::ResourceId;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
+use crate::scope::{Scope, ScopeId};
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]

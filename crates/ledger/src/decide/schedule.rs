@@ -2,41 +2,18 @@
 
 use std::sync::Arc;
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
 use super::charge::touched_by_policy;
-use super::find;
-use super::overflow;
 use super::place::Limits;
 use super::policy::limit_at_scale;
-use super::quota::check_combination;
-use super::quota::check_version;
-use super::quota::drained;
-use super::quota::existing;
-use super::quota::next_version;
-use super::quota::policy_set;
-use super::quota::reduced;
-use super::quota_name;
-use super::transfer;
+use super::quota::{check_combination, check_version, drained, existing, next_version, policy_set, reduced};
+use super::{Context, Decided, Decision, Rejection, State, find, overflow, quota_name, transfer};
 use crate::LogTime;
-use crate::command::CancelSchedule;
-use crate::command::OverrideQuota;
+use crate::command::{CancelSchedule, OverrideQuota};
 use crate::event::Body;
-use crate::quota::ClockKind;
-use crate::quota::Clocks;
-use crate::quota::Limit;
-use crate::quota::MAX_SCHEDULED;
-use crate::quota::Planned;
-use crate::quota::Policy;
-use crate::quota::Quota;
-use crate::quota::Scheduled;
+use crate::quota::{ClockKind, Clocks, Limit, MAX_SCHEDULED, Planned, Policy, Quota, Scheduled};
 use crate::rejection::Malformed;
 use crate::resource::ResourceId;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
+use crate::scope::{Scope, ScopeId};
 
 /// Schedules a change of the policy, which would make it `after` if it came now: what would not fit
 /// now is refused now.

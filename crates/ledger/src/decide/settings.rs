@@ -1,9 +1,6 @@
 //! Cluster settings.
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::unchanged;
+use super::{Context, Decided, Decision, unchanged};
 use crate::event::Body;
 use crate::settings::Settings;
 

@@ -3,52 +3,24 @@
 //! Each says what the lines of the hold are afterwards; what follows for the accounts is the same
 //! for all of them.
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
-use super::charge::Admission;
-use super::charge::Admitted;
-use super::charge::Change;
-use super::charge::charges;
-use super::charge::check_locks;
-use super::joint;
+use quorate_base::planted::{Bug, planted};
+
+use super::charge::{Admission, Admitted, Change, charges, check_locks};
 use super::joint::Step;
 use super::overflow::uncountable;
-use super::quota_name;
-use super::reserve::check_governed;
-use super::reserve::check_known;
-use super::reserve::expiry;
-use super::reserve::push_once;
-use super::reserve::resource_at;
+use super::reserve::{check_governed, check_known, expiry, push_once, resource_at};
 use super::spend::own_spend;
-use super::unchanged;
+use super::{Context, Decided, Decision, Rejection, State, joint, quota_name, unchanged};
 use crate::amount::Amount;
 use crate::billing::Costing;
-use crate::command::Commit;
-use crate::command::HoldAmount;
-use crate::command::Release;
-use crate::command::Renew;
-use crate::command::Resize;
-use crate::event::Body;
-use crate::event::EventLine;
-use crate::event::HoldAfter;
-use crate::event::Spend;
-use crate::hold::Hold;
-use crate::hold::HoldId;
-use crate::hold::HoldLine;
-use crate::hold::HoldState;
+use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
+use crate::event::{Body, EventLine, HoldAfter, Spend};
+use crate::hold::{Hold, HoldId, HoldLine, HoldState};
 use crate::meter::Metering;
-use crate::rejection::Malformed;
-use crate::rejection::QuotaName;
-use crate::rejection::TooSmall;
-use crate::resource::ResourceId;
-use crate::resource::ResourceKind;
+use crate::rejection::{Malformed, QuotaName, TooSmall};
+use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::Scope;
 use crate::version::Version;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
 
 /// The first cluster version at which a resize corrects committed budget.
 const CORRECTIONS_SINCE: Version = 13;

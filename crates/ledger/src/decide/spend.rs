@@ -2,46 +2,20 @@
 
 use std::sync::Arc;
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
-use super::charge::Admission;
-use super::charge::Change;
-use super::charge::Charge;
-use super::charge::admit;
-use super::charge::charges;
-use super::charge::check_locks;
-use super::charge::touched_by_policy;
-use super::find;
-use super::joint;
+use super::charge::{Admission, Change, Charge, admit, charges, check_locks, touched_by_policy};
 use super::joint::Step;
-use super::precondition_failed;
-use super::quota::check_version;
-use super::quota::existing;
-use super::quota::next_version;
+use super::quota::{check_version, existing, next_version};
 use super::reserve::check_governed;
-use super::settle::Named;
-use super::settle::find_lines;
-use super::unchanged;
+use super::settle::{Named, find_lines};
+use super::{Context, Decided, Decision, Rejection, State, find, joint, precondition_failed, unchanged};
 use crate::billing::Costing;
-use crate::command::Consume;
-use crate::command::CountDenials;
-use crate::command::HoldAmount;
-use crate::command::Refund;
-use crate::command::ResetQuota;
-use crate::event::Body;
-use crate::event::EventLine;
-use crate::event::Overrun;
-use crate::event::Spend;
-use crate::hold::Origin;
-use crate::hold::Tags;
+use crate::command::{Consume, CountDenials, HoldAmount, Refund, ResetQuota};
+use crate::event::{Body, EventLine, Overrun, Spend};
+use crate::hold::{Origin, Tags};
 use crate::meter::Metering;
 use crate::quota::Quota;
 use crate::rejection::Malformed;
-use crate::resource::ResourceId;
-use crate::resource::ResourceKind;
+use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::ScopeId;
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {

@@ -2,12 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::policy;
-use super::unchanged;
+use super::{Context, Decided, Decision, Rejection, policy, unchanged};
 use crate::command::PutTemplate;
 use crate::event::Body;
 use crate::name::Name;

@@ -1,37 +1,20 @@
 //! Parts of limits between siblings.
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
 use super::charge::touched_by_policy;
-use super::overflow;
 use super::place::Limits;
-use super::policy;
-use super::quota::below_use;
-use super::quota::check_combination;
-use super::quota::check_keeps;
-use super::quota::check_version;
-use super::quota::conflict;
-use super::quota::drained;
-use super::quota::effective_under;
-use super::quota::existing;
-use super::quota::next_version;
-use super::quota_name;
+use super::quota::{
+    below_use, check_combination, check_keeps, check_version, conflict, drained, effective_under, existing,
+    next_version,
+};
+use super::{Context, Decided, Decision, Rejection, State, overflow, policy, quota_name};
 use crate::Revision;
-use crate::amount::Amount;
-use crate::amount::MAX_AMOUNT;
+use crate::amount::{Amount, MAX_AMOUNT};
 use crate::command::TransferQuota;
-use crate::event::Body;
-use crate::event::Touched;
-use crate::event::TransferSide;
-use crate::quota::Limit;
-use crate::quota::Policy;
+use crate::event::{Body, Touched, TransferSide};
+use crate::quota::{Limit, Policy};
 use crate::rejection::Malformed;
 use crate::resource::ResourceId;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
+use crate::scope::{Scope, ScopeId};
 use crate::transfer::MAX_LOANS;
 
 pub(crate) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {

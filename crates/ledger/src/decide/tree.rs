@@ -2,48 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use super::Context;
-use super::Decided;
-use super::Decision;
-use super::Rejection;
-use super::State;
-use super::booked;
-use super::charge::Admission;
-use super::charge::Change;
-use super::charge::Charge;
-use super::charge::admit;
-use super::charge::check_locks;
-use super::overflow;
-use super::place::check_below_another;
-use super::place::check_tree;
-use super::precondition_failed;
-use super::quota_name;
-use super::unchanged;
-use crate::Revision;
+use super::charge::{Admission, Change, Charge, admit, check_locks};
+use super::place::{check_below_another, check_tree};
+use super::{
+    Context, Decided, Decision, Rejection, State, booked, overflow, precondition_failed, quota_name,
+    unchanged,
+};
 use crate::booking::Booking;
-use crate::command::CreateScope;
-use crate::command::DeleteScope;
-use crate::command::MoveScope;
-use crate::command::UpdateScope;
+use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 use crate::event::Body;
 use crate::meter::Metering;
-use crate::name::MAX_DEPTH;
-use crate::name::Name;
-use crate::name::Path;
+use crate::name::{MAX_DEPTH, Name, Path};
 use crate::price::Tariff;
 use crate::quota::Quota;
 use crate::rejection::Taken;
-use crate::resource::Resource;
-use crate::resource::ResourceId;
-use crate::resource::ResourceKind;
-use crate::scope::Account;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
-use crate::timing;
+use crate::resource::{Resource, ResourceId, ResourceKind};
+use crate::scope::{Account, Scope, ScopeId};
 use crate::transfer::MAX_LOANS;
-use crate::tree::Level;
-use crate::tree::Schema;
-use crate::tree::TreeRules;
+use crate::tree::{Level, Schema, TreeRules};
+use crate::{Revision, timing};
 
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";

@@ -1,20 +1,12 @@
 //! Folding what happens to holds.
 
-use crate::event::Event;
-use crate::event::EventLine;
-use crate::event::HoldAfter;
-use crate::event::Reserved;
-use crate::hold::Closing;
-use crate::hold::Hold;
-use crate::hold::HoldId;
-use crate::hold::HoldLine;
-use crate::hold::HoldLines;
-use crate::hold::HoldState;
+use quorate_base::planted::{Bug, planted};
+
+use crate::event::{Event, EventLine, HoldAfter, Reserved};
+use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState};
 use crate::rows::RowKey;
 use crate::scope::ScopeId;
 use crate::state::State;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
 
 impl State {
     pub(super) fn reserve(&mut self, event: &Event, reserved: &Reserved) {

@@ -12,29 +12,19 @@ mod time;
 mod tree;
 
 use self::time::Settled;
-use super::LogTime;
 use super::access::IdSpaces;
-use super::epoch;
 use super::epoch::Epoch;
-use super::event::Body;
-use super::event::Cause;
-use super::event::Event;
-use super::event::Touched;
+use super::event::{Body, Cause, Event, Touched};
 use super::floors::Floors;
 use super::hold::HoldState;
 use super::meter::Metering;
-use super::outcome::Details;
-use super::outcome::Grant;
-use super::outcome::Granted;
+use super::outcome::{Details, Grant, Granted};
 use super::quota::Quota;
 use super::resource::ResourceId;
-use super::rows::Count;
-use super::rows::RowKey;
-use super::scope::Account;
-use super::scope::ScopeId;
-use super::state::Due;
-use super::state::State;
-use super::template;
+use super::rows::{Count, RowKey};
+use super::scope::{Account, ScopeId};
+use super::state::{Due, State};
+use super::{LogTime, epoch, template};
 
 impl State {
     /// Folds the next event into the state, and remembers the request it answers.

@@ -1,20 +1,11 @@
 //! Folding what happens to quotas and transfers.
 
-use crate::event::Body;
-use crate::event::Event;
-use crate::event::Overrun;
-use crate::event::OverrunReason;
-use crate::event::TransferSide;
-use crate::quota::Limit;
-use crate::quota::Planned;
-use crate::quota::Quota;
-use crate::quota::Scheduled;
+use crate::event::{Body, Event, Overrun, OverrunReason, TransferSide};
+use crate::quota::{Limit, Planned, Quota, Scheduled};
 use crate::resource::ResourceId;
 use crate::rows::RowKey;
-use crate::scope::Account;
-use crate::scope::ScopeId;
-use crate::state::Due;
-use crate::state::State;
+use crate::scope::{Account, ScopeId};
+use crate::state::{Due, State};
 use crate::transfer::Transfer;
 
 impl State {

@@ -3,33 +3,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::LogTime;
 use crate::billing::Billing;
-use crate::booking::BookedLine;
-use crate::booking::Booking;
 use crate::booking::timeline::Place;
+use crate::booking::{BookedLine, Booking};
 use crate::calendar::Every;
-use crate::command::CountDenials;
-use crate::command::MAX_COUNTED;
+use crate::command::{CountDenials, MAX_COUNTED};
 use crate::decide::quota_name;
-use crate::event::Annotated;
-use crate::event::Body;
-use crate::event::Event;
-use crate::event::EventLine;
-use crate::hold::HoldId;
-use crate::hold::HoldLine;
-use crate::hold::HoldState;
+use crate::event::{Annotated, Body, Event, EventLine};
+use crate::hold::{HoldId, HoldLine, HoldState};
 use crate::meter::Metering;
-use crate::price;
 use crate::price::PriceKey;
-use crate::quota::Policy;
-use crate::quota::Quota;
+use crate::quota::{Policy, Quota};
 use crate::rejection::Rejection;
 use crate::rows::RowKey;
 use crate::scope::ScopeId;
 use crate::state::State;
 use crate::template::Template;
 use crate::timing::Timing;
+use crate::{LogTime, price};
 
 /// By account, the units that an event charges after they had been accruing.
 pub(crate) type Settled = BTreeMap<Place, i128>;

@@ -1,19 +1,17 @@
 //! Folding what happens to scopes, resources and templates.
 
-use super::deadline_of;
-use crate::labels::Labels;
-use crate::name::Name;
-use crate::name::Path;
-use crate::resource::ResourceId;
-use crate::rows::RowKey;
-use crate::scope::Scope;
-use crate::scope::ScopeId;
-use crate::state::Due;
-use crate::state::State;
-use crate::template::Template;
-use crate::tree::TreeRules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use super::deadline_of;
+use crate::labels::Labels;
+use crate::name::{Name, Path};
+use crate::resource::ResourceId;
+use crate::rows::RowKey;
+use crate::scope::{Scope, ScopeId};
+use crate::state::{Due, State};
+use crate::template::Template;
+use crate::tree::TreeRules;
 
 impl State {
     pub(super) fn create_scope(

@@ -5,19 +5,12 @@
 //! entry of every child's subtree, and a query descends best first.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Bound;
 
-use super::Index;
-use super::Scopes;
-use crate::Amount;
-use crate::Hold;
-use crate::HoldId;
-use crate::ResourceId;
-use crate::ScopeId;
+use super::{Index, Scopes};
 use crate::hold::HoldLine;
+use crate::{Amount, Hold, HoldId, ResourceId, ScopeId};
 
 /// A rank keeps so many leading digits of an amount, to fit 64 bits.
 const DIGITS: u32 = 17;

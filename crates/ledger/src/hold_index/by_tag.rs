@@ -1,14 +1,10 @@
 //! Holds by job and by consumer.
 
 use std::collections::BTreeSet;
-use std::hash::BuildHasher as _;
-use std::hash::BuildHasherDefault;
-use std::hash::DefaultHasher;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use super::Index;
-use super::Scopes;
-use crate::Hold;
-use crate::HoldId;
+use super::{Index, Scopes};
+use crate::{Hold, HoldId};
 
 /// Something to find holds by.
 #[derive(Debug, Clone, Copy, Hash)]

@@ -12,11 +12,9 @@ mod tests;
 use self::by_size::BySize;
 use self::by_tag::ByTag;
 pub use self::by_tag::Tag;
-use super::hold::Hold;
-use super::hold::HoldId;
+use super::hold::{Hold, HoldId};
 use super::resource::ResourceId;
-use super::scope::Scope;
-use super::scope::ScopeId;
+use super::scope::{Scope, ScopeId};
 use super::state::State;
 
 /// `State::scopes`, borrowed apart from the index.

@@ -1,12 +1,10 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::Amount;
-use crate::Name;
-use crate::hold::HoldLine;
-use crate::hold::Tags;
+use crate::hold::{HoldLine, Tags};
 use crate::rows::Row;
 use crate::tree::TreeRules;
+use crate::{Amount, Name};
 
 const RESOURCE: ResourceId = ResourceId(0);
 

@@ -2,13 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::Key;
-use super::KeyFingerprint;
-use super::KeyHash;
-use super::KeyOutcome;
+use super::{Key, KeyFingerprint, KeyHash, KeyOutcome};
 use crate::Revision;
-use crate::event::Cause;
-use crate::event::Event;
+use crate::event::{Cause, Event};
 use crate::hold::HoldId;
 use crate::outcome::Grant;
 use crate::rising::Rising;

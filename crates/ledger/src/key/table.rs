@@ -3,21 +3,15 @@
 //! Rows are appended and removed from the front, so checkpoints write them sequentially. Only the index by hash is
 //! in random order, and it is not stored.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU64;
 
-use super::KeyFingerprint;
-use super::KeyHash;
 use super::shares::Shares;
-use crate::LogTime;
-use crate::Revision;
+use super::{KeyFingerprint, KeyHash};
 use crate::hold::HoldId;
-use crate::outcome::Grant;
-use crate::outcome::Granted;
-use crate::outcome::Verdict;
+use crate::outcome::{Grant, Granted, Verdict};
 use crate::request::weight;
+use crate::{LogTime, Revision};
 
 const POSITION_BITS: u32 = 24;
 const LAST_SECOND: u64 = u64::MAX >> POSITION_BITS;

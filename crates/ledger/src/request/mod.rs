@@ -22,12 +22,10 @@ mod shares;
 use std::fmt;
 use std::sync::Arc;
 
+use quorate_base::planted::{Bug, planted};
+
 use self::shares::Shares;
-use super::LogTime;
-use super::Revision;
-use super::access::Owner;
-use super::access::Remembered;
-use super::access::owner_of;
+use super::access::{Owner, Remembered, owner_of};
 use super::command::Command;
 use super::outcome::Verdict;
 use super::rising::Rising;
@@ -35,8 +33,7 @@ use super::rows::RowKey;
 use super::settings::Setting;
 use super::state::State;
 use super::version::Version;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use super::{LogTime, Revision};
 
 /// How long a decided request is remembered, in milliseconds of log time.
 pub const WINDOW_MS: u64 = 60 * 60 * 1000;

@@ -1,8 +1,7 @@
 //! Each principal's share of the table of request ids. A full table evicts from the largest share (max-min fairness),
 //! so nobody shortens the window of a principal that takes less.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::RequestId;
 use crate::access::Owner;

@@ -11,26 +11,19 @@
 mod order;
 mod pack;
 
-use self::order::Removal;
-use super::automation::Reactor;
 use std::sync::Arc;
 
-use super::LogTime;
-use super::access::Identity;
-use super::access::SYSTEM;
+use self::order::Removal;
+use super::access::{Identity, SYSTEM};
 use super::apply::apply;
-use super::bulk;
-use super::command::ApplyAndPrune;
-use super::command::Command;
-use super::command::Plan;
+use super::automation::Reactor;
+use super::command::{ApplyAndPrune, Command, Plan};
 use super::decide::Context;
-use super::event::Body;
-use super::event::Cause;
-use super::event::Event;
-use super::prune;
+use super::event::{Body, Cause, Event};
 use super::rejection::Rejection;
 use super::request::Request;
 use super::state::State;
+use super::{LogTime, bulk, prune};
 
 /// Most resources, templates, scopes and quotas of a plan that is rolled out.
 pub const MAX_ITEMS: usize = 1_000_000;

@@ -8,24 +8,15 @@
 //! That order is always legal, but leaves scopes without the old limits or the new ones for a while. So the caller first
 //! tries [`Removal::Last`], which is legal unless a limit that goes is in the way of another.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::amount::Amount;
 use crate::bulk::as_said;
-use crate::command::Plan;
-use crate::command::PlannedQuota;
-use crate::command::PlannedScope;
-use crate::command::PutTemplate;
-use crate::event::Body;
-use crate::event::Event;
-use crate::name::MAX_DEPTH;
-use crate::name::Name;
-use crate::name::Path;
-use crate::quota::Limit;
-use crate::quota::Policy;
-use crate::resource::Resource;
-use crate::resource::ResourceId;
+use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate};
+use crate::event::{Body, Event};
+use crate::name::{MAX_DEPTH, Name, Path};
+use crate::quota::{Limit, Policy};
+use crate::resource::{Resource, ResourceId};
 use crate::scope::ScopeId;
 use crate::state::State;
 use crate::tree::ChildPolicy;

@@ -2,21 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::order::Step;
-use super::order::Steps;
-use crate::access::Assignment;
-use crate::access::PlanWithGrants;
-use crate::automation::AssignmentRule;
-use crate::automation::Named;
-use crate::command::Batch;
-use crate::command::Command;
-use crate::command::MAX_BATCH;
-use crate::command::Plan;
-use crate::command::PlannedQuota;
-use crate::command::PlannedScope;
+use super::order::{Step, Steps};
+use crate::access::{Assignment, PlanWithGrants};
+use crate::automation::{AssignmentRule, Named};
+use crate::command::{Batch, Command, MAX_BATCH, Plan, PlannedQuota, PlannedScope};
 use crate::labels::Labels;
-use crate::name::Name;
-use crate::name::Path;
+use crate::name::{Name, Path};
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
 const POLICY_BYTES: usize = 192;

@@ -4,23 +4,12 @@
 //! does not fit below a hypothetical one.
 
 use super::Replay;
-use super::overlay::putting;
-use super::overlay::resolved;
-use crate::Body;
-use crate::Command;
-use crate::Event;
-use crate::Policy;
-use crate::as_said;
-use crate::automation::AutomationChange;
-use crate::automation::AutomationEvent;
-use crate::command::CancelSchedule;
-use crate::command::CreateScope;
-use crate::command::DeleteQuota;
-use crate::command::DeleteScope;
-use crate::command::MoveScope;
-use crate::command::UpdateResource;
+use super::overlay::{putting, resolved};
+use crate::automation::{AutomationChange, AutomationEvent};
+use crate::command::{CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, UpdateResource};
 use crate::event::Touched;
 use crate::quota::Planned;
+use crate::{Body, Command, Event, Policy, as_said};
 
 impl Replay {
     /// `event` is one of those of `command`, which took effect.

@@ -2,30 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::Body;
-use crate::Cause;
-use crate::Command;
-use crate::Event;
-use crate::LogTime;
-use crate::Name;
-use crate::Path;
-use crate::Policy;
-use crate::Request;
-use crate::RequestId;
-use crate::ResourceId;
-use crate::ScopeId;
-use crate::State;
-use crate::apply::carry_out;
-use crate::apply::happened_as;
-use crate::apply::sweep;
-use crate::automation::AutomationEvent;
-use crate::automation::Reactor;
-use crate::automation::Source;
-use crate::automation::auto_create;
-use crate::decide;
-use crate::decide::Context;
-use crate::decide::Decision;
+use crate::apply::{carry_out, happened_as, sweep};
+use crate::automation::{AutomationEvent, Reactor, Source, auto_create};
+use crate::decide::{Context, Decision};
 use crate::outcome::Verdict;
+use crate::{
+    Body, Cause, Command, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId, ScopeId, State,
+    decide,
+};
 
 /// A ledger without permissions, request ids or keys: the recorded requests have passed those already.
 pub(super) struct Fork {

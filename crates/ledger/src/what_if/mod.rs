@@ -19,18 +19,12 @@ mod overlay;
 mod report;
 mod requests;
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use self::fork::Fork;
 pub use self::overlay::Overlay;
 pub use self::report::Report;
-use super::Body;
-use super::Command;
-use super::Event;
-use super::LogTime;
-use super::Request;
-use super::State;
+use super::{Body, Command, Event, LogTime, Request, State};
 
 /// A leader ticks a little after a deadline. One that is so near to the next recorded entry waits for that entry.
 const TICK_SLACK_MS: u64 = 1_000;

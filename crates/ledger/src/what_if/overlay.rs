@@ -1,31 +1,16 @@
 //! A plan as limits that hold throughout a replay, each from when its scope and its resource exist.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::fork::Fork;
-use crate::Body;
-use crate::Command;
-use crate::Malformed;
-use crate::Name;
-use crate::Path;
-use crate::Policy;
-use crate::Rejection;
-use crate::ResourceId;
-use crate::Scope;
-use crate::ScopeId;
-use crate::State;
-use crate::as_said;
-use crate::automation::AssignmentRule;
-use crate::automation::AutomationChange;
-use crate::automation::Named;
-use crate::command::NewPolicy;
-use crate::command::PlannedScope;
-use crate::command::PutTemplate;
-use crate::command::TemplateQuota;
+use crate::automation::{AssignmentRule, AutomationChange, Named};
+use crate::command::{NewPolicy, PlannedScope, PutTemplate, TemplateQuota};
 use crate::decide::resolve;
 use crate::quota::Planned;
 use crate::template::Template;
+use crate::{
+    Body, Command, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said,
+};
 
 /// The plan of a replay.
 #[derive(Default)]

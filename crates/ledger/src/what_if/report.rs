@@ -1,13 +1,10 @@
 //! The differences that a replay found, and the counts of what it could not decide.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::Rejection;
-use crate::Request;
-use crate::Revision;
 use crate::access::Identity;
 use crate::rejection::QuotaName;
+use crate::{Rejection, Request, Revision};
 
 const MAX_GROUPS: usize = 50_000;
 const MAX_SAMPLES: usize = 5;

@@ -4,25 +4,10 @@ use std::collections::BTreeSet;
 
 use super::Replay;
 use super::report::Shift;
-use crate::Body;
-use crate::Command;
-use crate::Event;
-use crate::Grant;
-use crate::Granted;
-use crate::HoldId;
-use crate::Name;
-use crate::Path;
-use crate::Rejection;
-use crate::Request;
-use crate::State;
-use crate::command::Batch;
-use crate::command::Forced;
-use crate::command::Line;
-use crate::command::Release;
-use crate::command::Reserve;
-use crate::command::Subject;
+use crate::command::{Batch, Forced, Line, Release, Reserve, Subject};
 use crate::outcome::Verdict;
 use crate::rejection::QuotaName;
+use crate::{Body, Command, Event, Grant, Granted, HoldId, Name, Path, Rejection, Request, State};
 
 impl Replay {
     /// Replays commands that took effect together, each with its event.

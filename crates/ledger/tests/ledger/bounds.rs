@@ -6,8 +6,7 @@ use rust_decimal::Decimal;
 use super::arguments::Arguments;
 use super::parse;
 use super::print::BEGIN_MS;
-use super::requests::request;
-use super::requests::request_id;
+use super::requests::{request, request_id};
 
 const MINUTE_MS: u64 = 60_000;
 

@@ -1,15 +1,11 @@
 //! What holds after every command of every script, whatever it is about.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_ledger::access::Identity;
-use quorate_ledger::access::SYSTEM;
+use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::export::export;
-use quorate_ledger::quota::Clock;
-use quorate_ledger::quota::ClockKind;
-use quorate_ledger::rows::Row;
-use quorate_ledger::rows::RowKey;
+use quorate_ledger::quota::{Clock, ClockKind};
+use quorate_ledger::rows::{Row, RowKey};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 

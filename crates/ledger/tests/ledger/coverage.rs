@@ -7,18 +7,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_ledger::automation::AlertKind;
-use quorate_ledger::automation::AutomationChange;
-use quorate_ledger::automation::AutomationEvent;
-use quorate_ledger::automation::Source;
+use quorate_ledger::automation::{AlertKind, AutomationChange, AutomationEvent, Source};
 use quorate_ledger::booking::BookingEnd;
 use quorate_ledger::command::Mode;
-use quorate_ledger::event::OverrunReason;
-use quorate_ledger::event::Reserved;
-use quorate_ledger::quota::ClockKind;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
-use quorate_ledger::quota::Planned;
+use quorate_ledger::event::{OverrunReason, Reserved};
+use quorate_ledger::quota::{ClockKind, Enforcement, OnReduce, Planned};
 use quorate_ledger::rejection::Rule;
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::*;

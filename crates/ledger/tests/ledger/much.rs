@@ -3,8 +3,7 @@
 use quorate_ledger::*;
 
 use super::print::BEGIN_MS;
-use super::requests::request;
-use super::requests::request_id;
+use super::requests::{request, request_id};
 
 /// Levels of a branch below the root, and above the scope that moves.
 const DEEP: usize = 14;

@@ -3,28 +3,16 @@
 use std::sync::Arc;
 
 use quorate_codec::idempotency;
-use quorate_ledger::command::NewLimit;
-use quorate_ledger::command::NewPolicy;
+use quorate_ledger::command::{NewLimit, NewPolicy};
 use quorate_ledger::hold::Tags;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
-use quorate_ledger::quota::PolicyField;
-use quorate_ledger::settings::Setting;
-use quorate_ledger::settings::Settings;
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::tree::Schema;
-use quorate_ledger::version::UnusedIds;
-use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::quota::{Enforcement, OnReduce, PolicyField};
+use quorate_ledger::settings::{Setting, Settings};
+use quorate_ledger::tree::{ChildPolicy, Schema};
+use quorate_ledger::version::{UnusedIds, UpgradeCluster};
 use quorate_ledger::*;
 
-use super::Result;
-use super::arguments::Arguments;
-use super::arguments::decimal;
-use super::arguments::duration;
-use super::arguments::name_of;
-use super::parse_access;
-use super::parse_automation;
-use super::parse_time;
+use super::arguments::{Arguments, decimal, duration, name_of};
+use super::{Result, parse_access, parse_automation, parse_time};
 
 /// An inner error is what a command refuses when it is made; an outer one, of [`Result`], is a
 /// mistake in the script.

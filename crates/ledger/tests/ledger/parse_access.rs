@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use quorate_ledger::access::*;
 use quorate_ledger::*;
-use sha2::Digest;
-use sha2::Sha256;
+use sha2::{Digest, Sha256};
 
 use super::Result;
 use super::arguments::Arguments;

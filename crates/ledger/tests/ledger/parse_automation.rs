@@ -5,10 +5,7 @@ use quorate_ledger::rejection::QuotaName;
 use rust_decimal::Decimal;
 
 use super::Result;
-use super::arguments::Arguments;
-use super::arguments::decimal;
-use super::arguments::duration;
-use super::arguments::name_of;
+use super::arguments::{Arguments, decimal, duration, name_of};
 use super::parse::Made;
 
 /// The keys that go with `autoscale=`.

@@ -1,21 +1,13 @@
 //! What scripts say of periods, rates, spends, prices and bookings.
 
-use quorate_ledger::calendar::Anchor;
-use quorate_ledger::calendar::Every;
-use quorate_ledger::calendar::Zone;
-use quorate_ledger::timing::Rate;
-use quorate_ledger::timing::Timing;
+use quorate_ledger::calendar::{Anchor, Every, Zone};
+use quorate_ledger::timing::{Rate, Timing};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::Result;
-use super::arguments::Arguments;
-use super::arguments::decimal;
-use super::arguments::duration;
-use super::arguments::name_of;
-use super::arguments::off;
-use super::parse::Made;
-use super::parse::tags;
+use super::arguments::{Arguments, decimal, duration, name_of, off};
+use super::parse::{Made, tags};
 use super::parse_automation::autoscale;
 
 /// The zones of scripts, with the rules that a node would look up.

@@ -4,30 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use quorate_ledger::access::Assignment;
-use quorate_ledger::access::Identity;
-use quorate_ledger::access::PlanWithGrants;
+use quorate_ledger::access::{Assignment, Identity, PlanWithGrants};
 use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::automation::AssignmentRule;
-use quorate_ledger::automation::Named;
+use quorate_ledger::automation::{AssignmentRule, Named};
 use quorate_ledger::epoch::EpochCause;
 use quorate_ledger::*;
 
-use super::Result;
-use super::arguments::Arguments;
-use super::arguments::date;
-use super::arguments::duration;
-use super::arguments::off;
-use super::check::Replica;
-use super::check::check_export;
+use super::arguments::{Arguments, date, duration, off};
+use super::check::{Replica, check_export};
 use super::coverage::Seen;
-use super::parse;
-use super::parse_access;
-use super::parse_automation;
-use super::print;
 use super::print::time;
-use super::requests::request;
-use super::requests::request_id;
+use super::requests::{request, request_id};
+use super::{Result, parse, parse_access, parse_automation, print};
 
 /// A ledger of its own for each script, and who follows it.
 pub struct Script {

@@ -9,11 +9,9 @@ use quorate_ledger::rejection::Rule;
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
-use super::arguments::Arguments;
-use super::arguments::date;
+use super::arguments::{Arguments, date};
 use super::parse;
-use super::requests::request;
-use super::requests::request_id;
+use super::requests::{request, request_id};
 
 const TRACE: &str = include_str!("azure/AzureLLMInferenceTrace_code.csv");
 

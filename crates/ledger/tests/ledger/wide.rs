@@ -1,17 +1,14 @@
 //! A scope with very many children: their limits together are exactly its own, every one of them
 //! counts, and room that one gives up is room for another.
 
-use quorate_ledger::command::NewLimit;
-use quorate_ledger::command::NewPolicy;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::rejection::{Blocking, Rule};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
 use super::print::BEGIN_MS;
-use super::requests::request;
-use super::requests::request_id;
+use super::requests::{request, request_id};
 
 const CHILDREN: usize = 100_000;
 

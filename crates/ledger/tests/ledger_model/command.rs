@@ -2,34 +2,17 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::Labels;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceKind;
 use quorate_ledger::command::*;
 use quorate_ledger::hold::Tags;
 use quorate_ledger::quota::PolicyField;
-use quorate_ledger::settings::Setting;
-use quorate_ledger::settings::Settings;
+use quorate_ledger::settings::{Setting, Settings};
 use quorate_ledger::tree::Schema;
 use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::{Labels, Name, Path, Resource, ResourceKind};
 use rust_decimal::Decimal;
 
-use crate::model::Item;
-use crate::model::Place;
-use crate::model::Planned;
-use crate::model::World;
-use crate::model::is_within;
-use crate::model::lineage;
-use crate::model::parent;
-use crate::wish::At;
-use crate::wish::DEEP;
-use crate::wish::Guess;
-use crate::wish::LimitWish;
-use crate::wish::PolicyWish;
-use crate::wish::ScopeWish;
-use crate::wish::Wish;
+use crate::model::{Item, Place, Planned, World, is_within, lineage, parent};
+use crate::wish::{At, DEEP, Guess, LimitWish, PolicyWish, ScopeWish, Wish};
 
 pub fn path(text: &str) -> Path {
     Path::parse(text).expect("a path")

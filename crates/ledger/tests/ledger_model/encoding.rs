@@ -2,22 +2,10 @@
 
 use proptest::prelude::*;
 use prost::Message as _;
-use quorate_codec::batch;
-use quorate_codec::block;
-use quorate_codec::command;
-use quorate_codec::event;
-use quorate_codec::keys;
-use quorate_codec::local;
-use quorate_codec::rows;
-use quorate_codec::verdict;
-use quorate_ledger::Command;
-use quorate_ledger::Event;
-use quorate_ledger::Request;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Stamp;
-use quorate_ledger::State;
+use quorate_codec::{batch, block, command, event, keys, local, rows, verdict};
 use quorate_ledger::outcome::Verdict;
 use quorate_ledger::rows::Row;
+use quorate_ledger::{Command, Event, Request, ResourceId, Stamp, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 

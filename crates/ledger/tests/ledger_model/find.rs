@@ -3,21 +3,9 @@
 use quorate_ledger::command::HoldAmount;
 use rust_decimal::Decimal;
 
-use crate::command::name;
-use crate::command::number;
-use crate::command::path;
-use crate::model::Part;
-use crate::model::Place;
-use crate::model::Quota;
-use crate::model::World;
-use crate::model::places_up;
-use crate::wish::At;
-use crate::wish::Guess;
-use crate::wish::HoldLines;
-use crate::wish::Pick;
-use crate::wish::Share;
-use crate::wish::Target;
-use crate::wish::Which;
+use crate::command::{name, number, path};
+use crate::model::{Part, Place, Quota, World, places_up};
+use crate::wish::{At, Guess, HoldLines, Pick, Share, Target, Which};
 
 impl World {
     pub fn at(&self, at: At) -> String {

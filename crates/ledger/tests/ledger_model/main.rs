@@ -45,12 +45,9 @@ use std::collections::BTreeMap;
 
 use pair::Pair;
 use proptest::prelude::*;
-use proptest::test_runner::Config;
-use proptest::test_runner::RngSeed;
-use proptest::test_runner::TestRunner;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::{NEWEST, OLDEST};
 
 const CASES: u32 = 420;
 /// From one on, so that a failure shrinks to the few entries that it needs.

@@ -3,28 +3,14 @@
 use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_ledger::command::Mode;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
+use quorate_ledger::quota::{Enforcement, OnReduce};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
+use quorate_ledger::version::{NEWEST, OLDEST};
 
-use crate::wish::At;
-use crate::wish::Guess;
-use crate::wish::HoldLines;
-use crate::wish::LimitWish;
-use crate::wish::LineWish;
-use crate::wish::PATHS;
-use crate::wish::Pick;
-use crate::wish::PolicyWish;
-use crate::wish::RESOURCES;
-use crate::wish::SPARE;
-use crate::wish::ScopeWish;
-use crate::wish::Share;
-use crate::wish::TEMPLATES;
-use crate::wish::Target;
-use crate::wish::Which;
-use crate::wish::Wish;
+use crate::wish::{
+    At, Guess, HoldLines, LimitWish, LineWish, PATHS, Pick, PolicyWish, RESOURCES, SPARE, ScopeWish, Share,
+    TEMPLATES, Target, Which, Wish,
+};
 
 const SEGMENTS: [&str; 4] = ["b", "c", "m", "n"];
 const KINDS: [&str; 3] = ["team", "user", "scope"];

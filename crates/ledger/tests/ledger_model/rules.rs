@@ -3,27 +3,13 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use quorate_ledger::Body;
-use quorate_ledger::Cause;
-use quorate_ledger::Event;
-use quorate_ledger::HoldId;
-use quorate_ledger::Limit;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
-use quorate_ledger::event::EventLine;
-use quorate_ledger::event::Overrun;
-use quorate_ledger::event::Reserved;
-use quorate_ledger::event::TransferSide;
-use quorate_ledger::quota::ClockKind;
-use quorate_ledger::quota::Enforcement;
+use quorate_ledger::event::{EventLine, Overrun, Reserved, TransferSide};
+use quorate_ledger::quota::{ClockKind, Enforcement};
 use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::{Body, Cause, Event, HoldId, Limit, ResourceId, ResourceKind, Scope, ScopeId, State};
 use rust_decimal::Decimal;
 
-use crate::model::digits;
-use crate::model::variant;
+use crate::model::{digits, variant};
 
 type Lines = BTreeMap<(ScopeId, ResourceId), (i128, i128)>;
 

@@ -1,8 +1,7 @@
 //! What shall be asked, before it is known what is there: so it shrinks by itself.
 
 use quorate_ledger::command::Mode;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
+use quorate_ledger::quota::{Enforcement, OnReduce};
 use quorate_ledger::tree::ChildPolicy;
 
 /// Those that are there from the beginning come first.

@@ -2,32 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::ApplyAndPrune;
-use quorate_ledger::command::ApplyTemplate;
-use quorate_ledger::command::Command;
-use quorate_ledger::command::DeleteQuota;
-use quorate_ledger::command::DeleteScope;
-use quorate_ledger::command::Plan;
-use quorate_ledger::command::PlannedScope;
-use quorate_ledger::command::PutTemplate;
+use quorate_ledger::command::{
+    ApplyAndPrune, ApplyTemplate, Command, DeleteQuota, DeleteScope, Plan, PlannedScope, PutTemplate,
+};
 use quorate_ledger::outcome::Details;
+use quorate_ledger::{Grant, Granted, Name, Path, Rejection};
 
 use super::policy::place_of;
-use super::tree::kind_of;
-use super::tree::labels_of;
-use super::tree::levels_of;
-use super::tree::schema_conflict;
-use super::world::Cap;
-use super::world::Happened;
-use super::world::Place;
-use super::world::Policy;
-use super::world::Template;
-use super::world::World;
+use super::tree::{kind_of, labels_of, levels_of, schema_conflict};
+use super::world::{Cap, Happened, Place, Policy, Template, World};
 
 impl World {
     pub fn batch(&mut self, commands: &[Command], actor: &str) -> Result<Grant, Rejection> {
@@ -335,8 +318,7 @@ impl World {
 
     /// Makes a scope, or makes it as it should be.
     fn plan_scope(&mut self, scope: &PlannedScope, work: &mut Work) -> Result<(), Rejection> {
-        use quorate_ledger::command::CreateScope;
-        use quorate_ledger::command::UpdateScope;
+        use quorate_ledger::command::{CreateScope, UpdateScope};
 
         let Some(node) = self.scopes.get(scope.path.as_str()) else {
             let (path, kind, labels) = (scope.path.clone(), scope.kind.clone(), scope.labels.clone());

@@ -1,9 +1,7 @@
 //! Raising the decimals of a resource: everything is multiplied in a copy, which is then looked over.
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Rejection;
 use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::{Grant, Granted, Rejection};
 
 use super::number::UNCOUNTABLE;
 use super::world::*;

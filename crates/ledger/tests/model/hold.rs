@@ -2,34 +2,16 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::HoldState;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::Commit;
-use quorate_ledger::command::HoldAmount;
-use quorate_ledger::command::Mode;
-use quorate_ledger::command::Release;
-use quorate_ledger::command::Renew;
-use quorate_ledger::command::Reserve;
-use quorate_ledger::command::Resize;
+use quorate_ledger::command::{Commit, HoldAmount, Mode, Release, Renew, Reserve, Resize};
 use quorate_ledger::outcome::Details;
 use quorate_ledger::quota::Enforcement;
-use quorate_ledger::rejection::Mismatch;
-use quorate_ledger::rejection::TooSmall;
+use quorate_ledger::rejection::{Mismatch, TooSmall};
+use quorate_ledger::{Grant, Granted, HoldState, Rejection};
 
 use super::bounds::Changes;
 use super::policy::place_of;
-use super::room::Overruns;
-use super::room::warnings;
-use super::world::Cap;
-use super::world::Happened;
-use super::world::Hold;
-use super::world::Part;
-use super::world::Place;
-use super::world::World;
-use super::world::places_up;
-use super::world::quota_name;
+use super::room::{Overruns, warnings};
+use super::world::{Cap, Happened, Hold, Part, Place, World, places_up, quota_name};
 
 impl World {
     pub fn reserve(&mut self, command: &Reserve, actor: &str) -> Result<Grant, Rejection> {

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_ledger::RequestId;
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::version::UnusedIds;
-use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::version::{UnusedIds, UpgradeCluster};
 
 use super::World;
 

@@ -1,14 +1,9 @@
 //! Idempotency keys. Every use is kept and searched; the table is never full.
 
-use quorate_ledger::Granted;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::ByHoldKey;
-use quorate_ledger::command::Command;
-use quorate_ledger::command::Keyed;
+use quorate_ledger::command::{ByHoldKey, Command, Keyed};
+use quorate_ledger::{Granted, Rejection};
 
-use super::Reply;
-use super::World;
-use super::precondition;
+use super::{Reply, World, precondition};
 
 const DAY_MS: u64 = 86_400_000;
 

@@ -42,19 +42,13 @@ mod time;
 mod tree;
 mod world;
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
-use quorate_ledger::Request;
+use ids::{Decided, Ids};
+pub use number::digits;
 use quorate_ledger::command::Command;
 use quorate_ledger::outcome::Verdict;
 use quorate_ledger::settings::Setting;
 use quorate_ledger::version::UpgradeCluster;
-
-use ids::Decided;
-use ids::Ids;
-pub use number::digits;
+use quorate_ledger::{Grant, Granted, Malformed, Rejection, Request};
 pub use seen::*;
 pub use world::*;
 

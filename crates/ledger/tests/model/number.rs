@@ -1,14 +1,11 @@
 //! Numbers of clients and numbers of the model.
 
 use quorate_ledger::Rejection;
-use quorate_ledger::command::NewLimit;
-use quorate_ledger::command::NewPolicy;
+use quorate_ledger::command::{NewLimit, NewPolicy};
 use rust_decimal::Decimal;
 
 use super::malformed;
-use super::world::Cap;
-use super::world::Policy;
-use super::world::World;
+use super::world::{Cap, Policy, World};
 
 /// The first number with too many digits to be counted.
 pub const UNCOUNTABLE: i128 = 1 << 96;

@@ -3,12 +3,7 @@
 use quorate_ledger::Rejection;
 use quorate_ledger::tree::ChildPolicy;
 
-use super::world::Cap;
-use super::world::Place;
-use super::world::World;
-use super::world::is_within;
-use super::world::lineage;
-use super::world::quota_name;
+use super::world::{Cap, Place, World, is_within, lineage, quota_name};
 
 impl World {
     pub fn child_policy(&self, path: &str) -> ChildPolicy {

@@ -1,29 +1,13 @@
 //! Quotas.
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::AdjustQuota;
-use quorate_ledger::command::DeleteQuota;
-use quorate_ledger::command::LockQuota;
-use quorate_ledger::command::SetQuota;
-use quorate_ledger::command::UnlockQuota;
-use quorate_ledger::quota::OnReduce;
-use quorate_ledger::quota::PolicyField;
-use quorate_ledger::rejection::BelowUse;
-use quorate_ledger::rejection::Mismatch;
+use quorate_ledger::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
+use quorate_ledger::quota::{OnReduce, PolicyField};
+use quorate_ledger::rejection::{BelowUse, Mismatch};
+use quorate_ledger::{Grant, Granted, Rejection};
 use rust_decimal::Decimal;
 
 use super::place::limit_conflict;
-use super::world::Cap;
-use super::world::Happened;
-use super::world::Item;
-use super::world::Place;
-use super::world::Planned;
-use super::world::Policy;
-use super::world::Quota;
-use super::world::World;
-use super::world::quota_name;
+use super::world::{Cap, Happened, Item, Place, Planned, Policy, Quota, World, quota_name};
 
 pub fn place_of(scope: &impl ToString, resource: &impl ToString) -> Place {
     (scope.to_string(), resource.to_string())

@@ -1,21 +1,14 @@
 //! Whether something fits, and why not.
 
-use quorate_ledger::Lock;
-use quorate_ledger::Rejection;
 use quorate_ledger::event::OverrunReason;
 use quorate_ledger::quota::Enforcement;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::rejection::{Blocking, Rule};
+use quorate_ledger::{Lock, Rejection};
 
 use super::bounds::Changes;
 use super::number::UNCOUNTABLE;
 use super::schedule::Due;
-use super::world::Clock;
-use super::world::Place;
-use super::world::Quota;
-use super::world::World;
-use super::world::is_within;
-use super::world::quota_name;
+use super::world::{Clock, Place, Quota, World, is_within, quota_name};
 
 /// What a request is granted over, and why nevertheless.
 pub type Overruns = Vec<(Blocking, OverrunReason)>;

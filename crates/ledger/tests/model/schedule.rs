@@ -1,27 +1,13 @@
 //! What is going to happen to quotas: overrides, changes to come, transfers that go back.
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::CancelSchedule;
-use quorate_ledger::command::OverrideQuota;
-use quorate_ledger::command::TransferQuota;
+use quorate_ledger::command::{CancelSchedule, OverrideQuota, TransferQuota};
 use quorate_ledger::quota::ClockKind;
+use quorate_ledger::{Grant, Granted, Rejection};
 
 use super::malformed;
 use super::place::limit_conflict;
 use super::policy::place_of;
-use super::world::Cap;
-use super::world::Happened;
-use super::world::Item;
-use super::world::Place;
-use super::world::Planned;
-use super::world::Policy;
-use super::world::Quota;
-use super::world::Transfer;
-use super::world::World;
-use super::world::parent;
-use super::world::quota_name;
+use super::world::{Cap, Happened, Item, Place, Planned, Policy, Quota, Transfer, World, parent, quota_name};
 
 /// Most items of the schedule of a quota.
 const SLOTS: usize = 32;

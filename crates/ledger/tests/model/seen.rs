@@ -2,25 +2,14 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::Amount;
-use quorate_ledger::Body;
-use quorate_ledger::Event;
-use quorate_ledger::Limit;
-use quorate_ledger::Rejection;
-use quorate_ledger::ResourceId;
-use quorate_ledger::State;
 use quorate_ledger::event::Overrun;
-use quorate_ledger::hold;
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::quota;
 use quorate_ledger::rows::Row;
 use quorate_ledger::scope::ScopeId;
-use quorate_ledger::template;
+use quorate_ledger::{Amount, Body, Event, Limit, Rejection, ResourceId, State, hold, quota, template};
 
 use super::number::ratio;
-use super::tree::kind_of;
-use super::tree::labels_of;
-use super::tree::levels_of;
+use super::tree::{kind_of, labels_of, levels_of};
 use super::world::*;
 
 /// What a ledger and the model must agree on, of the rows of the ledger.

@@ -1,23 +1,14 @@
 //! Spends without holds, and refunds.
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::Command;
-use quorate_ledger::command::Consume;
-use quorate_ledger::command::HoldAmount;
-use quorate_ledger::command::Refund;
+use quorate_ledger::command::{Command, Consume, HoldAmount, Refund};
 use quorate_ledger::outcome::Details;
+use quorate_ledger::{Grant, Granted, Rejection};
 
 use super::hold::growth_of;
-use super::malformed;
 use super::policy::place_of;
-use super::precondition;
 use super::room::warnings;
-use super::world::Happened;
-use super::world::Place;
-use super::world::World;
-use super::world::places_up;
+use super::world::{Happened, Place, World, places_up};
+use super::{malformed, precondition};
 
 impl World {
     pub fn consume(&mut self, command: &Consume) -> Result<Grant, Rejection> {

@@ -5,10 +5,7 @@ use quorate_ledger::quota::ClockKind;
 
 use super::place::limit_conflict;
 use super::schedule::Due;
-use super::world::Happened;
-use super::world::Place;
-use super::world::Planned;
-use super::world::World;
+use super::world::{Happened, Place, Planned, World};
 
 impl World {
     /// Everything that is going to happen by itself, soonest first. Of one time: quotas, then

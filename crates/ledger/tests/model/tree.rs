@@ -1,38 +1,17 @@
 //! Scopes.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_ledger::Grant;
-use quorate_ledger::Granted;
-use quorate_ledger::Labels;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::command::CreateScope;
-use quorate_ledger::command::DeleteScope;
-use quorate_ledger::command::MoveScope;
-use quorate_ledger::command::UpdateScope;
+use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 use quorate_ledger::outcome::Details;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::rejection::Taken;
+use quorate_ledger::rejection::{QuotaName, Taken};
 use quorate_ledger::tree::Schema;
+use quorate_ledger::{Grant, Granted, Labels, Name, Path, Rejection, Resource, ResourceKind};
 
 use super::room::warnings;
-use super::world::Cap;
-use super::world::Counters;
-use super::world::Happened;
-use super::world::Kind;
-use super::world::Node;
-use super::world::Place;
-use super::world::Rules;
-use super::world::World;
-use super::world::is_within;
-use super::world::lineage;
-use super::world::parent;
-use super::world::quota_name;
+use super::world::{
+    Cap, Counters, Happened, Kind, Node, Place, Rules, World, is_within, lineage, parent, quota_name,
+};
 
 /// Most transfers that a rejection names.
 const SLOTS: usize = 32;

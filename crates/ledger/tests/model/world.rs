@@ -1,22 +1,14 @@
 //! What is kept, and how something happens.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_ledger::HoldState;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::State;
 use quorate_ledger::event::OverrunReason;
 use quorate_ledger::hold::Tags;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
-use quorate_ledger::quota::PolicyField;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::quota::{Enforcement, OnReduce, PolicyField};
+use quorate_ledger::rejection::{Blocking, QuotaName};
 use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::{HoldState, Name, Path, Rejection, State};
 use rust_decimal::Decimal;
 
 use super::seen::template_of;

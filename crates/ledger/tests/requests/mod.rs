@@ -1,11 +1,8 @@
 //! Requests for tests: ids from a time and a number, fingerprints from the command.
 
-use quorate_ledger::Command;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
 use quorate_ledger::command::NewPolicy;
-use sha2::Digest;
-use sha2::Sha256;
+use quorate_ledger::{Command, Request, RequestId};
+use sha2::{Digest, Sha256};
 
 /// The UUIDv7 that a client whose clock shows `time_ms` makes; `number` stands for its random bits.
 pub fn request_id(time_ms: u64, number: u64) -> RequestId {

@@ -1,20 +1,17 @@
 //! Records the denials that quotas count instead of logging. Every replica counts them; the leader proposes the sums.
 
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
+use quorate_codec::batch::Prepared;
+use quorate_ledger::access::SYSTEM;
+use quorate_ledger::{Command, RequestId};
+use tokio::time::{Instant, sleep};
 
 use super::retention::own_actor;
 use crate::context::Context;
 use crate::time::LeaderClock;
 use crate::write::WritePath;
-use quorate_codec::batch::Prepared;
-use quorate_ledger::Command;
-use quorate_ledger::RequestId;
-use quorate_ledger::access::SYSTEM;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 

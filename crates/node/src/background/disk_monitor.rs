@@ -5,21 +5,18 @@
 //! have: the disks of the others would fill up with what it decides.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep_until;
-
-use crate::context::Context;
-use crate::disk_space::Disk;
-use crate::disk_space::DiskSpace;
-use crate::membership::leadership::Leadership;
-use crate::membership::status::ClusterStatus;
 use quorate_engine::raft::NodeId;
 use quorate_proto::v1;
 use quorate_store::Medium;
+use tokio::time::{Instant, sleep_until};
+
+use crate::context::Context;
+use crate::disk_space::{Disk, DiskSpace};
+use crate::membership::leadership::Leadership;
+use crate::membership::status::ClusterStatus;
 
 /// How often a node looks at its disk.
 const LOOK: Duration = Duration::from_secs(1);

@@ -7,8 +7,7 @@
 //! for as long as it is started again.
 
 use std::future::pending;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;

@@ -3,11 +3,9 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use tokio::task::yield_now;
-use tokio::time::Instant;
-use tokio::time::sleep;
-
 use quorate_engine::replica::Replica;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep};
 
 /// Holds per turn of the state's lock, which is then held for under a millisecond.
 const SLICE: usize = 256;

@@ -6,17 +6,15 @@
 //! are dead.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::sleep;
-use tokio::time::timeout;
+use quorate_engine::raft::types::LogId;
+use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
-use quorate_engine::raft::types::LogId;
 
 /// How long whoever began a change has to finish it, and how long finishing it may take.
 const PATIENCE: Duration = Duration::from_secs(3);

@@ -4,21 +4,19 @@
 //! recorded, nobody would notice if it came back without the log that it has acknowledged.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::raft::Precondition;
-use tokio::time::sleep;
-use tokio::time::timeout;
+use quorate_engine::raft::Member;
+use quorate_engine::raft::types::StoredMembership;
+use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
 use crate::membership::status::ClusterStatus;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::types::StoredMembership;
 
 /// How often a member that does not answer is asked again.
 const RETRY: Duration = Duration::from_millis(250);

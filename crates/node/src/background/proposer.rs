@@ -3,17 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_codec::batch::Prepared;
+use quorate_ledger::access::SYSTEM;
+use quorate_ledger::{Command, Outcome, RequestId};
 use tokio::time::Instant;
 
 use super::retention::own_actor;
 use crate::context::Context;
 use crate::time::LeaderClock;
 use crate::write::WritePath;
-use quorate_codec::batch::Prepared;
-use quorate_ledger::Command;
-use quorate_ledger::Outcome;
-use quorate_ledger::RequestId;
-use quorate_ledger::access::SYSTEM;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -2,34 +2,24 @@
 //! each node then removes them from its disk, when nothing of its own needs them any more.
 
 use std::error::Error;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::batch::Prepared;
+use quorate_codec::{block, keys};
+use quorate_engine::projection;
+use quorate_engine::replica::Written;
+use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::{Command, Outcome, Rejection, RequestId, State};
+use quorate_store::{Batch, Space};
+use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
 use crate::read::events::EventReader;
 use crate::read::projections::Projections;
 use crate::time::LeaderClock;
 use crate::write::WritePath;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::batch::Prepared;
-use quorate_codec::block;
-use quorate_codec::keys;
-use quorate_engine::projection;
-use quorate_engine::replica::Written;
-use quorate_ledger::Command;
-use quorate_ledger::Outcome;
-use quorate_ledger::Rejection;
-use quorate_ledger::RequestId;
-use quorate_ledger::State;
-use quorate_ledger::access::Identity;
-use quorate_ledger::access::SYSTEM;
-use quorate_store::Batch;
-use quorate_store::Space;
 
 /// How often is looked whether there is something to do.
 const LOOK: Duration = Duration::from_secs(5);

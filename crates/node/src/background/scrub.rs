@@ -1,26 +1,22 @@
 //! Reads all stored events again and again, slowly, and compares them with the event tree: damage is
 //! found before somebody needs what is damaged.
 
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
+use quorate_base::long_work::aside;
+use quorate_base::panics::isolate;
+use quorate_codec::event::stored::Stored;
+use quorate_codec::proof::merkle;
+use quorate_codec::{Corrupt, block};
+use quorate_engine::projection::proofs::Tree;
+use quorate_engine::projection::{ProjectionError, proofs};
+use quorate_ledger::Revision;
+use tokio::time::{Instant, sleep};
 
 use crate::Error;
 use crate::context::Context;
 use crate::read::projections::Projections;
-use quorate_base::long_work::aside;
-use quorate_base::panics::isolate;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::event::stored::Stored;
-use quorate_codec::proof::merkle;
-use quorate_engine::projection::ProjectionError;
-use quorate_engine::projection::proofs;
-use quorate_engine::projection::proofs::Tree;
-use quorate_ledger::Revision;
 
 /// How much is read at a time, unless one log entry led to more. That is little: no command should take longer
 /// because of it.

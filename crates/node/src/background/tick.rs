@@ -6,21 +6,17 @@
 //! is written.
 
 use std::future::pending;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::Instant;
-use tokio::time::sleep;
+use quorate_base::planted::{Bug, planted};
+use tokio::time::{Instant, sleep};
 
 use crate::context::Context;
-use crate::retry::FIRST_PAUSE;
-use crate::retry::LONGEST_PAUSE;
+use crate::retry::{FIRST_PAUSE, LONGEST_PAUSE};
 use crate::time::LeaderClock;
 use crate::write::WritePath;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
 
 /// The believed time is looked at this often while something is pending: the clock may be set.
 const LOOK: Duration = Duration::from_secs(1);

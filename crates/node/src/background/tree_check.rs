@@ -5,24 +5,20 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::Instant;
-use tokio::time::sleep;
-
-use crate::Error;
-use crate::context::Context;
-use crate::read::event_tree::ANSWER;
-use crate::read::event_tree::EventTree;
 use quorate_base::panics::Isolated;
 use quorate_codec::proof::merkle::Hash;
 use quorate_engine::projection::proofs::Tree;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
+use quorate_engine::raft::{Member, NodeId};
+use tokio::time::{Instant, sleep};
+
+use crate::Error;
+use crate::context::Context;
+use crate::read::event_tree::{ANSWER, EventTree};
 
 /// How often the nodes compare their trees.
 const COMPARE: Duration = Duration::from_secs(10);

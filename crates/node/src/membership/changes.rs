@@ -1,27 +1,22 @@
 //! Membership changes: forming the cluster, and adding, promoting and removing nodes.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use quorate_engine::raft::wire::{decode_member, encode_member};
+use quorate_engine::raft::{Member, NodeId};
+use quorate_proto::v1;
+use tokio::time::{Instant, timeout_at};
 
 use super::relayed;
 use super::status::ClusterStatus;
-use crate::Error;
-use crate::ErrorKind;
 use crate::context::Context;
 use crate::deadline::timed;
 use crate::read::event_tree::EventTree;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::wire::decode_member;
-use quorate_engine::raft::wire::encode_member;
-use quorate_proto::v1;
+use crate::{Error, ErrorKind};
 
 /// Changes the members. A follower relays each change to the leader, which runs its `_as_leader` half.
 pub(crate) struct MemberChanges {
@@ -236,8 +231,7 @@ type ChangeError = openraft::errors::RaftError<
 >;
 
 fn change_error(error: ChangeError) -> Error {
-    use openraft::errors::ClientWriteError;
-    use openraft::errors::RaftError;
+    use openraft::errors::{ClientWriteError, RaftError};
     match error {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => Error::refused(error),
         error @ RaftError::APIError(_) => {

@@ -8,15 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::timeout;
-use tonic::Request;
-
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::Peers;
 use quorate_engine::raft::peers::Purpose;
+use quorate_engine::raft::{Member, NodeId, Peers};
 use quorate_proto::peer::v1::relay_client::RelayClient;
 use quorate_proto::v1;
+use tokio::time::timeout;
+use tonic::Request;
 
 /// How long another member may take to answer.
 const ANSWER: Duration = Duration::from_secs(1);

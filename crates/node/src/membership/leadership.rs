@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::{NodeId, TypeConfig};
+use quorate_proto::v1;
 use tokio::time::Instant;
 
 use super::relayed;
@@ -12,9 +14,6 @@ use super::status::ClusterStatus;
 use crate::Error;
 use crate::context::Context;
 use crate::deadline::timed;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::TypeConfig;
-use quorate_proto::v1;
 
 /// How long another node may take to become the leader before this one stops.
 const HANDING_OVER: Duration = Duration::from_secs(1);

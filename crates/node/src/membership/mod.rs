@@ -16,15 +16,13 @@ mod idempotency;
 pub(super) mod leadership;
 pub(super) mod status;
 
-pub(crate) use self::status::ChannelReport;
-pub(crate) use self::status::SecurityReport;
-
 use std::sync::Arc;
 
 use self::addresses::Addresses;
 use self::changes::MemberChanges;
 use self::leadership::Leadership;
 use self::status::ClusterStatus;
+pub(crate) use self::status::{ChannelReport, SecurityReport};
 use super::Error;
 use super::context::Context;
 use super::error::answer;

@@ -1,31 +1,26 @@
 //! The status of this node, and of the other members as they report it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::wire::encode_member;
+use quorate_engine::raft::{Member, NodeId};
+use quorate_ledger::{State, version};
+use quorate_proto::v1;
 use tokio::time::timeout;
 use tonic::Request;
 
-use super::addresses::Addresses;
-use super::addresses::explain;
+use super::addresses::{Addresses, explain};
 use crate::Error;
 use crate::backup::Backups;
-use crate::context::Context;
-use crate::context::NOT_FORMED;
+use crate::context::{Context, NOT_FORMED};
 use crate::disk_space::DiskSpace;
 use crate::read::projections::Projections;
 use crate::time::LeaderClock;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::wire::encode_member;
-use quorate_ledger::State;
-use quorate_ledger::version;
-use quorate_proto::v1;
 
 /// How long another node may take to say how it is.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);

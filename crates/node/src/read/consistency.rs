@@ -5,19 +5,13 @@
 //! clock of this node alone, so that no clock that is set wrong makes an answer older than it says.
 
 use std::ops::Deref;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::time::Instant;
-
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_engine::replica::StateGuard;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
+use quorate_ledger::{LogTime, Revision, State};
+use tokio::time::Instant;
 
 /// How new an answer must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,6 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_codec::proof::merkle::Hash;
+use quorate_engine::projection::proofs::Tree;
+use quorate_engine::projection::{ProjectionError, proofs};
+use quorate_engine::raft::{Member, NodeId};
+use quorate_proto::peer::v1 as peer;
 use tokio::time::Instant;
 
 use super::projections::Projections;
@@ -10,13 +15,6 @@ use crate::Error;
 use crate::context::Context;
 use crate::deadline::timed;
 use crate::error::answer;
-use quorate_codec::proof::merkle::Hash;
-use quorate_engine::projection::ProjectionError;
-use quorate_engine::projection::proofs;
-use quorate_engine::projection::proofs::Tree;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_proto::peer::v1 as peer;
 
 /// How long another node may take to say what its tree is.
 pub(crate) const ANSWER: Duration = Duration::from_secs(2);

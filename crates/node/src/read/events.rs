@@ -1,27 +1,20 @@
 //! Events in full: what is exported is what is proven.
 
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use quorate_codec::event::stored::Stored;
+use quorate_codec::{Corrupt, block};
+use quorate_engine::projection::ProjectionError;
+use quorate_ledger::{LogTime, Revision};
+use quorate_proto::v1;
+use tokio::time::{Instant, timeout_at};
 
 use super::ReadPath;
-use crate::Error;
-use crate::ErrorKind;
 use crate::context::Context;
 use crate::watch::NoEvents;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::event::stored::Stored;
-use quorate_engine::projection::ProjectionError;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_proto::v1;
+use crate::{Error, ErrorKind};
 
 /// A page has at most about so many bytes, or one event.
 const PAGE_BYTES: usize = 1 << 20;

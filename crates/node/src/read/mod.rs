@@ -21,40 +21,26 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
-use tokio::sync::Semaphore;
-use tokio::sync::SemaphorePermit;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
-
-use self::consistency::Freshness;
-use self::consistency::Read;
-use self::consistency::View;
-use self::point_in_time::PastStates;
-use self::read_index::ReadIndex;
-use self::read_index::ReadPoint;
-use super::Error;
-use super::ErrorKind;
-use super::context::Context;
-use super::deadline::timed;
-use super::error::answer;
-use super::retry;
-use super::time::LeaderClock;
-use super::time::Times;
-use super::write;
-use super::write::WritePath;
 use quorate_base::panics::fatal;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch;
 use quorate_describe::utc;
 use quorate_engine::replica::Progress;
 use quorate_ledger as ledger;
-use quorate_ledger::LogTime;
-use quorate_ledger::Request;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
+use quorate_ledger::{LogTime, Request, Revision, State};
 use quorate_proto::peer::v1 as peer;
+use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout_at};
+
+use self::consistency::{Freshness, Read, View};
+use self::point_in_time::PastStates;
+use self::read_index::{ReadIndex, ReadPoint};
+use super::context::Context;
+use super::deadline::timed;
+use super::error::answer;
+use super::time::{LeaderClock, Times};
+use super::write::WritePath;
+use super::{Error, ErrorKind, retry, write};
 
 /// How long the leader may take to have log time go on.
 const PASS_ATTEMPT: Duration = Duration::from_secs(1);

@@ -6,25 +6,17 @@
 
 use std::collections::VecDeque;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
-use std::sync::Weak;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use tokio::sync::mpsc;
-use tokio::sync::oneshot;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
-
-use crate::Error;
-use crate::ErrorKind;
-use crate::context::Context;
 use quorate_base::long_work::aside;
 use quorate_base::panics::Isolated;
 use quorate_engine::replica::point_in_time::PastError;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
+use quorate_ledger::{Revision, State};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
+
+use crate::context::Context;
+use crate::{Error, ErrorKind};
 
 /// How many states are kept: each takes as much memory as the node's own.
 const KEPT: usize = 2;
@@ -155,13 +147,11 @@ impl PastStates {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use quorate_ledger::Command;
-    use quorate_ledger::Request;
-    use quorate_ledger::RequestId;
-    use quorate_ledger::apply::Stamp;
-    use quorate_ledger::apply::apply;
+    use quorate_ledger::apply::{Stamp, apply};
     use quorate_ledger::command::Release;
+    use quorate_ledger::{Command, Request, RequestId};
+
+    use super::*;
 
     fn state(revision: Revision) -> Arc<State> {
         let mut state = State::default();

@@ -4,33 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
-use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::sleep_until;
-use tokio::time::timeout_at;
-
-use crate::Error;
-use crate::ErrorKind;
-use crate::context::Context;
 use quorate_base::long_work::aside_if;
-use quorate_engine::projection;
-use quorate_engine::projection::About;
-use quorate_engine::projection::Journal;
-use quorate_engine::projection::ProjectionError;
-use quorate_engine::projection::Written;
-use quorate_engine::projection::runner::Next;
-use quorate_engine::projection::runner::Progress;
-use quorate_engine::projection::runner::Runner;
+use quorate_engine::projection::runner::{Next, Progress, Runner};
 use quorate_engine::projection::views::Views;
+use quorate_engine::projection::{About, Journal, ProjectionError, Written};
 use quorate_engine::raft::Faults;
-use quorate_engine::replica;
 use quorate_engine::replica::Replica;
+use quorate_engine::{projection, replica};
 use quorate_ledger::Revision;
-use quorate_store::Batch;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
+use quorate_store::{Batch, StateStore, StoreError};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::context::Context;
+use crate::{Error, ErrorKind};
 
 /// How long what was folded may wait before it is written, when nobody waits for it. What is written often, like
 /// the end of the event tree or a busy account, is then written once for many events; and the fewer of these

@@ -1,29 +1,22 @@
 //! Linearizable reads: the log index that a read must have applied, asked of the leader once for
 //! all who wait.
 
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::ReadPolicy;
 use openraft::errors::RaftError;
-use tokio::sync::mpsc;
-use tokio::sync::oneshot;
+use quorate_base::planted::{Bug, planted};
+use quorate_proto::peer::v1 as peer;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::yield_now;
-use tokio::time::Instant;
-use tokio::time::timeout;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::Error;
-use crate::ErrorKind;
 use crate::context::Context;
 use crate::deadline::timed;
 use crate::error::answer;
-use crate::time::LeaderClock;
-use crate::time::Times;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_proto::peer::v1 as peer;
+use crate::time::{LeaderClock, Times};
+use crate::{Error, ErrorKind};
 
 const UNCONFIRMED: &str =
     "no majority of nodes confirmed the leader in time; try again, or see: quorate cluster status";

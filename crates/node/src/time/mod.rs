@@ -31,28 +31,21 @@ use futures_util::StreamExt as _;
 use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::peers::Purpose;
+use quorate_engine::raft::{Member, NodeId};
+use quorate_ledger::apply::{RefusedClock, Stamp};
+use quorate_ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
+use quorate_ledger::{LogTime, State};
+use quorate_proto::peer::v1 as peer;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
-use self::keeper::News;
-use self::keeper::Reading;
-use self::keeper::Timekeeper;
-use self::keeper::millis;
+use self::keeper::{News, Reading, Timekeeper, millis};
 use self::report::TimeReport;
 use super::Error;
 use super::context::Context;
 use super::deadline::timed;
 use super::error::answer;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::peers::Purpose;
-use quorate_ledger::LogTime;
-use quorate_ledger::State;
-use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::apply::Stamp;
-use quorate_ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
-use quorate_proto::peer::v1 as peer;
 
 /// How long a new leader may take to ask for the clocks of others.
 const ASK: Duration = Duration::from_millis(300);

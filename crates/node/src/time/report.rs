@@ -1,12 +1,11 @@
 //! What the status of a leader says about time.
 
+use quorate_describe::{span_text, utc};
+use quorate_ledger::State;
+use quorate_ledger::request::{FLOOR_IS_FORGOTTEN_SINCE, WINDOW_MS};
+
 use super::Times;
 use super::slew::SLOWDOWN;
-use quorate_describe::span_text;
-use quorate_describe::utc;
-use quorate_ledger::State;
-use quorate_ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
-use quorate_ledger::request::WINDOW_MS;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct TimeReport {

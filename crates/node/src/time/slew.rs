@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use super::keeper::millis;
 use quorate_ledger::LogTime;
 use quorate_ledger::request::AHEAD_MS;
+
+use super::keeper::millis;
 
 /// Slewed time takes this many times as long.
 pub(super) const SLOWDOWN: u32 = 2;

@@ -3,20 +3,14 @@
 
 use std::sync::Arc;
 
+use quorate_codec::event::filter::Filter;
+use quorate_codec::view;
+use quorate_ledger::{HoldId, LogTime, ResourceId, Revision, Scope, ScopeId, State};
+use quorate_proto::v1;
 use tokio::time::Instant;
 
 use super::snapshot_pool::Shown;
 use crate::Error;
-use quorate_codec::event::filter::Filter;
-use quorate_codec::view;
-use quorate_ledger::HoldId;
-use quorate_ledger::LogTime;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
-use quorate_proto::v1;
 
 /// The most things of one part, and the most that are looked at for it.
 const MOST: usize = 1_000;

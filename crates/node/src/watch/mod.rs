@@ -18,33 +18,23 @@ mod snapshot_pool;
 mod tail;
 mod watcher;
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
-
-use self::initial_snapshot::InitialSnapshot;
-use self::snapshot_pool::Choice;
-use self::snapshot_pool::Shown;
-use self::snapshot_pool::SnapshotPool;
-use self::tail::Tail;
-pub use self::watcher::Item;
-pub use self::watcher::Message;
-pub use self::watcher::Watcher;
-use super::Error;
-use super::ErrorKind;
-use super::context::Context;
-use super::read::ReadPath;
 use quorate_codec::event::filter::Filter;
 use quorate_engine::replica::events::OpenBlock;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+use self::initial_snapshot::InitialSnapshot;
+use self::snapshot_pool::{Choice, Shown, SnapshotPool};
+use self::tail::Tail;
+pub use self::watcher::{Item, Message, Watcher};
+use super::context::Context;
+use super::read::ReadPath;
+use super::{Error, ErrorKind};
 
 /// How long to wait while everything is replaced by a snapshot.
 const REPLACED: Duration = Duration::from_millis(10);

@@ -4,13 +4,12 @@ use std::pin::pin;
 use std::sync::Weak;
 use std::time::Duration;
 
-use tokio::time::sleep;
-
-use super::NoEvents;
-use super::Watches;
 use quorate_base::panics::Isolated;
 use quorate_engine::replica::Progress;
 use quorate_ledger::Revision;
+use tokio::time::sleep;
+
+use super::{NoEvents, Watches};
 
 /// How long to let more come together before watchers are woken again.
 const PAUSE: Duration = Duration::from_millis(2);

@@ -1,17 +1,11 @@
 //! The states with which watches have begun, as long as somebody still reads one. Each takes as much memory as the
 //! ledger itself, so there are never many, however slowly they are read.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::PoisonError;
-use std::sync::Weak;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use quorate_ledger::{LogTime, Revision, State};
 use tokio::time::Instant;
-
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
 
 /// For so long a state serves whoever begins to watch.
 const SERVES: Duration = Duration::from_secs(10);

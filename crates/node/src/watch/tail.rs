@@ -7,7 +7,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use prost::Message as _;
-
 use quorate_ledger::Revision;
 use quorate_proto::v1;
 

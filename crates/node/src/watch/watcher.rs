@@ -2,21 +2,15 @@
 
 use std::sync::Arc;
 
-use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
-
-use super::Head;
-use super::InitialSnapshot;
-use super::NoEvents;
-use super::Wanted;
-use super::Watches;
-use super::tail::Found;
-use crate::Error;
 use quorate_codec::event;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+use super::tail::Found;
+use super::{Head, InitialSnapshot, NoEvents, Wanted, Watches};
+use crate::Error;
 
 /// The most events of one message.
 const MOST: usize = 1_000;

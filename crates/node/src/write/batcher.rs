@@ -1,20 +1,15 @@
 //! When the next entry is made: of all that has come together, without waiting for more.
 
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::sync::Semaphore;
-use tokio::sync::mpsc;
-use tokio::task::JoinSet;
-use tokio::task::yield_now;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
-use super::MAX_COMMANDS;
-use super::WritePath;
 use super::fair_queue::FairQueue;
 use super::queue::Pending;
+use super::{MAX_COMMANDS, WritePath};
 
 /// How many log entries may be under way: one on its way to disk while the next is replicated.
 const IN_FLIGHT: u32 = 2;

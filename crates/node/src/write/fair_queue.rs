@@ -5,18 +5,14 @@
 //! does not wait for it. A group that has no room in an entry goes on with a later one, and others have their turn in
 //! between.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::MAX_BYTES;
-use super::MAX_COMMANDS;
-use super::queue::Asked;
-use super::queue::Load;
-use super::queue::Pending;
+use super::queue::{Asked, Load, Pending};
+use super::{MAX_BYTES, MAX_COMMANDS};
 use crate::Error;
 
 /// What is decided next of a group. Whatever else it has waits until that is done.

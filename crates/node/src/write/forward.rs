@@ -1,50 +1,31 @@
 //! Commands that came to a follower: the leader decides them, and each caller has its answer as soon as its own
 //! are decided, whoever else waits at the leader for how long.
 
-use std::pin::Pin;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use futures_util::stream::FuturesUnordered;
-use tokio::task::yield_now;
-use tokio::time::Instant;
-use tokio::time::error::Elapsed;
-use tokio::time::timeout;
-use tokio::time::timeout_at;
-use tonic::Status;
-use tonic::Streaming;
-
-use super::ATTEMPT;
-use super::Asked;
-use super::Decided;
-use super::Part;
-use super::Pending;
-use super::Queue;
-use super::Slot;
-use super::WritePath;
-use crate::Error;
-use crate::ErrorKind;
-use crate::context::Context;
-use crate::deadline::answer_within;
-use crate::deadline::timed;
-use crate::error::answer;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
+use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Prepared;
-use quorate_codec::verdict;
+use quorate_codec::{Corrupt, verdict};
 use quorate_engine::raft::peers::PeerChannel;
 use quorate_ledger as ledger;
 use quorate_ledger::Outcome;
 use quorate_proto::peer::v1 as peer;
-use quorate_proto::peer::v1::forward_reply;
-use quorate_proto::peer::v1::forward_request;
 use quorate_proto::peer::v1::relay_client::RelayClient;
+use quorate_proto::peer::v1::{forward_reply, forward_request};
+use tokio::task::yield_now;
+use tokio::time::error::Elapsed;
+use tokio::time::{Instant, timeout, timeout_at};
+use tonic::{Status, Streaming};
+
+use super::{ATTEMPT, Asked, Decided, Part, Pending, Queue, Slot, WritePath};
+use crate::context::Context;
+use crate::deadline::{answer_within, timed};
+use crate::error::answer;
+use crate::{Error, ErrorKind};
 
 /// Commands that come later wait so long at most for the first answer to those before them. Together they cost less;
 /// but those before them may be of somebody who has much waiting at the leader.
@@ -291,16 +272,12 @@ mod tests {
     use std::collections::VecDeque;
 
     use futures_util::future::BoxFuture;
-    use tokio::sync::Semaphore;
-    use tokio::sync::oneshot;
+    use quorate_ledger::command::Release;
+    use quorate_ledger::{Command, Grant, Granted, RequestId};
+    use tokio::sync::{Semaphore, oneshot};
 
     use super::*;
     use crate::write;
-    use quorate_ledger::Command;
-    use quorate_ledger::Grant;
-    use quorate_ledger::Granted;
-    use quorate_ledger::RequestId;
-    use quorate_ledger::command::Release;
 
     fn asked(number: u64) -> Arc<Asked> {
         let (id, command) = (RequestId::made_at(number, 0), Command::Release(Release::all(1)));

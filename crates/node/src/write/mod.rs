@@ -25,39 +25,31 @@ mod speed;
 mod tests;
 mod undecided;
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::RaftError;
-use tokio::sync::mpsc;
-use tokio::task::yield_now;
-use tokio::time::Instant;
-use tokio::time::timeout;
-
-use self::batcher::Slot;
-use self::fair_queue::Part;
-use self::forward::Forwarder;
-use self::queue::Asked;
-use self::queue::Decided;
-use self::queue::Pending;
-use self::queue::Queue;
-pub(super) use self::queue::check_size;
-use self::queue::group_of;
-use self::queue::queue;
-use self::undecided::after_an_attempt;
-use self::undecided::errors_for_undecided;
-use super::Error;
-use super::context::Context;
-use super::disk_space::DiskSpace;
-use super::retry::Retry;
-use super::time::LeaderClock;
 use quorate_base::long_work::aside_if;
 use quorate_codec::batch;
 use quorate_codec::batch::Prepared;
 use quorate_engine::raft::Payload;
 use quorate_ledger::Outcome;
+use tokio::sync::mpsc;
+use tokio::task::yield_now;
+use tokio::time::{Instant, timeout};
+
+use self::batcher::Slot;
+use self::fair_queue::Part;
+use self::forward::Forwarder;
+pub(super) use self::queue::check_size;
+use self::queue::{Asked, Decided, Pending, Queue, group_of, queue};
+use self::undecided::{after_an_attempt, errors_for_undecided};
+use super::Error;
+use super::context::Context;
+use super::disk_space::DiskSpace;
+use super::retry::Retry;
+use super::time::LeaderClock;
 
 /// Most commands in one log entry, where one that is about much counts as several. Whoever comes behind them waits
 /// until all are decided and applied; with fewer, what each entry costs by itself would be felt.

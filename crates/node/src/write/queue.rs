@@ -1,26 +1,19 @@
 //! Where commands wait: how many may, and how many of one actor.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::iter::Sum;
-use std::ops::Add;
-use std::ops::Sub;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::ops::{Add, Sub};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use tokio::sync::mpsc;
-use tokio::sync::oneshot;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use quorate_codec::batch::Prepared;
+use quorate_ledger::Outcome;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 
 use super::retry_after::RetryPacer;
 use super::speed::Speed;
-use crate::Error;
-use crate::ErrorKind;
-use quorate_codec::batch::Prepared;
-use quorate_ledger::Outcome;
+use crate::{Error, ErrorKind};
 
 /// How many commands may wait or be under way. A client that finds it full is told so at once.
 pub(super) const QUEUE: usize = 65_536;

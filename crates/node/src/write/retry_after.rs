@@ -5,8 +5,7 @@
 //!
 //! The refused calls of an actor are thought to stand in a line, and actors to take turns: who sends much waits for itself.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher as _;
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! How fast commands are decided when there are many: to tell what there is time for. One that is much work counts as
 //! several, but not as many at once.
 
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;

@@ -1,14 +1,12 @@
 //! Groups, entries and what becomes of them, without a node.
 
+use quorate_ledger::{Command, Request, RequestId};
 use tokio::sync::oneshot;
 
 use super::fair_queue::FairQueue;
 use super::queue::*;
 use super::*;
 use crate::ErrorKind;
-use quorate_ledger::Command;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
 
 fn request(number: u64, bytes: usize) -> Request {
     let bits = u128::from(number) << 80 | 7 << 76 | 0b10 << 62;

@@ -1,11 +1,10 @@
 //! Errors for commands that have no outcome. A command that was attempted may still take effect, so its caller is
 //! never told that it did not.
 
-use crate::Error;
-use crate::ErrorKind;
-use quorate_ledger::Outcome;
-use quorate_ledger::Rejection;
 use quorate_ledger::outcome::Verdict;
+use quorate_ledger::{Outcome, Rejection};
+
+use crate::{Error, ErrorKind};
 
 /// What a request is answered of which an earlier attempt had no answer. That its id is too old or too new at this
 /// attempt does not say that nothing was done, or will be.
@@ -48,15 +47,13 @@ pub(super) fn errors_for_undecided(
 
 #[cfg(test)]
 mod tests {
+    use quorate_ledger::{Grant, Granted};
+
     use super::*;
-    use quorate_ledger::Grant;
-    use quorate_ledger::Granted;
 
     #[test]
     fn only_what_was_tried_is_of_unknown_outcome() {
-        use ErrorKind::Overloaded;
-        use ErrorKind::Unavailable;
-        use ErrorKind::Untried;
+        use ErrorKind::{Overloaded, Unavailable, Untried};
         for (kind, tried, told) in [
             (Unavailable, 2, [Unavailable, Unavailable, Untried]),
             (Unavailable, 0, [Untried; 3]),

@@ -1,9 +1,7 @@
 //! A method of `Client` for every ledger command and query, which takes the request as it is.
 
-use super::lines;
-use super::rpc::Kind;
-use super::rpc::Rpc;
-use super::snake_case;
+use super::rpc::{Kind, Rpc};
+use super::{lines, snake_case};
 
 /// These have released methods with another name or other arguments, in the client's `methods`.
 const HAND_WRITTEN: [&str; 18] = [

@@ -24,9 +24,7 @@ mod texts;
 use std::error::Error;
 use std::path::Path;
 
-use protox::prost_reflect::DescriptorPool;
-use protox::prost_reflect::FieldDescriptor;
-use protox::prost_reflect::MessageDescriptor;
+use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 
 pub use self::stubs::restore_stream_types;
 

@@ -2,16 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use protox::prost_reflect::DescriptorPool;
-use protox::prost_reflect::FieldDescriptor;
-use protox::prost_reflect::Kind;
-use protox::prost_reflect::MessageDescriptor;
+use protox::prost_reflect::{DescriptorPool, FieldDescriptor, Kind, MessageDescriptor};
 
-use super::camel_case;
-use super::lines;
-use super::message;
-use super::rust_module;
-use super::rust_path;
+use super::{camel_case, lines, message, rust_module, rust_path};
 
 pub fn generate(pool: &DescriptorPool) -> String {
     let mut implementations = BTreeMap::new();

@@ -1,13 +1,8 @@
 //! The public RPCs, and of which kind each is.
 
-use protox::prost_reflect::DescriptorPool;
-use protox::prost_reflect::FieldDescriptor;
-use protox::prost_reflect::MethodDescriptor;
+use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MethodDescriptor};
 
-use super::oneof_fields;
-use super::rust_path;
-use super::snake_case;
-use super::type_of;
+use super::{oneof_fields, rust_path, snake_case, type_of};
 
 /// An RPC that begins with one of these words has no side effects.
 const QUERY_VERBS: [&str; 5] = ["get", "list", "export", "check", "status"];

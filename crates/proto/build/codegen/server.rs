@@ -1,14 +1,9 @@
 //! Dispatch on the server: from a gRPC path or an HTTP route to an operation, and from a request to its handler.
 
-use protox::prost_reflect::DescriptorPool;
-use protox::prost_reflect::FieldDescriptor;
+use protox::prost_reflect::{DescriptorPool, FieldDescriptor};
 
-use super::camel_case;
-use super::lines;
-use super::oneof_fields;
-use super::rpc::Kind;
-use super::rpc::Rpc;
-use super::type_of;
+use super::rpc::{Kind, Rpc};
+use super::{camel_case, lines, oneof_fields, type_of};
 
 /// Envoy's RPC is an operation too, but no part of the public protos: it has no HTTP route and no client method.
 const ENVOY: &str = "ShouldRateLimit";

@@ -1,12 +1,8 @@
 //! Names and field numbers of the oneofs `BatchCommand.command`, `Event.body` and `Rejection.reason`.
 
-use protox::prost_reflect::DescriptorPool;
-use protox::prost_reflect::FieldDescriptor;
+use protox::prost_reflect::{DescriptorPool, FieldDescriptor};
 
-use super::camel_case;
-use super::lines;
-use super::oneof_fields;
-use super::type_of;
+use super::{camel_case, lines, oneof_fields, type_of};
 
 pub fn generate(pool: &DescriptorPool) -> String {
     commands(&oneof_fields(pool, "BatchCommand", "command"))

@@ -5,14 +5,13 @@ use std::borrow::Cow;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
-use tonic::codegen::http;
-use tonic::codegen::http::HeaderMap;
-
-use crate::service::Presented;
-use crate::service::Trace;
 use quorate_config::auth::token::bearer_token;
 use quorate_ledger::Malformed;
 use quorate_proto::v1;
+use tonic::codegen::http;
+use tonic::codegen::http::HeaderMap;
+
+use crate::service::{Presented, Trace};
 
 pub(super) fn actor(headers: &HeaderMap) -> Result<Cow<'_, [u8]>, Malformed> {
     value(headers, v1::ACTOR_KEY, v1::ACTOR_BIN_KEY)

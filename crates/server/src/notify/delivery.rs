@@ -4,22 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::sleep_until;
-use tokio::time::timeout;
+use quorate_base::panics::{Isolated, isolate};
+use quorate_codec::automation::encode_notification;
+use quorate_ledger::automation::AutomationChange;
+use quorate_ledger::{Command, Revision};
+use quorate_node::Node;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Channel;
-use super::message::Item;
-use super::message::Message;
+use super::message::{Item, Message};
 use super::transport::SendError;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_codec::automation::encode_notification;
-use quorate_ledger::Command;
-use quorate_ledger::Revision;
-use quorate_ledger::automation::AutomationChange;
-use quorate_node::Node;
 
 /// Polling, because a wake-up for every log entry would cost the write path.
 const POLL: Duration = Duration::from_millis(100);

@@ -4,17 +4,14 @@ use std::error::Error;
 use std::time::Duration;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use jiff::fmt::rfc2822::DateTimeParser;
-use reqwest::Certificate;
-use reqwest::Client;
-use reqwest::Url;
+use quorate_config::is_secure_url;
 use reqwest::redirect::Policy;
+use reqwest::{Certificate, Client, Url};
 use ring::hmac;
 
 use super::transport::SendError;
-use quorate_config::is_secure_url;
 
 const MIN_KEY_BYTES: usize = 24;
 

@@ -1,12 +1,10 @@
 //! The ids of notifications, and their payload for each kind of channel. Users' text stays text in each.
 
-use ring::digest;
-use serde_json::Value;
-use serde_json::json;
-
 use quorate_describe::utc;
 use quorate_ledger::Revision;
 use quorate_proto::v1;
+use ring::digest;
+use serde_json::{Value, json};
 
 /// PagerDuty's limit of a summary; in Slack it keeps a group within one message.
 const MAX_SUMMARY_BYTES: usize = 1_024;

@@ -15,21 +15,16 @@ mod message;
 mod smtp;
 mod transport;
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use quorate_config::channels::ChannelSettings;
+use quorate_ledger::{Name, Path, State};
+use quorate_node::Node;
 use tokio::task::JoinSet;
 
 pub(crate) use self::health::Breaker;
 use self::health::Health;
 use self::transport::Transport;
-use quorate_config::channels::ChannelSettings;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::State;
-use quorate_node::Node;
 
 /// So many channels are named in a node's status.
 const MAX_PROBLEMS: usize = 5;

@@ -1,22 +1,15 @@
 //! Sends plain-text e-mail, on a connection for each message.
 
-use lettre::AsyncSmtpTransport;
-use lettre::AsyncTransport as _;
-use lettre::Tokio1Executor;
 use lettre::message::Mailbox;
-use lettre::message::header::ContentType;
-use lettre::message::header::HeaderName;
-use lettre::message::header::HeaderValue;
+use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::transport::smtp::Error;
 use lettre::transport::smtp::authentication::Credentials;
-use lettre::transport::smtp::client::Certificate;
-use lettre::transport::smtp::client::Tls;
-use lettre::transport::smtp::client::TlsParameters;
+use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
+use lettre::{AsyncSmtpTransport, AsyncTransport as _, Tokio1Executor};
+use quorate_config::channels::{ChannelSettings, SmtpTls};
 
 use super::message::Message;
 use super::transport::SendError;
-use quorate_config::channels::ChannelSettings;
-use quorate_config::channels::SmtpTls;
 
 pub(super) struct Mailer {
     transport: AsyncSmtpTransport<Tokio1Executor>,

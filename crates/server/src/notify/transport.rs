@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use super::http::Endpoint;
-use super::http::Signer;
+use quorate_base::panics::Panicked;
+use quorate_config::channels::{ChannelKind, ChannelSettings};
+
+use super::http::{Endpoint, Signer};
 use super::message::Message;
 use super::smtp::Mailer;
-use quorate_base::panics::Panicked;
-use quorate_config::channels::ChannelKind;
-use quorate_config::channels::ChannelSettings;
 
 const PAGERDUTY_URL: &str = "https://events.pagerduty.com/v2/enqueue";
 

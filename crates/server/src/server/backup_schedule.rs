@@ -6,15 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use tokio::time::Instant;
-use tokio::time::sleep;
-
 use quorate_base::clock::Clock;
 use quorate_config::BackupSettings;
-use quorate_engine::backup::destination::Destination;
-use quorate_engine::backup::destination::DestinationError;
+use quorate_engine::backup::destination::{Destination, DestinationError};
 use quorate_ledger::LogTime;
 use quorate_node::Node;
+use tokio::time::{Instant, sleep};
 
 /// The clock is read at least this often, since it may be set; and a failure is retried as often.
 const LOOK: Duration = Duration::from_secs(10);

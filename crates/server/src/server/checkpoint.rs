@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use tokio::time::MissedTickBehavior;
-
 use quorate_engine::replica::Replica;
 use quorate_engine::replica::recovery::RecoveryError;
 use quorate_store::StoreError;
+use tokio::time::MissedTickBehavior;
 
 /// Goes on until the store fails. A keyframe is not made before there are so many events since the last.
 pub(super) async fn run(applied: &Replica, interval: Duration, keyframe_events: u64) -> RecoveryError {
@@ -46,11 +45,10 @@ async fn checkpoint(applied: &Replica, flushed: &mut u64, keyframe_events: u64) 
 mod tests {
     use std::sync::Arc;
 
+    use quorate_store::simulated::{Disk, SimulatedStore};
+    use quorate_store::{Space, Store as _};
+
     use super::*;
-    use quorate_store::Space;
-    use quorate_store::Store as _;
-    use quorate_store::simulated::Disk;
-    use quorate_store::simulated::SimulatedStore;
 
     #[tokio::test(start_paused = true)]
     async fn rows_that_somebody_else_has_written_become_durable_too() {

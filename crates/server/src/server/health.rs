@@ -6,24 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use futures_util::stream::BoxStream;
-use tokio::sync::Notify;
-use tokio::sync::watch;
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::timeout;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-use tonic_health::pb::HealthCheckRequest;
-use tonic_health::pb::HealthCheckResponse;
-use tonic_health::pb::health_check_response::ServingStatus;
-use tonic_health::pb::health_server;
-
+use futures_util::{StreamExt as _, stream};
 use quorate_node::Node;
 use quorate_proto as proto;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::{Request, Response, Status};
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse, health_server};
 
 /// The pause between probes. With the timeout it bounds how long a node without a quorum stays SERVING.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);

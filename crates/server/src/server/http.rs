@@ -2,31 +2,22 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::pin::Pin;
-use std::pin::pin;
-use std::sync::Arc;
-use std::sync::LazyLock;
-use std::task::Context;
-use std::task::Poll;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, LazyLock};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
+use futures_util::{Stream, StreamExt as _};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
-use hyper_util::rt::TokioTimer;
-use tokio::io::AsyncRead;
-use tokio::io::AsyncWrite;
-use tokio::io::ReadBuf;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use quorate_base::net::Connection;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Sleep;
-use tokio::time::sleep;
+use tokio::time::{Sleep, sleep};
 
-use crate::api::http::Api;
-use crate::api::http::Parts;
-use futures_util::Stream;
-use quorate_base::net::Connection;
+use crate::api::http::{Api, Parts};
 
 /// The request line and the headers together.
 const MAX_HEAD_BYTES: usize = 64 << 10;
@@ -136,8 +127,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncReadExt as _;
-    use tokio::io::AsyncWriteExt as _;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
 

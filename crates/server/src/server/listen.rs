@@ -4,24 +4,14 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::Stream;
-use futures_util::StreamExt;
-use futures_util::stream;
-use rustix::process::Resource;
-use rustix::process::Rlimit;
-use rustix::process::getrlimit;
-use rustix::process::setrlimit;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::sync::Semaphore;
+use futures_util::{Stream, StreamExt, stream};
+use quorate_base::net::{Connection, Listener};
+use quorate_config::tls::{Port, Tls};
+use quorate_engine::raft::peers::{KEEPALIVE, WINDOW_BYTES};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tonic::transport::Server;
-
-use quorate_base::net::Connection;
-use quorate_base::net::Listener;
-use quorate_config::tls::Port;
-use quorate_config::tls::Tls;
-use quorate_engine::raft::peers::KEEPALIVE;
-use quorate_engine::raft::peers::WINDOW_BYTES;
 
 /// Most calls under way on one connection.
 const MAX_STREAMS: u32 = 4_096;
@@ -121,14 +111,11 @@ fn accepted(
 
 #[cfg(test)]
 mod tests {
-    use futures_util::FutureExt as _;
-    use futures_util::StreamExt as _;
-    use tokio::io::AsyncReadExt as _;
-    use tokio::io::AsyncWriteExt as _;
+    use futures_util::{FutureExt as _, StreamExt as _};
+    use quorate_base::net::{Net as _, TcpNet};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
-    use quorate_base::net::Net as _;
-    use quorate_base::net::TcpNet;
 
     #[tokio::test]
     async fn there_are_never_more_connections_than_places() {

@@ -1,12 +1,11 @@
 //! Server reflection, in both versions of its protocol: Python's client speaks only `v1alpha`.
 
-use std::sync::Arc;
-use std::sync::LazyLock;
-use std::task::Context;
-use std::task::Poll;
+use std::sync::{Arc, LazyLock};
+use std::task::{Context, Poll};
 
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
+use quorate_proto::v1;
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::server::NamedService;
 use tonic::service::Routes;
@@ -15,7 +14,6 @@ use tower::Service;
 use tower::util::Oneshot;
 
 use super::QUESTION_BYTES;
-use quorate_proto::v1;
 
 const COMPILED: &str = "the descriptors were compiled with the program";
 

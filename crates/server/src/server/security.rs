@@ -2,21 +2,15 @@
 
 use std::sync::Arc;
 
+use quorate_base::net::Net;
+use quorate_config::auth::oidc::Provider;
+use quorate_config::tls::{PeerNet, Port, Tls};
+use quorate_config::{Config, HttpSettings, Security, TlsMode, is_loopback};
+use quorate_node::Node;
+use quorate_proto::v1;
 use tokio::task::JoinSet;
 
 use crate::service::Gate;
-use quorate_base::net::Net;
-use quorate_config::Config;
-use quorate_config::HttpSettings;
-use quorate_config::Security;
-use quorate_config::TlsMode;
-use quorate_config::auth::oidc::Provider;
-use quorate_config::is_loopback;
-use quorate_config::tls::PeerNet;
-use quorate_config::tls::Port;
-use quorate_config::tls::Tls;
-use quorate_node::Node;
-use quorate_proto::v1;
 
 pub(super) struct Protection {
     pub(super) tls: Option<Arc<Tls>>,

@@ -3,37 +3,24 @@
 
 use std::fmt::Debug;
 use std::io;
-use std::net::SocketAddr;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use tokio::io::AsyncReadExt as _;
-use tokio::io::AsyncWriteExt as _;
+use quorate_base::clock::SystemClock;
+use quorate_base::net::{Connection, Listener, Net, TcpNet};
+use quorate_base::panics::planting::{is_planted, plant};
+use quorate_base::rng::SystemRng;
+use quorate_client::{Client, ClientError, ClientOptions, new_request_id};
+use quorate_config::channels::ChannelSettings;
+use quorate_config::{DevArgs, HttpSettings, Settings};
+use quorate_proto::v1;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic::Code;
 
-use super::Parts;
-use super::run_with;
-use quorate_base::clock::SystemClock;
-use quorate_base::net::Connection;
-use quorate_base::net::Listener;
-use quorate_base::net::Net;
-use quorate_base::net::TcpNet;
-use quorate_base::panics::planting::is_planted;
-use quorate_base::panics::planting::plant;
-use quorate_base::rng::SystemRng;
-use quorate_client::Client;
-use quorate_client::ClientError;
-use quorate_client::ClientOptions;
-use quorate_client::new_request_id;
-use quorate_config::DevArgs;
-use quorate_config::HttpSettings;
-use quorate_config::Settings;
-use quorate_config::channels::ChannelSettings;
-use quorate_proto::v1;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
+use super::{Parts, run_with};
 
 struct PreboundNet([TcpListener; 2]);
 

@@ -1,12 +1,12 @@
 //! Abbreviates explanations where a response has no room for them. A text that was cut ends with an ellipsis.
 //! The event always has the whole rejection.
 
-use super::normalize::text::Kind;
-use super::normalize::text::Texts as _;
 use quorate_codec::rejection::shorten;
 use quorate_ledger::name::MAX_NAME;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
+
+use super::normalize::text::{Kind, Texts as _};
 
 const ELLIPSIS: &str = "…";
 
@@ -84,11 +84,7 @@ fn texts(rejection: &mut v1::Rejection) -> Vec<&mut String> {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use prost_reflect::DescriptorPool;
-    use prost_reflect::DynamicMessage;
-    use prost_reflect::FieldDescriptor;
-    use prost_reflect::Kind;
-    use prost_reflect::Value;
+    use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, Kind, Value};
 
     use super::*;
 

@@ -3,21 +3,15 @@
 
 use std::time::Duration;
 
+use quorate_codec::batch::Prepared;
+use quorate_ledger::version::{OLDEST, Version};
+use quorate_ledger::{Outcome, Revision};
+use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
-use super::Caller;
-use super::Failure;
-use super::Operation;
-use super::Service;
 use super::identity::lacks_id;
 use super::trace::info_if;
-use quorate_codec::batch::Prepared;
-use quorate_ledger::Outcome;
-use quorate_ledger::Revision;
-use quorate_ledger::version::OLDEST;
-use quorate_ledger::version::Version;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use super::{Caller, Failure, Operation, Service};
 
 impl Operation {
     /// Whether [`Service::admit`] may refuse it: the commands of schedulers. A stream has no deadline of its own and

@@ -2,32 +2,22 @@
 
 use std::sync::Arc;
 
+use quorate_codec::command::Message;
+use quorate_codec::{command, number};
+use quorate_describe as describe;
+use quorate_ledger as ledger;
+use quorate_ledger::rejection::{Blocking, QuotaName, Rejection, Rule};
+use quorate_ledger::{LogTime, Malformed, Name, Path, State};
+use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use super::Caller;
-use super::Failure;
-use super::Service;
 use super::access::Sight;
 use super::command::CommandResult;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::rates::quotas_on;
 use super::usage::room;
-use quorate_codec::command;
-use quorate_codec::command::Message;
-use quorate_codec::number;
-use quorate_describe as describe;
-use quorate_ledger as ledger;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::State;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::rejection::Rejection;
-use quorate_ledger::rejection::Rule;
-use quorate_proto::v1;
+use super::{Caller, Failure, Service};
 
 /// The lines of a request that may give its only line as three fields of its own.
 pub(crate) struct Lines {

@@ -4,43 +4,25 @@
 use std::pin::pin;
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use prost::Message as _;
-use tokio::time::Instant;
-
-use super::Caller;
-use super::DEFAULT_TIMEOUT;
-use super::Failure;
-use super::Service;
-use super::command as single;
-use super::command::CommandResult;
-use super::identity;
-use super::lookalike::NameWarnings;
-use super::normalize::amounts;
-use super::normalize::amounts::Units;
-use super::response;
-use super::results::Results;
-use super::size;
-use super::trace::info_if;
 use quorate_base::long_work::Aside;
 use quorate_base::panics::Isolated;
 use quorate_codec::batch::Prepared;
-use quorate_codec::command;
-use quorate_codec::command::sent::Reader;
-use quorate_codec::command::sent::Sent;
-use quorate_codec::command::sent::independent_commands;
-use quorate_codec::idempotency;
-use quorate_ledger::Command;
-use quorate_ledger::Grant;
-use quorate_ledger::Malformed;
-use quorate_ledger::Outcome;
-use quorate_ledger::Rejection;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_codec::command::sent::{Reader, Sent, independent_commands};
+use quorate_codec::{command, idempotency};
+use quorate_ledger::{Command, Grant, Malformed, Outcome, Rejection};
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+use tokio::time::Instant;
+
+use super::command::CommandResult;
+use super::lookalike::NameWarnings;
+use super::normalize::amounts;
+use super::normalize::amounts::Units;
+use super::results::Results;
+use super::trace::info_if;
+use super::{Caller, DEFAULT_TIMEOUT, Failure, Service, command as single, identity, response, size};
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
 const MAX_REJECTIONS: usize = 2 << 20;

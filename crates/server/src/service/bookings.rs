@@ -1,16 +1,11 @@
 //! Reads of bookings.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::page;
-use super::usage;
 use quorate_codec::view;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
-use quorate_ledger::booking::BookedLine;
-use quorate_ledger::booking::Booking;
+use quorate_ledger::booking::{BookedLine, Booking};
+use quorate_ledger::{Malformed, Rejection};
 use quorate_proto::v1;
+
+use super::{Caller, Failure, Service, page, usage};
 
 impl Service {
     pub(super) async fn get_booking(

@@ -2,18 +2,16 @@
 
 use std::sync::Arc;
 
-use tokio::time::Instant;
-
-use super::Trace;
-use super::access::Session;
-use super::access::Sight;
-use super::normalize::text::nfc;
 use quorate_ledger::Malformed;
 use quorate_ledger::access::Identity;
 use quorate_ledger::command::MAX_REASON;
-use quorate_ledger::text::check_length;
-use quorate_ledger::text::check_printable;
+use quorate_ledger::text::{check_length, check_printable};
 use quorate_proto::v1;
+use tokio::time::Instant;
+
+use super::Trace;
+use super::access::{Session, Sight};
+use super::normalize::text::nfc;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {

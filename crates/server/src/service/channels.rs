@@ -1,17 +1,11 @@
 //! Who may use which channel, and how each is doing.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use crate::notify::Channel;
-use crate::notify::Channels;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::State;
-use quorate_ledger::access::Permission;
-use quorate_ledger::access::Rights;
+use quorate_ledger::access::{Permission, Rights};
+use quorate_ledger::{Malformed, Name, Path, State};
 use quorate_proto::v1;
+
+use super::{Caller, Failure, Service};
+use crate::notify::{Channel, Channels};
 
 /// The permission is checked too, or the answer would show a tenant the channels of other subtrees.
 fn may_use(rights: &Rights, channel: &Channel, scope: &str) -> bool {

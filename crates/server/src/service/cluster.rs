@@ -1,15 +1,11 @@
 //! The nodes.
 
-use futures_util::Stream;
-use futures_util::TryStreamExt as _;
-
-use super::Caller;
-use super::Failure;
-use super::Operation;
-use super::Service;
+use futures_util::{Stream, TryStreamExt as _};
 use quorate_codec::settings;
 use quorate_ledger::settings::Setting;
 use quorate_proto::v1;
+
+use super::{Caller, Failure, Operation, Service};
 
 type Changed = Result<v1::ClusterChangeResponse, Failure>;
 

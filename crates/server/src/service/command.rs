@@ -3,39 +3,23 @@
 
 use std::sync::Arc;
 
-use super::Caller;
-use super::Failure;
-use super::Service;
+use quorate_base::long_work::aside_if;
+use quorate_base::panics::{Isolated, isolate};
+use quorate_codec::batch::Prepared;
+use quorate_codec::command::Message;
+use quorate_codec::{command, event, view};
+use quorate_ledger as ledger;
+use quorate_ledger::access::{Permission, Rights};
+use quorate_ledger::command::{LEADER_ONLY, NO_UPGRADE_IN_BATCH, Subject};
+use quorate_ledger::holders::Holder;
+use quorate_ledger::rejection::{Blocking, Rule};
+use quorate_ledger::{Command, Grant, Malformed, Outcome, Rejection, RequestId, Revision, State};
+use quorate_proto::v1;
+
 use super::access::IssuedKey;
 use super::failure::Explanation;
-use super::identity;
 use super::lookalike::NameWarnings;
-use quorate_base::long_work::aside_if;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_codec::batch::Prepared;
-use quorate_codec::command;
-use quorate_codec::command::Message;
-use quorate_codec::event;
-use quorate_codec::view;
-use quorate_ledger as ledger;
-use quorate_ledger::Command;
-use quorate_ledger::Grant;
-use quorate_ledger::Malformed;
-use quorate_ledger::Outcome;
-use quorate_ledger::Rejection;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_ledger::access::Permission;
-use quorate_ledger::access::Rights;
-use quorate_ledger::command::LEADER_ONLY;
-use quorate_ledger::command::NO_UPGRADE_IN_BATCH;
-use quorate_ledger::command::Subject;
-use quorate_ledger::holders::Holder;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::Rule;
-use quorate_proto::v1;
+use super::{Caller, Failure, Service, identity};
 
 /// What came of a command that was carried out, or would be.
 #[derive(Debug)]

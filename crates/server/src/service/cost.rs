@@ -3,31 +3,18 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use quorate_codec::sum::Sum;
+use quorate_codec::{command, number};
+use quorate_engine::projection::costs;
+use quorate_engine::projection::costs::{Group, Grouping, MINUTE};
+use quorate_ledger::calendar::{Calendar, Every, Window};
+use quorate_ledger::price::COST;
+use quorate_ledger::{Amount, LogTime, Malformed, Path, State};
+use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use super::Caller;
-use super::Failure;
-use super::Service;
 use super::normalize::text::nfc;
-use super::page;
-use super::size;
-use quorate_codec::command;
-use quorate_codec::number;
-use quorate_codec::sum::Sum;
-use quorate_engine::projection::costs;
-use quorate_engine::projection::costs::Group;
-use quorate_engine::projection::costs::Grouping;
-use quorate_engine::projection::costs::MINUTE;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::State;
-use quorate_ledger::calendar::Calendar;
-use quorate_ledger::calendar::Every;
-use quorate_ledger::calendar::Window;
-use quorate_ledger::price::COST;
-use quorate_proto::v1;
+use super::{Caller, Failure, Service, page, size};
 
 const MOST_ROWS: usize = 10_000;
 

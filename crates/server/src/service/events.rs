@@ -5,32 +5,19 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::Stream;
-use futures_util::stream;
-
-use super::Caller;
-use super::Failure;
-use super::Operation;
-use super::Service;
-use super::access::Need;
-use super::access::Sight;
-use super::normalize::text;
-use super::page;
-use super::size;
+use futures_util::{Stream, stream};
 use quorate_base::panics::isolate_stream;
 use quorate_codec::event::filter::Filter;
-use quorate_ledger::Malformed;
-use quorate_ledger::Revision;
 use quorate_ledger::access::Permission;
+use quorate_ledger::{Malformed, Revision};
 use quorate_node::Node;
-use quorate_node::watch::Item;
-use quorate_node::watch::Message;
-use quorate_node::watch::NoEvents;
-use quorate_node::watch::Start;
-use quorate_node::watch::Wanted;
-use quorate_node::watch::Watcher;
+use quorate_node::watch::{Item, Message, NoEvents, Start, Wanted, Watcher};
 use quorate_proto::v1;
 use quorate_proto::v1::watch_response;
+
+use super::access::{Need, Sight};
+use super::normalize::text;
+use super::{Caller, Failure, Operation, Service, page, size};
 
 /// How long a watch may be silent when its client does not say, in milliseconds.
 const DEFAULT_BOOKMARK_MS: u32 = 5_000;

@@ -1,21 +1,12 @@
 //! `ExportPlan` in pages. All pages show the revision of the first, which their tokens carry.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::automation::export_rules;
-use super::page;
-use super::size;
 use quorate_codec::plan;
-use quorate_ledger::Malformed;
-use quorate_ledger::Revision;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
-use quorate_ledger::command::MAX_BATCH;
-use quorate_ledger::command::Plan;
-use quorate_ledger::export;
+use quorate_ledger::command::{MAX_BATCH, Plan};
+use quorate_ledger::{Malformed, Revision, Scope, ScopeId, State, export};
 use quorate_proto::v1;
+
+use super::automation::export_rules;
+use super::{Caller, Failure, Service, page, size};
 
 /// Where a page begins: after so many resources and templates, and after a scope.
 #[derive(Default)]

@@ -2,22 +2,15 @@
 //!
 //! Codes are those of `google.rpc.Code`, which results within a batch carry too.
 
-use tonic::Code;
-
 use quorate_base::panics::Panicked;
 use quorate_codec::rejection;
 use quorate_describe as describe;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
-use quorate_ledger::Revision;
-use quorate_ledger::access;
-use quorate_ledger::automation;
-use quorate_ledger::booking;
-use quorate_ledger::key;
+use quorate_ledger::{Malformed, Rejection, Revision, access, automation, booking, key};
 use quorate_node as node;
 use quorate_node::ErrorKind;
 use quorate_node::watch::NoEvents;
 use quorate_proto::v1;
+use tonic::Code;
 
 const MALFORMED: &str = "MALFORMED";
 

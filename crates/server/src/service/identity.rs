@@ -1,21 +1,17 @@
 //! Request ids for commands that come without one. The receiving node makes each once, before the command is
 //! forwarded, so that its own retries are safe.
 
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use quorate_codec::batch::Prepared;
+use quorate_codec::command;
+use quorate_ledger::access::Identity;
+use quorate_ledger::{Malformed, RequestId};
+use quorate_node::{Error, ErrorKind, Times};
 use tokio::time::Instant;
 
 use super::Service;
-use quorate_codec::batch::Prepared;
-use quorate_codec::command;
-use quorate_ledger::Malformed;
-use quorate_ledger::RequestId;
-use quorate_ledger::access::Identity;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_node::Times;
 
 /// How long the leader's time is reused: asking for it costs a linearizable read.
 const FRESH: Duration = Duration::from_secs(1);

@@ -5,18 +5,14 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::time::Duration;
 
+use quorate_base::long_work::aside_if;
+use quorate_base::panics::isolate;
+use quorate_ledger::command::Plan;
+use quorate_ledger::{Command, Name, Path, Revision, State};
+use quorate_node::Read;
 use tokio::time::Instant;
 
 use super::Service;
-use quorate_base::long_work::aside_if;
-use quorate_base::panics::isolate;
-use quorate_ledger::Command;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_ledger::command::Plan;
-use quorate_node::Read;
 
 /// Most warnings of one response.
 const MAX_WARNINGS: usize = 32;

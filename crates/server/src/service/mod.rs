@@ -86,32 +86,25 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
-
-pub(crate) use self::access::Gate;
-pub(crate) use self::access::Presented;
-pub(crate) use self::access::Session;
-pub(crate) use self::allocation::Lines;
-pub(crate) use self::batch::EncodedBatch;
-pub(crate) use self::caller::Caller;
-pub(crate) use self::events::Watched;
-pub(crate) use self::failure::ErrorDetail;
-pub(crate) use self::failure::Failure;
-pub(crate) use self::failure::truncate;
-pub(crate) use self::metrics::Metrics;
-pub(crate) use self::normalize::text::names as normalize_names;
-pub(crate) use self::operation::Command;
-pub(crate) use self::operation::Operation;
-pub(crate) use self::operation::Query;
-pub(crate) use self::summary::percent;
-pub(crate) use self::trace::Trace;
-pub(crate) use self::trace::info_if;
-use crate::notify::Channels;
 use quorate_base::panics::Isolated;
 use quorate_codec::command::sent::SentBefore;
 use quorate_config::envoy::EnvoySettings;
 use quorate_ledger::text::EXTENDED_SINCE;
 use quorate_node::Node;
+use tokio::time::Instant;
+
+pub(crate) use self::access::{Gate, Presented, Session};
+pub(crate) use self::allocation::Lines;
+pub(crate) use self::batch::EncodedBatch;
+pub(crate) use self::caller::Caller;
+pub(crate) use self::events::Watched;
+pub(crate) use self::failure::{ErrorDetail, Failure, truncate};
+pub(crate) use self::metrics::Metrics;
+pub(crate) use self::normalize::text::names as normalize_names;
+pub(crate) use self::operation::{Command, Operation, Query};
+pub(crate) use self::summary::percent;
+pub(crate) use self::trace::{Trace, info_if};
+use crate::notify::Channels;
 
 /// The timeout of a caller that sets none.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -4,9 +4,9 @@
 use std::future::Future;
 
 use futures_util::future::Either;
+use quorate_base::long_work::Aside;
 
 use super::Operation;
-use quorate_base::long_work::Aside;
 
 impl Operation {
     /// Wraps the whole call, since decoding and encoding can take long too. A batch offloads itself once it is

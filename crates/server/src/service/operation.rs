@@ -1,10 +1,9 @@
 //! The operations of the API and the handler of each, generated from the protos by `proto/codegen/server.rs`.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::normalize::text::Texts;
 use quorate_codec::command::Message;
+
+use super::normalize::text::Texts;
+use super::{Caller, Failure, Service};
 
 /// A request for [`Service::execute`].
 pub(crate) trait Command: Send {

@@ -1,32 +1,23 @@
 //! Reads of whole subtrees: the overview, the fullest quotas, and the tree for browsing.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Bound;
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::normalize::text::nfc;
-use super::page;
-use super::summary;
-use super::summary::has_status;
 use quorate_codec::sum::Sum;
 use quorate_codec::view;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
 use quorate_ledger::access::Rights;
 use quorate_ledger::meter::Standing;
 use quorate_ledger::scope::Account;
+use quorate_ledger::{LogTime, Path, ResourceId, Scope, ScopeId, State};
 use quorate_node::Read;
 use quorate_proto::v1;
 use quorate_proto::v1::QuotaStatus;
 use quorate_proto::v1::read::Kind;
+
+use super::normalize::text::nfc;
+use super::summary::has_status;
+use super::{Caller, Failure, Service, page, summary};
 
 /// So many scopes are visited under one lock of the state: nothing is applied meanwhile.
 const STEP: usize = 20_000;

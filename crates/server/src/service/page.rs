@@ -2,19 +2,13 @@
 //! pages neither repeats nor skips what was there all the time.
 
 use prost::Message;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::command;
+use quorate_ledger::{Malformed, Path, Rejection, ResourceId, Scope, State};
 
 use super::Failure;
 use super::normalize::text::nfc;
 use super::walk::Walk;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::command;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
 
 /// Items per page when the client does not say.
 const DEFAULT: usize = 100;

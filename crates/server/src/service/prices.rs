@@ -1,17 +1,11 @@
 //! The list of prices.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::page;
-use super::usage;
 use quorate_codec::view;
-use quorate_ledger::LogTime;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_ledger::price::PriceKey;
-use quorate_ledger::price::step_at;
+use quorate_ledger::price::{PriceKey, step_at};
+use quorate_ledger::{LogTime, ResourceId, ScopeId};
 use quorate_proto::v1;
+
+use super::{Caller, Failure, Service, page, usage};
 
 /// Where a page ended: "resource-scope-budget-time", without a scope for every tree.
 fn token(key: PriceKey, from: LogTime) -> String {

@@ -1,34 +1,21 @@
 //! Reads of projections: usage over time, history, holders, denials; and how the projections are.
 
-use rust_decimal::Decimal;
-use tokio::time::Instant;
-
-use super::Failure;
-use super::Service;
-use super::access::Sight;
-use super::page;
-use super::size;
-use quorate_codec::command;
-use quorate_codec::number;
 use quorate_codec::sum::Sum;
-use quorate_engine::projection::About;
-use quorate_engine::projection::ProjectionError;
-use quorate_engine::projection::denials;
-use quorate_engine::projection::history;
+use quorate_codec::{command, number};
 use quorate_engine::projection::history::Subject;
-use quorate_engine::projection::holders;
 use quorate_engine::projection::holders::Holder;
-use quorate_engine::projection::usage;
 use quorate_engine::projection::usage::Period;
-use quorate_ledger::Malformed;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::ScopeId;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_engine::projection::{About, ProjectionError, denials, history, holders, usage};
+use quorate_ledger::{Malformed, ResourceId, Revision, ScopeId};
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 use quorate_proto::v1::get_history_request::Of;
 use quorate_store::StateStore;
+use rust_decimal::Decimal;
+use tokio::time::Instant;
+
+use super::access::Sight;
+use super::{Failure, Service, page, size};
 
 /// How many periods are shown when nobody says which.
 const PERIODS: u64 = 60;

@@ -1,12 +1,11 @@
 //! Checkpoints and proofs: what shows to others what the ledger decided.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
 use quorate_ledger::Malformed;
 use quorate_node::proofs::Claim;
 use quorate_proto::v1;
 use quorate_proto::v1::get_proof_request::Of;
+
+use super::{Caller, Failure, Service};
 
 impl Service {
     pub(super) async fn get_checkpoint(

@@ -1,28 +1,16 @@
 //! Reads of quotas and holds.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::page;
-use super::projections::Wanted;
-use super::summary::has_status;
-use super::usage;
-use quorate_codec::command;
-use quorate_codec::view;
-use quorate_ledger::Hold;
-use quorate_ledger::HoldId;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
-use quorate_ledger::Tag;
+use quorate_codec::{command, view};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::scope::Account;
+use quorate_ledger::{Hold, HoldId, Malformed, Path, Rejection, ResourceId, Scope, State, Tag};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
+
+use super::projections::Wanted;
+use super::summary::has_status;
+use super::{Caller, Failure, Service, page, usage};
 
 /// How far the page before came: a scope, and the number of the resource there, if one was looked at:
 /// "path:number" or "path:". `None` for the first page.

@@ -1,24 +1,15 @@
 //! Reads of scopes, resources, templates and plans.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::automation::export_rules;
-use super::export::is_cut;
-use super::export::lowest_level;
-use super::page;
-use quorate_codec::command;
-use quorate_codec::plan;
-use quorate_codec::view;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
+use quorate_codec::{command, plan, view};
 use quorate_ledger::command::MAX_BATCH;
 use quorate_ledger::drift::drift;
-use quorate_ledger::export::export_to;
-use quorate_ledger::export::is_at_most;
+use quorate_ledger::export::{export_to, is_at_most};
+use quorate_ledger::{Malformed, Rejection, ScopeId, State};
 use quorate_proto::v1;
+
+use super::automation::export_rules;
+use super::export::{is_cut, lowest_level};
+use super::{Caller, Failure, Service, page};
 
 /// The scope at a path of a request; `None` for "".
 pub(super) fn scope_at(state: &State, path: &str) -> Result<Option<ScopeId>, Failure> {

@@ -1,17 +1,11 @@
 //! The rates on the paths of a request, in the whole numbers that `RateLimit` headers have.
 
+use quorate_ledger::meter::Tokens;
+use quorate_ledger::{LogTime, Name, Path, Quota, Scope, State};
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
 
-use super::Caller;
-use super::Service;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Quota;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
-use quorate_ledger::meter::Tokens;
+use super::{Caller, Service};
 
 const MOST_RATES: usize = 4;
 

@@ -2,19 +2,12 @@
 
 use std::time::Duration;
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Revision;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_node::Read;
-use quorate_node::View;
+use quorate_ledger::{LogTime, Malformed, Name, Revision};
+use quorate_node::{Error, ErrorKind, Read, View};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
+
+use super::{Caller, Failure, Service};
 
 fn decode(read: Option<v1::Read>) -> Read {
     match read.and_then(|read| read.kind) {

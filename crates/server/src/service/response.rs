@@ -2,16 +2,13 @@
 
 use std::num::NonZeroU64;
 
-use super::ErrorDetail;
-use super::Failure;
-use super::command::CommandResult;
-use super::size;
-use quorate_codec::number;
-use quorate_codec::rejection;
-use quorate_ledger::Command;
-use quorate_ledger::Granted;
+use quorate_codec::{number, rejection};
+use quorate_ledger::{Command, Granted};
 use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
+
+use super::command::CommandResult;
+use super::{ErrorDetail, Failure, size};
 
 /// Most bytes that the events of a preview take. With as many warnings as there may be, an answer
 /// stays below the 4 MiB that clients take.

@@ -3,17 +3,15 @@
 
 use std::num::NonZeroU64;
 
-use bytes::Buf as _;
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use prost::Message as _;
-
-use super::command::CommandResult;
-use super::response;
-use super::response::Shape;
-use super::size;
 use quorate_codec::fields::Writer;
 use quorate_ledger::Granted;
 use quorate_proto::v1;
+
+use super::command::CommandResult;
+use super::response::Shape;
+use super::{response, size};
 
 /// The field of `BatchResponse` with a result, and that of `BatchResult` with a reservation.
 const RESULTS: u32 = 1;
@@ -91,10 +89,11 @@ impl Results {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_ledger::Grant;
     use quorate_ledger::outcome::Details;
     use quorate_proto::v1::batch_result::Result as Answer;
+
+    use super::*;
 
     #[test]
     fn results_are_the_bytes_of_their_messages() {

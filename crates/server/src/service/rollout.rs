@@ -5,39 +5,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
-use tokio::sync::Semaphore;
-use tokio::sync::mpsc;
-use tokio::time::timeout;
-use tokio::time::timeout_at;
+use quorate_base::long_work::wait_aside;
+use quorate_base::panics::{Isolated, isolate};
+use quorate_codec::command::Message;
+use quorate_codec::{command, event, plan};
+use quorate_ledger::{Command, Event, LogTime, Malformed, Revision, State, rollout};
+use quorate_node::{Error, ErrorKind};
+use quorate_proto::v1;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{timeout, timeout_at};
 
-use super::Caller;
-use super::Failure;
-use super::Service;
 use super::access::Need;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
-use super::size;
-use quorate_base::long_work::wait_aside;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_codec::command;
-use quorate_codec::command::Message;
-use quorate_codec::event;
-use quorate_codec::plan;
-use quorate_ledger::Command;
-use quorate_ledger::Event;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
-use quorate_ledger::rollout;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_proto::v1;
+use super::{Caller, Failure, Service, size};
 
 /// Most bytes of one uploaded plan.
 const MAX_PLAN_BYTES: usize = 128 << 20;

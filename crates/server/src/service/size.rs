@@ -2,10 +2,10 @@
 //! abbreviated. Outcomes, events and documents are never cut: clients with a higher limit rely on getting them whole.
 
 use prost::Message;
-
-use super::abbreviate;
 use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
+
+use super::abbreviate;
 
 /// The default receive limit of gRPC clients.
 const CLIENT_LIMIT_BYTES: usize = 4 << 20;
@@ -71,8 +71,9 @@ fn make_brief(result: &mut v1::BatchResult) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_ledger::command::MAX_BATCH;
+
+    use super::*;
 
     #[test]
     fn a_full_batch_of_the_largest_rejections_fits() {

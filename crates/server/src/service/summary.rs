@@ -1,18 +1,14 @@
 //! Quotas in brief: their status and their utilization.
 
+use quorate_base::values::quota_id;
+use quorate_ledger::meter::Standing;
+use quorate_ledger::scope::Account;
+use quorate_ledger::{LogTime, Name, Path, Scope, State};
+use quorate_proto::v1;
+use quorate_proto::v1::QuotaStatus;
 use rust_decimal::Decimal;
 
 use super::Service;
-use quorate_base::values::quota_id;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
-use quorate_ledger::meter::Standing;
-use quorate_ledger::scope::Account;
-use quorate_proto::v1;
-use quorate_proto::v1::QuotaStatus;
 
 /// Cut to two decimals, so that only a full quota shows 100.
 pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {

@@ -2,16 +2,11 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
-
-use super::Caller;
-use super::Failure;
-use super::Service;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_node::Times;
+use quorate_node::{Error, ErrorKind, Times};
 use quorate_proto::v1;
+use tokio::time::{Instant, sleep};
+
+use super::{Caller, Failure, Service};
 
 const TIME_POLL: Duration = Duration::from_millis(20);
 

@@ -4,17 +4,15 @@
 //! The events do: each names its request. No id at or below the floor is ever decided again, so what is found here
 //! stays true for as long as the floor stays.
 
-use tokio::time::Instant;
-
-use super::Failure;
-use super::Service;
 use quorate_codec::command;
 use quorate_ledger::Revision;
 use quorate_ledger::request::AHEAD_MS;
 use quorate_ledger::version::UnusedIds;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+use tokio::time::Instant;
+
+use super::{Failure, Service};
 
 /// How many events are read at once.
 const PAGE: u64 = 1_024;
@@ -94,8 +92,9 @@ impl Search {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_ledger::RequestId;
+
+    use super::*;
 
     const HOUR: u64 = 3_600_000;
     const FLOOR: u64 = 17 * HOUR;

@@ -1,23 +1,13 @@
 //! The cluster version: where a new cluster starts, and raising it.
 
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::command::identified;
-use super::command::result;
 use quorate_codec::access::encode_hash;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
-use quorate_ledger::version::UpgradeCluster;
-use quorate_ledger::version::Version;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_node::Times;
+use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster, Version};
+use quorate_ledger::{Command, Malformed, RequestId, Revision};
+use quorate_node::{Error, ErrorKind, Times};
 use quorate_proto::v1;
+
+use super::command::{identified, result};
+use super::{Caller, Failure, Service};
 
 /// How often an upgrade is proposed while the floor of request ids moves under it. After the first, it seldom moves.
 const ROUNDS: u8 = 3;

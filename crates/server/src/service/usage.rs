@@ -3,26 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use rust_decimal::Decimal;
-
-use super::Failure;
-use super::access::Sight;
-use super::page;
-use super::size;
-use super::walk::Walk;
-use quorate_codec::number;
 use quorate_codec::sum::Sum;
-use quorate_codec::view;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
+use quorate_codec::{number, view};
 use quorate_ledger::meter::Standing;
 use quorate_ledger::quota::Quota;
 use quorate_ledger::scope::Account;
+use quorate_ledger::{Amount, LogTime, Path, ResourceId, Scope, State};
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::access::Sight;
+use super::walk::Walk;
+use super::{Failure, page, size};
 
 /// Of more scopes than this nothing is counted: the ledger waits meanwhile.
 const MOST_COUNTED: usize = 50_000;

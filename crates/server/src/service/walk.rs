@@ -4,10 +4,7 @@
 use std::collections::btree_map::Range;
 use std::ops::Bound;
 
-use quorate_ledger::Path;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
+use quorate_ledger::{Path, Scope, ScopeId, State};
 
 /// The scopes of one subtree, each before those below it.
 pub(super) struct Walk<'a> {
@@ -65,14 +62,11 @@ impl<'a> Iterator for Walk<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use quorate_ledger::Command;
-    use quorate_ledger::Labels;
-    use quorate_ledger::Request;
-    use quorate_ledger::RequestId;
-    use quorate_ledger::apply::Stamp;
-    use quorate_ledger::apply::apply;
+    use quorate_ledger::apply::{Stamp, apply};
     use quorate_ledger::command::CreateScope;
+    use quorate_ledger::{Command, Labels, Request, RequestId};
+
+    use super::*;
 
     fn path(text: &str) -> Path {
         Path::parse(text).expect("a path")

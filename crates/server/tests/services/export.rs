@@ -5,11 +5,7 @@ use quorate_proto::v1;
 use quorate_proto::v1::batch_command::Command;
 use tonic::Code;
 
-use crate::Bench;
-use crate::command;
-use crate::id;
-use crate::reason;
-use crate::reserve;
+use crate::{Bench, command, id, reason, reserve};
 
 /// The encoded events of a page, with their revisions.
 fn events(page: &v1::ExportEventsResponse) -> Vec<(u64, Vec<u8>)> {

@@ -4,24 +4,10 @@
 use std::sync::Mutex;
 
 use bytes::Bytes;
-use quorate_store::Batch;
-use quorate_store::Done;
-use quorate_store::Durability;
-use quorate_store::Health;
-use quorate_store::LogStore;
-use quorate_store::Medium;
-use quorate_store::Op;
-use quorate_store::Opened;
-use quorate_store::Read;
-use quorate_store::Received;
-use quorate_store::Snapshot;
-use quorate_store::SnapshotFile;
-use quorate_store::SnapshotReceiver;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::StoreError;
-use quorate_store::StoreFuture;
-use quorate_store::VisitAll;
+use quorate_store::{
+    Batch, Done, Durability, Health, LogStore, Medium, Op, Opened, Read, Received, Snapshot, SnapshotFile,
+    SnapshotReceiver, Space, StateStore, StoreError, StoreFuture, VisitAll,
+};
 
 use super::*;
 

@@ -1,7 +1,6 @@
 //! Forecasts, anomalies, trends and recommendations, after days that pass on a clock of the test.
 
-use quorate_config::Settings;
-use quorate_config::UsageSettings;
+use quorate_config::{Settings, UsageSettings};
 use quorate_proto::v1::RecommendationKind as Kind;
 use quorate_proto::v1::insight_client::InsightClient;
 use quorate_store::rocks::RocksStore;

@@ -10,9 +10,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
 use super::*;
-use crate::wires::CLIENTS;
-use crate::wires::Host;
-use crate::wires::Wires;
+use crate::wires::{CLIENTS, Host, Wires};
 
 const ROUND_TRIP: Duration = Duration::from_millis(85);
 

@@ -4,9 +4,7 @@ use futures_util::stream;
 use quorate_proto::v1;
 use tonic::Status;
 
-use crate::Bench;
-use crate::id;
-use crate::limit;
+use crate::{Bench, id, limit};
 
 impl Bench {
     /// Sends each item of the plan as a piece of its own.

@@ -1,8 +1,7 @@
 //! Recorded requests, decided again by one node.
 
 use quorate_client::v1::what_if_client::WhatIfClient;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 

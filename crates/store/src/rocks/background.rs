@@ -2,10 +2,9 @@
 //!
 //! RocksDB counts them, and says the reason in its own log alone.
 
-use std::fs;
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 /// The file of RocksDB's own log.
 pub(super) const LOG: &str = "LOG";

@@ -7,31 +7,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rocksdb::ColumnFamily;
-use rocksdb::DB;
-use rocksdb::DBPinnableSlice;
-use rocksdb::FlushOptions;
-use rocksdb::Range;
-use rocksdb::ReadOptions;
-use rocksdb::WriteBatch;
-use rocksdb::WriteOptions;
 use rocksdb::checkpoint::Checkpoint;
-use rocksdb::properties;
+use rocksdb::{
+    ColumnFamily, DB, DBPinnableSlice, FlushOptions, Range, ReadOptions, WriteBatch, WriteOptions, properties,
+};
 
-use super::background;
-use super::explain;
-use super::explain::explain;
-use super::explain::explain_open;
+use super::explain::{explain, explain_open};
 use super::folder::DirectoryLock;
-use super::options;
 use super::options::Shared;
-use super::records;
-use crate::Batch;
-use crate::LOG_SPACES;
-use crate::Op;
-use crate::STATE_SPACES;
-use crate::Space;
-use crate::StoreError;
+use super::{background, explain, options, records};
+use crate::{Batch, LOG_SPACES, Op, STATE_SPACES, Space, StoreError};
 
 /// Which of the two instances of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,16 +2,13 @@
 //!
 //! Knows nothing of what was being done.
 
-use std::fmt;
-use std::io;
 use std::path::Path;
+use std::{fmt, io};
 
 use rocksdb::ErrorKind;
 
 use super::background::LOG;
-use crate::DAMAGED;
-use crate::StoreError;
-use crate::WITHOUT_QUORUM;
+use crate::{DAMAGED, StoreError, WITHOUT_QUORUM};
 
 /// How the operating system says that nothing more fits: on the disk, into what this user may take of it,
 /// into a file. RocksDB tells an error of the system by its words alone.

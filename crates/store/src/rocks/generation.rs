@@ -8,9 +8,7 @@ use std::path::Path;
 use std::str::FromStr;
 
 use super::explain::damaged;
-use super::folder::read_file;
-use super::folder::remove_entries;
-use super::folder::replace_file;
+use super::folder::{read_file, remove_entries, replace_file};
 use crate::StoreError;
 
 // Not "CURRENT", which is a file of RocksDB with another meaning.

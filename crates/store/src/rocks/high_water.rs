@@ -7,12 +7,10 @@
 //!
 //! The file has two slots that are written in turn, so a torn write spares one. Knows nothing of what the log holds.
 
-use std::fs;
 use std::fs::File;
-use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use super::explain::failed;
 use super::folder::replace_file;

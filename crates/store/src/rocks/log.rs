@@ -3,24 +3,16 @@
 //! All batches that arrive while the disk is busy are written together and synced once (group
 //! commit), and the high-water mark is raised before any of them is told. Knows nothing of what an entry is.
 
-use std::sync::Arc;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use rocksdb::WriteOptions;
 
-use super::engine::Engine;
-use super::engine::room_for;
+use super::engine::{Engine, room_for};
 use super::high_water::HighWater;
-use crate::Batch;
-use crate::Done;
-use crate::Durability;
-use crate::LogStore;
-use crate::Read;
-use crate::Space;
-use crate::StoreError;
+use crate::{Batch, Done, Durability, LogStore, Read, Space, StoreError};
 
 const APPEND: &str = "append to the log";
 

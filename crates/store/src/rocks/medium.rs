@@ -2,8 +2,7 @@
 //!
 //! Knows nothing of how much room is enough.
 
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Weak;
 
 use rustix::fs::statvfs;
@@ -11,9 +10,7 @@ use rustix::fs::statvfs;
 use super::explain::failed;
 use super::log::RocksLog;
 use super::state::RocksState;
-use crate::Health;
-use crate::Medium;
-use crate::StoreError;
+use crate::{Health, Medium, StoreError};
 
 const LOOK: &str = "look at the disk";
 

@@ -34,30 +34,22 @@ mod state;
 mod threads;
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rocksdb::Env;
 
-use self::engine::Engine;
-use self::engine::Instance;
+use self::engine::{Engine, Instance};
 use self::explain::failed;
 use self::folder::DirectoryLock;
-use self::high_water::Found;
-use self::high_water::HighWater;
+use self::high_water::{Found, HighWater};
 use self::log::RocksLog;
 use self::medium::Disk;
 use self::options::Shared;
 use self::recovery::Survey;
 use self::salvage::OnLoss;
 use self::state::RocksState;
-use super::FORMAT;
-use super::FORMATS_BEFORE;
-use super::NEWEST_FORMAT;
-use super::Opened;
-use super::Store;
-use super::StoreError;
+use super::{FORMAT, FORMATS_BEFORE, NEWEST_FORMAT, Opened, Store, StoreError};
 
 const OPEN: &str = "open the data directory";
 

@@ -2,19 +2,13 @@
 //!
 //! Knows nothing of what is written.
 
-use rocksdb::BlockBasedIndexType;
-use rocksdb::BlockBasedOptions;
-use rocksdb::Cache;
-use rocksdb::ColumnFamilyDescriptor;
-use rocksdb::DBCompressionType;
-use rocksdb::DBRecoveryMode;
-use rocksdb::Env;
-use rocksdb::LogLevel;
-use rocksdb::Options;
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
+    Env, LogLevel, Options,
+};
 
 use super::engine::Instance;
-use crate::Space;
-use crate::StoreError;
+use crate::{Space, StoreError};
 
 const MIB: usize = 1 << 20;
 

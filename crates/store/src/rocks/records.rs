@@ -3,16 +3,12 @@
 //! RocksDB's reader does not say where it stopped, takes a bad length near the end for the end of the file, and never
 //! returns from a record whose type was flipped to a recyclable one. Knows nothing of what a record holds.
 
-use std::fmt;
-use std::fs;
 use std::fs::File;
-use std::io;
 use std::io::Read as _;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs, io};
 
-use super::explain::damaged;
-use super::explain::failed;
+use super::explain::{damaged, failed};
 use crate::StoreError;
 
 /// A record is split into fragments, none of which crosses a block.

@@ -5,20 +5,14 @@
 
 use std::fs;
 use std::fs::File;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use super::engine::Engine;
-use super::engine::flushed_sequence;
-use super::explain::damaged;
-use super::explain::failed;
-use super::high_water;
-use super::high_water::Found;
-use super::high_water::Mark;
+use super::engine::{Engine, flushed_sequence};
+use super::explain::{damaged, failed};
+use super::high_water::{Found, Mark};
 use super::options::Shared;
-use super::records;
-use super::records::Scanned;
-use super::records::Tail;
+use super::records::{Scanned, Tail};
+use super::{high_water, records};
 use crate::StoreError;
 
 const OPEN: &str = "open the log";

@@ -5,14 +5,11 @@
 use std::fs;
 use std::path::Path;
 
-use super::RocksStore;
 use super::explain::failed;
 use super::folder::sync_folder;
-use super::high_water;
-use super::high_water::Found;
-use super::high_water::Mark;
-use crate::Opened;
-use crate::StoreError;
+use super::high_water::{Found, Mark};
+use super::{RocksStore, high_water};
+use crate::{Opened, StoreError};
 
 const KEEP: &str = "keep a copy of the damaged log";
 
@@ -74,10 +71,7 @@ mod tests {
 
     use super::super::records;
     use super::*;
-    use crate::Batch;
-    use crate::Durability;
-    use crate::Space;
-    use crate::Store as _;
+    use crate::{Batch, Durability, Space, Store as _};
 
     fn append(opened: &Opened, key: &str) {
         let mut batch = Batch::default();

@@ -3,35 +3,22 @@
 //!
 //! Knows nothing of what the files hold, nor how one becomes the live state.
 
-use std::fs;
 use std::fs::File;
-use std::io;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
+use std::{fs, io};
 
-use bytes::Bytes;
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 
-use super::engine::Engine;
-use super::engine::Instance;
+use super::engine::{Engine, Instance};
 use super::explain::failed;
-use super::folder::DirectoryLock;
-use super::folder::TemporaryFolder;
-use super::folder::sync_folder;
+use super::folder::{DirectoryLock, TemporaryFolder, sync_folder};
 use super::options::Shared;
 use super::threads::Threads;
-use crate::Read;
-use crate::Received;
-use crate::Snapshot;
-use crate::SnapshotFile;
-use crate::SnapshotReceiver;
-use crate::Space;
-use crate::StoreError;
-use crate::StoreFuture;
 use crate::transfer::Transfer;
+use crate::{Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StoreError, StoreFuture};
 
 const LIST: &str = "list the files of a snapshot";
 const READ: &str = "read a snapshot";

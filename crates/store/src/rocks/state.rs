@@ -4,47 +4,26 @@
 //! Knows nothing of rows and events, nor when it is right to flush.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::OnceLock;
-use std::sync::RwLock;
-use std::sync::RwLockReadGuard;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
+use quorate_base::long_work::aside_if;
 use rocksdb::WriteOptions;
 
-use super::engine::Engine;
-use super::engine::Instance;
-use super::engine::room_for;
-use super::explain::damaged;
-use super::explain::failed;
-use super::folder::DirectoryLock;
-use super::folder::TemporaryFolder;
-use super::folder::remove_entries;
-use super::folder::sync_folder;
+use super::engine::{Engine, Instance, room_for};
+use super::explain::{damaged, failed};
+use super::folder::{DirectoryLock, TemporaryFolder, remove_entries, sync_folder};
 use super::generation;
 use super::generation::GenerationId;
 use super::options::Shared;
-use super::snapshot::Checkpointed;
-use super::snapshot::Receiver;
-use super::snapshot::Sealed;
+use super::snapshot::{Checkpointed, Receiver, Sealed};
 use super::threads::Threads;
-use crate::Batch;
-use crate::Read;
-use crate::Received;
-use crate::Snapshot;
-use crate::SnapshotFile;
-use crate::SnapshotReceiver;
-use crate::Space;
-use crate::StateStore;
-use crate::StoreError;
-use crate::StoreFuture;
-use crate::VisitAll;
-use quorate_base::long_work::aside_if;
+use crate::{
+    Batch, Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
+    StoreFuture, VisitAll,
+};
 
 const OPEN: &str = "open the state";
 const FLUSH: &str = "flush the state";

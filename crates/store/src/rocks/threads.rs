@@ -3,18 +3,14 @@
 //! Whoever asked may be gone before it is done. The store is not: RocksDB cannot be closed any more once
 //! the process is ending, and aborts it. Knows nothing of what is done.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::PoisonError;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::thread::JoinHandle;
 
 use tokio::sync::oneshot;
 
-use crate::StoreError;
-use crate::StoreFuture;
+use crate::{StoreError, StoreFuture};
 
 /// Those that were started. Dropping it waits for them.
 #[derive(Default)]

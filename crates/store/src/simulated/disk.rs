@@ -7,29 +7,15 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::ops::Bound;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_base::planted::{Bug, planted};
 
-use super::medium::Lost;
-use super::medium::Medium;
-use super::medium::Table;
-use super::medium::Tables;
-use super::medium::table;
+use super::medium::{Lost, Medium, Table, Tables, table};
 use super::random::SplitMix;
-use crate::Batch;
-use crate::Done;
-use crate::Durability;
-use crate::LOG_SPACES;
-use crate::STATE_SPACES;
-use crate::Space;
-use crate::StoreError;
-use crate::WITHOUT_QUORUM;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::{Batch, Done, Durability, LOG_SPACES, STATE_SPACES, Space, StoreError, WITHOUT_QUORUM};
 
 /// How much is free when nobody said otherwise: what is written takes nothing of it.
 const SIZE_BYTES: u64 = 1 << 40;

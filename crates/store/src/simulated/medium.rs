@@ -1,21 +1,15 @@
 //! What one store has on a simulated disk: the visible content, the durable one, and the batches between
 //! the two.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_base::planted::{Bug, planted};
 
 use super::random::SplitMix;
-use crate::Batch;
-use crate::Op;
-use crate::Space;
-use crate::StoreError;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use crate::{Batch, Op, Space, StoreError};
 
 /// The content of one space.
 pub(super) type Table = BTreeMap<Vec<u8>, Bytes>;

@@ -14,33 +14,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use self::disk::Defect;
-pub use self::disk::Disk;
-use self::disk::ProcessId;
-use self::disk::Queued;
+pub use self::disk::{Defect, Disk};
+use self::disk::{ProcessId, Queued};
 pub use self::medium::Lost;
 use self::medium::Table;
-use self::snapshot::MemorySnapshot;
-use self::snapshot::Receiver;
-use self::snapshot::Sealed;
-use super::Batch;
-use super::Done;
-use super::Durability;
-use super::Health;
-use super::LogStore;
-use super::Medium;
-use super::Opened;
-use super::Read;
-use super::Received;
-use super::Snapshot;
-use super::SnapshotFile;
-use super::SnapshotReceiver;
-use super::Space;
-use super::StateStore;
-use super::Store;
-use super::StoreError;
-use super::StoreFuture;
-use super::VisitAll;
+use self::snapshot::{MemorySnapshot, Receiver, Sealed};
+use super::{
+    Batch, Done, Durability, Health, LogStore, Medium, Opened, Read, Received, Snapshot, SnapshotFile,
+    SnapshotReceiver, Space, StateStore, Store, StoreError, StoreFuture, VisitAll,
+};
 
 /// A store on a simulated disk.
 #[derive(Debug, Clone)]

@@ -5,22 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Buf;
-use bytes::BufMut;
-use bytes::Bytes;
-use bytes::BytesMut;
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use super::medium::Table;
-use super::medium::Tables;
-use crate::Received;
-use crate::STATE_SPACES;
-use crate::Snapshot;
-use crate::SnapshotFile;
-use crate::SnapshotReceiver;
-use crate::Space;
-use crate::StoreError;
-use crate::StoreFuture;
+use super::medium::{Table, Tables};
 use crate::transfer::Transfer;
+use crate::{
+    Received, STATE_SPACES, Snapshot, SnapshotFile, SnapshotReceiver, Space, StoreError, StoreFuture,
+};
 
 const RECEIVE: &str = "receive a snapshot";
 

@@ -2,15 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::Received;
-use quorate_store::SnapshotFile;
-use quorate_store::Space;
+use quorate_store::{Batch, Durability, Received, SnapshotFile, Space};
 
 use crate::support::*;
 

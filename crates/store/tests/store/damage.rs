@@ -2,22 +2,15 @@
 //! refuses to open and says why.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::Opened;
-use quorate_store::Space;
-use quorate_store::Store as _;
-use quorate_store::StoreError;
 use quorate_store::rocks::RocksStore;
+use quorate_store::{Batch, Durability, Opened, Space, Store as _, StoreError};
 use tempfile::TempDir;
 
 use crate::support::*;
 use crate::wal;
-use crate::wal::Harm;
-use crate::wal::Image;
+use crate::wal::{Harm, Image};
 
 const MARK: &str = "HIGH_WATER";
 

@@ -1,20 +1,13 @@
 //! What the production store does with real files: who may use them, what a crash may leave, what
 //! damage looks like.
 
-use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::mpsc;
-use std::thread;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, mpsc};
+use std::{fs, thread};
 
 use bytes::Bytes;
-use quorate_store::Durability;
-use quorate_store::Opened;
-use quorate_store::Space;
-use quorate_store::Store;
-use quorate_store::StoreError;
 use quorate_store::rocks::RocksStore;
+use quorate_store::{Durability, Opened, Space, Store, StoreError};
 use rocksdb::DB;
 use tempfile::TempDir;
 

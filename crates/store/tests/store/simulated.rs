@@ -3,13 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::Opened;
-use quorate_store::Space;
-use quorate_store::Store;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use quorate_store::{Batch, Durability, Opened, Space, Store};
 
 use crate::support::*;
 

@@ -5,19 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_store::Batch;
-use quorate_store::Durability;
-use quorate_store::LogStore;
-use quorate_store::Opened;
-use quorate_store::Received;
-use quorate_store::Snapshot;
-use quorate_store::Space;
-use quorate_store::StateStore;
-use quorate_store::Store;
-use quorate_store::StoreError;
 use quorate_store::rocks::RocksStore;
-use quorate_store::simulated::Disk;
-use quorate_store::simulated::SimulatedStore;
+use quorate_store::simulated::{Disk, SimulatedStore};
+use quorate_store::{
+    Batch, Durability, LogStore, Opened, Received, Snapshot, Space, StateStore, Store, StoreError,
+};
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 

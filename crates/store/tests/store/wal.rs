@@ -1,8 +1,7 @@
 //! Finds the records of a WAL or a manifest, and damages files. Shared with tests/cluster.
 
 use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Offsets within the header of a record.
 pub const LENGTH: usize = 4;

@@ -2,24 +2,14 @@
 
 use std::sync::Arc;
 
-use quorate::ledger::Command;
-use quorate::ledger::LogTime;
-use quorate::ledger::State;
-use quorate::ledger::access::AccessChange;
-use quorate::ledger::access::Assignment;
-use quorate::ledger::access::Identity;
-use quorate::ledger::access::NewKey;
-use quorate::ledger::access::Permissions;
-use quorate::ledger::access::PlanWithGrants;
-use quorate::ledger::access::PrincipalName;
-use quorate::ledger::access::credential_of;
+use quorate::ledger::access::{
+    AccessChange, Assignment, Identity, NewKey, Permissions, PlanWithGrants, PrincipalName, credential_of,
+};
 use quorate::ledger::command::Plan;
+use quorate::ledger::{Command, LogTime, State};
 
 use super::source::Source;
-use super::steps::PATHS;
-use super::steps::name;
-use super::steps::path;
-use super::steps::span;
+use super::steps::{PATHS, name, path, span};
 
 const KEYS: [&str; 4] = ["root", "boss@a", "ci@a/x", "new@a"];
 

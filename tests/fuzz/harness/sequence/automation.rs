@@ -2,17 +2,13 @@
 
 use quorate::codec::command;
 use quorate::codec::command::Message;
-use quorate::ledger::Command;
-use quorate::ledger::State;
-use quorate::ledger::automation::Autoscale;
-use quorate::ledger::automation::Step;
+use quorate::ledger::automation::{Autoscale, Step};
+use quorate::ledger::{Command, State};
 use quorate::proto::v1;
 use rust_decimal::Decimal;
 
 use super::source::Source;
-use super::steps::Asker;
-use super::steps::name;
-use super::steps::span;
+use super::steps::{Asker, name, span};
 
 /// An autoscaled template. Only the ledgers that have it are asked these commands.
 const ELASTIC: &str = "elastic";

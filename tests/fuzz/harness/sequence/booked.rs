@@ -1,13 +1,8 @@
 //! Whether what is admitted leaves the room of bookings, by adding up all bookings and holds.
 
 use ethnum::I256;
-use quorate::ledger::Body;
-use quorate::ledger::Event;
-use quorate::ledger::LogTime;
-use quorate::ledger::ResourceId;
-use quorate::ledger::ScopeId;
-use quorate::ledger::State;
 use quorate::ledger::calendar::Window;
+use quorate::ledger::{Body, Event, LogTime, ResourceId, ScopeId, State};
 
 use super::exact::Exact;
 

@@ -14,50 +14,29 @@
 use std::collections::BTreeMap;
 
 use ethnum::I256;
-use quorate::codec::batch;
 use quorate::codec::block::in_full;
-use quorate::codec::event;
 use quorate::codec::event::Position;
-use quorate::codec::local;
-use quorate::codec::rows;
-use quorate::codec::view;
-use quorate::ledger::Applied;
-use quorate::ledger::Body;
-use quorate::ledger::Cause;
-use quorate::ledger::Command;
-use quorate::ledger::Event;
-use quorate::ledger::Limit;
-use quorate::ledger::LogTime;
-use quorate::ledger::Quota;
-use quorate::ledger::Request;
-use quorate::ledger::ResourceId;
-use quorate::ledger::ResourceKind;
-use quorate::ledger::Scope;
-use quorate::ledger::ScopeId;
-use quorate::ledger::Stamp;
-use quorate::ledger::State;
+use quorate::codec::{batch, event, local, rows, view};
 use quorate::ledger::access::Identity;
-use quorate::ledger::automation::AutomationEvent;
-use quorate::ledger::automation::EntryKey;
+use quorate::ledger::automation::{AutomationEvent, EntryKey};
 use quorate::ledger::command::Mode;
 use quorate::ledger::drift::drift;
-use quorate::ledger::event::Overrun;
-use quorate::ledger::event::OverrunReason;
-use quorate::ledger::event::Touched;
+use quorate::ledger::event::{Overrun, OverrunReason, Touched};
 use quorate::ledger::hold::HoldLine;
-use quorate::ledger::quota::ClockKind;
-use quorate::ledger::quota::Clocks;
+use quorate::ledger::quota::{ClockKind, Clocks};
 use quorate::ledger::rejection::Rule;
-use quorate::ledger::rows::Row;
-use quorate::ledger::rows::RowKey;
+use quorate::ledger::rows::{Row, RowKey};
 use quorate::ledger::scope::Account;
 use quorate::ledger::tree::ChildPolicy;
+use quorate::ledger::{
+    Applied, Body, Cause, Command, Event, Limit, LogTime, Quota, Request, ResourceId, ResourceKind, Scope,
+    ScopeId, Stamp, State,
+};
 use quorate::proto::storage::v1 as storage;
 
 use super::booked;
 use super::exact::Exact;
-use super::spent::Spent;
-use super::spent::charges;
+use super::spent::{Spent, charges};
 use crate::harness::event_block;
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;

@@ -17,19 +17,10 @@ mod steps;
 
 use std::ops::Range;
 
-use quorate::codec::batch;
-use quorate::codec::keys;
-use quorate::codec::rows;
-use quorate::ledger::Command;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::ResourceId;
-use quorate::ledger::State;
-use quorate::ledger::apply;
-use quorate::ledger::apply::RefusedClock;
-use quorate::ledger::apply::Stamp;
-use quorate::ledger::preview;
+use quorate::codec::{batch, keys, rows};
+use quorate::ledger::apply::{RefusedClock, Stamp};
 use quorate::ledger::rows::Row;
+use quorate::ledger::{Command, Request, RequestId, ResourceId, State, apply, preview};
 
 use self::check::Follower;
 use self::source::Source;

@@ -1,37 +1,18 @@
 //! The commands of cluster version 13 out of bytes: spends, periods, rates, prices and bookings.
 
 use quorate::ledger::Command;
-use quorate::ledger::calendar::Anchor;
-use quorate::ledger::calendar::Every;
-use quorate::ledger::calendar::Zone;
-use quorate::ledger::command::Consume;
-use quorate::ledger::command::CreateBooking;
-use quorate::ledger::command::Forced;
-use quorate::ledger::command::HoldAmount;
-use quorate::ledger::command::Line;
-use quorate::ledger::command::Mode;
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::command::Refund;
-use quorate::ledger::command::Repeat;
-use quorate::ledger::command::Reserve;
-use quorate::ledger::command::ReserveBooked;
-use quorate::ledger::command::ResetQuota;
-use quorate::ledger::command::SetPrice;
+use quorate::ledger::calendar::{Anchor, Every, Zone};
+use quorate::ledger::command::{
+    Consume, CreateBooking, Forced, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve,
+    ReserveBooked, ResetQuota, SetPrice,
+};
 use quorate::ledger::hold::Tags;
-use quorate::ledger::timing::Rate;
-use quorate::ledger::timing::Timing;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::UpgradeCluster;
-use quorate::ledger::version::Version;
+use quorate::ledger::timing::{Rate, Timing};
+use quorate::ledger::version::{NEWEST, UpgradeCluster, Version};
 use rust_decimal::Decimal;
 
 use super::source::Source;
-use super::steps::Asker;
-use super::steps::name;
-use super::steps::path;
-use super::steps::set;
-use super::steps::span;
+use super::steps::{Asker, name, path, set, span};
 
 /// The first cluster version with these commands.
 pub const SINCE: Version = 13;

@@ -3,14 +3,9 @@
 use std::collections::BTreeMap;
 
 use ethnum::I256;
-use quorate::ledger::Body;
-use quorate::ledger::Event;
-use quorate::ledger::ResourceId;
-use quorate::ledger::ResourceKind;
-use quorate::ledger::ScopeId;
-use quorate::ledger::State;
 use quorate::ledger::billing::Charged;
 use quorate::ledger::hold::HoldLine;
+use quorate::ledger::{Body, Event, ResourceId, ResourceKind, ScopeId, State};
 
 use super::exact::Exact;
 use super::over_time::SINCE;

@@ -3,49 +3,17 @@
 
 use std::sync::Arc;
 
-use quorate::ledger::Command;
-use quorate::ledger::Labels;
-use quorate::ledger::Name;
-use quorate::ledger::Path;
-use quorate::ledger::Resource;
-use quorate::ledger::ResourceKind;
-use quorate::ledger::State;
-use quorate::ledger::command::AdjustQuota;
-use quorate::ledger::command::ApplyTemplate;
-use quorate::ledger::command::Batch;
-use quorate::ledger::command::CancelSchedule;
-use quorate::ledger::command::Commit;
-use quorate::ledger::command::CreateScope;
-use quorate::ledger::command::DeleteQuota;
-use quorate::ledger::command::DeleteScope;
-use quorate::ledger::command::HoldAmount;
-use quorate::ledger::command::Line;
-use quorate::ledger::command::LockQuota;
-use quorate::ledger::command::Mode;
-use quorate::ledger::command::MoveScope;
-use quorate::ledger::command::NewLimit;
-use quorate::ledger::command::NewPolicy;
-use quorate::ledger::command::OverrideQuota;
-use quorate::ledger::command::Plan;
-use quorate::ledger::command::PlannedQuota;
-use quorate::ledger::command::PlannedScope;
-use quorate::ledger::command::PutTemplate;
-use quorate::ledger::command::Release;
-use quorate::ledger::command::Renew;
-use quorate::ledger::command::Reserve;
-use quorate::ledger::command::Resize;
-use quorate::ledger::command::SetQuota;
-use quorate::ledger::command::TemplateQuota;
-use quorate::ledger::command::TransferQuota;
-use quorate::ledger::command::UnlockQuota;
-use quorate::ledger::command::UpdateScope;
+use quorate::ledger::command::{
+    AdjustQuota, ApplyTemplate, Batch, CancelSchedule, Commit, CreateScope, DeleteQuota, DeleteScope,
+    HoldAmount, Line, LockQuota, Mode, MoveScope, NewLimit, NewPolicy, OverrideQuota, Plan, PlannedQuota,
+    PlannedScope, PutTemplate, Release, Renew, Reserve, Resize, SetQuota, TemplateQuota, TransferQuota,
+    UnlockQuota, UpdateScope,
+};
 use quorate::ledger::hold::Tags;
-use quorate::ledger::quota::Enforcement;
-use quorate::ledger::quota::OnReduce;
-use quorate::ledger::quota::PolicyField;
+use quorate::ledger::quota::{Enforcement, OnReduce, PolicyField};
 use quorate::ledger::timing::Timing;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::tree::Schema;
+use quorate::ledger::tree::{ChildPolicy, Schema};
+use quorate::ledger::{Command, Labels, Name, Path, Resource, ResourceKind, State};
 use rust_decimal::Decimal;
 
 use super::automation::is_automated;

@@ -3,13 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate::client::v1::Alert;
-use quorate::client::v1::AlertKind;
-use quorate::client::v1::AlertNotice;
-use quorate::client::v1::Event;
-use quorate::client::v1::Severity;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
+use quorate::client::v1::{Alert, AlertKind, AlertNotice, Event, Severity};
 
 use super::Tree;
 use crate::check::Verdict;

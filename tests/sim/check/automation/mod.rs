@@ -9,16 +9,14 @@ mod scaling;
 
 use std::collections::BTreeMap;
 
-use quorate::client::v1::Event;
-use quorate::client::v1::Policy;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::limit::Limit;
+use quorate::client::v1::{Event, Policy};
 
 use self::alerts::Alerts;
 use self::rules::Rules;
 use self::scaling::Scaling;
-use super::Verdict;
-use super::is_by_time;
+use super::{Verdict, is_by_time};
 use crate::garden;
 
 pub fn check(events: &[Event]) -> Verdict {

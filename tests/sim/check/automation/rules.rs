@@ -1,18 +1,12 @@
 //! A scope has the limit of its rule, or as much of it as fits, unless its quota was set or deleted by hand.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorate::client::v1::AssignmentRule;
-use quorate::client::v1::Event;
-use quorate::client::v1::Policy;
 use quorate::client::v1::event::Body;
+use quorate::client::v1::{AssignmentRule, Event, Policy};
 
-use super::Scope;
-use super::Tree;
-use super::limit;
-use crate::check::Verdict;
-use crate::check::is_by_time;
+use super::{Scope, Tree, limit};
+use crate::check::{Verdict, is_by_time};
 
 #[derive(Default)]
 pub(super) struct Rules {

@@ -6,11 +6,8 @@ use std::collections::BTreeMap;
 use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
 
-use super::Tree;
-use super::limit;
-use super::number;
-use crate::check::Verdict;
-use crate::check::is_by_time;
+use super::{Tree, limit, number};
+use crate::check::{Verdict, is_by_time};
 
 #[derive(Default)]
 pub(super) struct Scaling {

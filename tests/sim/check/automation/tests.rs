@@ -2,22 +2,14 @@
 
 use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
-use quorate::codec::batch;
-use quorate::codec::command;
-use quorate::codec::event;
 use quorate::codec::event::Position;
-use quorate::ledger::Command;
-use quorate::ledger::Request;
-use quorate::ledger::RequestId;
-use quorate::ledger::State;
-use quorate::ledger::apply;
-use quorate::ledger::version::NEWEST;
-use quorate::ledger::version::UpgradeCluster;
+use quorate::codec::{batch, command, event};
+use quorate::ledger::version::{NEWEST, UpgradeCluster};
+use quorate::ledger::{Command, Request, RequestId, State, apply};
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 
-use super::check;
-use super::is_automatic;
+use super::{check, is_automatic};
 use crate::cluster::EPOCH;
 use crate::garden;
 use crate::quotas::amount;

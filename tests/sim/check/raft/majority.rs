@@ -1,13 +1,11 @@
 //! What is committed is on the disks of a majority, and stays there or in a snapshot.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate::raft::types::NodeId;
 
-use super::Look;
-use super::Raft;
+use super::{Look, Raft};
 use crate::check::Verdict;
 
 impl Raft {

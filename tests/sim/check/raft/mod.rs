@@ -2,17 +2,13 @@
 
 mod majority;
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use quorate::codec::keys;
-use quorate::codec::local;
-use quorate::raft::types::LogId;
-use quorate::raft::types::NodeId;
-use quorate::raft::types::Vote;
+use quorate::codec::{keys, local};
+use quorate::raft::types::{LogId, NodeId, Vote};
 use quorate::raft::wire;
 use quorate::store::Space;
 use quorate::store::simulated::Disk;

@@ -1,32 +1,18 @@
 //! An abridged block gives its events in full.
 
-use rust_decimal::Decimal;
-
-use super::ABRIDGED;
-use super::BY_REQUEST;
-use super::BY_TIME;
-use super::Counters;
-use super::IN_FULL;
-use super::NEW;
-use super::WITH_HOLD_OFFSET;
-use super::write::USUAL;
-use crate::Corrupt;
-use crate::event::stored::Gist;
-use crate::event::stored::Stored;
-use crate::event::stored::Touched;
-use crate::event::write::COMMAND;
-use crate::event::write::RESERVED;
-use crate::event::write::write_identity;
-use crate::fields::Fields;
-use crate::fields::Writer;
-use quorate_ledger::LogTime;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
 use quorate_ledger::access::split_signed;
-use quorate_ledger::amount::MAX_DECIMALS;
-use quorate_ledger::amount::number_of;
+use quorate_ledger::amount::{MAX_DECIMALS, number_of};
 use quorate_ledger::name::MAX_DEPTH;
 use quorate_ledger::text::MAX_BYTES;
+use quorate_ledger::{LogTime, RequestId, Revision};
+use rust_decimal::Decimal;
+
+use super::write::USUAL;
+use super::{ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, WITH_HOLD_OFFSET};
+use crate::Corrupt;
+use crate::event::stored::{Gist, Stored, Touched};
+use crate::event::write::{COMMAND, RESERVED, write_identity};
+use crate::fields::{Fields, Writer};
 
 const WHAT: &str = "an event block";
 

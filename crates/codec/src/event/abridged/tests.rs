@@ -1,18 +1,15 @@
 //! An abridged block against the events in full. `tests/ledger_model` does the same with random commands of all kinds.
 
-use super::*;
-use crate::batch;
-use crate::batch::Prepared;
-use crate::block;
-use crate::command;
-use crate::command::Message;
-use crate::event::Position;
-use crate::event::stored::Stored;
-use crate::event::write_entry;
 use quorate_ledger as ledger;
-use quorate_ledger::RequestId;
-use quorate_ledger::State;
+use quorate_ledger::{RequestId, State};
 use quorate_proto::v1;
+
+use super::*;
+use crate::batch::Prepared;
+use crate::command::Message;
+use crate::event::stored::Stored;
+use crate::event::{Position, write_entry};
+use crate::{batch, block, command};
 
 const NOW: u64 = 1_767_225_600_000;
 

@@ -1,28 +1,14 @@
 //! Events become an abridged block.
 
-use rust_decimal::Decimal;
-
-use super::ABRIDGED;
-use super::BY_REQUEST;
-use super::BY_TIME;
-use super::Counters;
-use super::IN_FULL;
-use super::NEW;
-use super::WITH_HOLD_OFFSET;
-use crate::event::Position;
-use crate::event::write;
-use crate::event::write::Answered;
-use crate::event::write::Unwritten;
-use crate::fields::Writer;
-use quorate_ledger::Amount;
-use quorate_ledger::Body;
-use quorate_ledger::Cause;
-use quorate_ledger::Event;
-use quorate_ledger::LogTime;
-use quorate_ledger::Request;
-use quorate_ledger::Revision;
 use quorate_ledger::event::Touched;
 use quorate_ledger::quota::Clocks;
+use quorate_ledger::{Amount, Body, Cause, Event, LogTime, Request, Revision};
+use rust_decimal::Decimal;
+
+use super::{ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, WITH_HOLD_OFFSET};
+use crate::event::write::{Answered, Unwritten};
+use crate::event::{Position, write};
+use crate::fields::Writer;
 
 /// About so many bytes a reservation takes, at an account that is not known yet.
 pub(super) const USUAL: usize = 128;

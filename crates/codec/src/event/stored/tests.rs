@@ -1,14 +1,12 @@
 //! What is seen of an event, against its message. The events come from where all kinds of them are.
 
-use rust_decimal::Decimal;
-
-use super::Happened;
-use super::Origin;
-use super::Stored;
-use crate::fields::Writer;
 use quorate_ledger::HoldId;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
+use rust_decimal::Decimal;
+
+use super::{Happened, Origin, Stored};
+use crate::fields::Writer;
 
 /// What is seen of an event in its bytes is what its message says.
 pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {

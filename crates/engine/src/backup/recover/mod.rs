@@ -4,27 +4,20 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-pub use self::plan::Plan;
-use super::BackupError;
-use super::restore;
-use crate::raft::Log;
-use crate::raft::Member;
-use crate::raft::NodeId;
-use crate::raft::bootstrap;
-use crate::raft::bootstrap::Bootstrap;
-use crate::raft::bootstrap::Stopped;
-use crate::raft::bootstrap::Survey;
-use crate::raft::identity::Identity;
-use crate::replica::Replica;
 use quorate_config::Config;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
 use quorate_store::Opened;
 use quorate_store::rocks::RocksStore;
+
+pub use self::plan::Plan;
+use super::{BackupError, restore};
+use crate::raft::bootstrap::{Bootstrap, Stopped, Survey};
+use crate::raft::identity::Identity;
+use crate::raft::{Log, Member, NodeId, bootstrap};
+use crate::replica::Replica;
 
 /// Marks a directory until its recovery is complete.
 const VERB: &str = "quorate recover";

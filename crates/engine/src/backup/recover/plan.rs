@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
-use super::Survivor;
-use crate::backup::BackupError;
-use crate::replica::summary::EntrySummary;
-use crate::replica::summary::abridge;
-use crate::replica::trial::Trial;
 use quorate_describe::utc;
 use quorate_ledger::Event;
+
+use super::Survivor;
+use crate::backup::BackupError;
+use crate::replica::summary::{EntrySummary, abridge};
+use crate::replica::trial::Trial;
 
 /// The epoch's event names the commands of this many entries.
 const ENTRIES_RECORDED: usize = 8;

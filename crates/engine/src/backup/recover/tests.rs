@@ -3,35 +3,21 @@
 use std::fs;
 
 use openraft::EntryPayload;
-
-use super::*;
-use crate::raft::Payload;
-use crate::raft::types::Entry;
-use crate::raft::types::LeaderId;
-use crate::raft::types::LogId;
-use crate::raft::wire;
-use crate::replica::decide::PANICS_IF;
-use crate::replica::entry::EntryBody;
-use crate::replica::entry::EntryId;
 use quorate_audit::replay::Replay;
 use quorate_base::panics;
-use quorate_codec::batch;
-use quorate_codec::block;
 use quorate_codec::event::Recorded;
-use quorate_codec::keys;
-use quorate_codec::local;
+use quorate_codec::{batch, block, keys, local};
 use quorate_config as config;
 use quorate_config::StartArgs;
-use quorate_ledger::Command;
-use quorate_ledger::Path;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::Stamp;
-use quorate_ledger::State;
 use quorate_ledger::command::CreateScope;
-use quorate_store::Batch;
-use quorate_store::Space;
-use quorate_store::Store as _;
+use quorate_ledger::{Command, Path, Request, RequestId, Stamp, State};
+use quorate_store::{Batch, Space, Store as _};
+
+use super::*;
+use crate::raft::types::{Entry, LeaderId, LogId};
+use crate::raft::{Payload, wire};
+use crate::replica::decide::PANICS_IF;
+use crate::replica::entry::{EntryBody, EntryId};
 
 /// 2026-01-01. The entry at index N is stamped N ms later.
 const START: LogTime = 1_767_225_600_000;

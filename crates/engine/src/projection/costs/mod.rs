@@ -11,33 +11,23 @@
 
 mod report;
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
-use rust_decimal::Decimal;
-
-pub use self::report::Group;
-pub use self::report::Grouping;
-pub use self::report::Report;
-use super::About;
-use super::Folded;
-use super::Projection;
-use super::ProjectionError;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_codec::Corrupt;
 use quorate_codec::event::stored::Happened;
-use quorate_codec::local;
 use quorate_codec::sum::Sum;
-use quorate_ledger::HoldId;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_codec::{Corrupt, local};
 use quorate_ledger::price::COST;
+use quorate_ledger::{HoldId, LogTime, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 use quorate_store::Space;
+use rust_decimal::Decimal;
+
+pub use self::report::{Group, Grouping, Report};
+use super::views::{ViewBatch, Views};
+use super::{About, Folded, Projection, ProjectionError};
 
 /// What it is.
 pub const ABOUT: About = About {

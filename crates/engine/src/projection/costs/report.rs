@@ -2,28 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use rust_decimal::Decimal;
-
-use super::ABOUT;
-use super::MINUTE;
-use super::MOVES;
-use super::SUMS;
-use super::WHAT;
-use super::key;
-use super::number_in;
-use super::parent;
-use crate::projection::ProjectionError;
-use crate::projection::views::Views;
-use quorate_codec::Corrupt;
-use quorate_codec::local;
 use quorate_codec::sum::Sum;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
+use quorate_codec::{Corrupt, local};
+use quorate_ledger::{LogTime, Path, ResourceId, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_store::StateStore;
+use rust_decimal::Decimal;
+
+use super::{ABOUT, MINUTE, MOVES, SUMS, WHAT, key, number_in, parent};
+use crate::projection::ProjectionError;
+use crate::projection::views::Views;
 
 /// What a row of a report is.
 #[derive(Debug, Clone, PartialEq, Eq)]

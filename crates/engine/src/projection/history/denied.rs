@@ -3,15 +3,14 @@
 //! A rejection names its quotas by path, so these runs are keyed by path. The moves of scopes are kept beside them,
 //! and a query follows a scope back through its former paths.
 
-use super::WHAT;
-use super::search;
-use crate::projection::ProjectionError;
-use crate::projection::views::Views;
-use quorate_codec::Corrupt;
-use quorate_codec::local;
+use quorate_codec::{Corrupt, local};
 use quorate_ledger::Revision;
 use quorate_proto::v1;
 use quorate_store::StateStore;
+
+use super::{WHAT, search};
+use crate::projection::ProjectionError;
+use crate::projection::views::Views;
 
 /// After every stretch, and before the backlog.
 const MOVES: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 6];

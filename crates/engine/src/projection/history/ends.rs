@@ -2,17 +2,13 @@
 //! than to decide it: so neighbours that end between two writes share a record. A hold ends once, so whoever looks for
 //! one reads little of the others, however long they live.
 
-use super::WHAT;
-use super::key_at;
-use super::within;
-use crate::projection::ProjectionError;
-use crate::projection::views::ViewBatch;
-use crate::projection::views::Views;
-use quorate_codec::Corrupt;
-use quorate_codec::local;
-use quorate_ledger::HoldId;
-use quorate_ledger::Revision;
+use quorate_codec::{Corrupt, local};
+use quorate_ledger::{HoldId, Revision};
 use quorate_proto::storage::v1 as storage;
+
+use super::{WHAT, key_at, within};
+use crate::projection::ProjectionError;
+use crate::projection::views::{ViewBatch, Views};
 
 /// Those of a stretch that are not written yet, in the order of their events.
 #[derive(Debug, Default)]

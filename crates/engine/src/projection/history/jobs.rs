@@ -3,10 +3,10 @@
 
 use std::ops::Range;
 
-use super::Run;
-use super::job_prefix;
-use crate::projection::views::ViewBatch;
 use quorate_ledger::Revision;
+
+use super::{Run, job_prefix};
+use crate::projection::views::ViewBatch;
 
 #[derive(Debug, Default)]
 pub(super) struct Jobs {

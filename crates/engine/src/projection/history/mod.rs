@@ -21,35 +21,21 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use prost::encoding::decode_varint;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::event::stored::Happened;
+use quorate_codec::fields::{Fields, Writer};
+use quorate_codec::{Corrupt, local};
+use quorate_ledger::{HoldId, ResourceId, Revision, ScopeId};
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_store::{Space, StateStore};
 use smallvec::SmallVec;
 
 use self::ends::Ends;
 use self::jobs::Jobs;
-use super::About;
-use super::Folded;
-use super::Projection;
-use super::ProjectionError;
-use super::backlog;
-use super::backlog::Backlog;
-use super::backlog::Tally;
-use super::denials;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
-use quorate_codec::event::stored::Happened;
-use quorate_codec::fields::Fields;
-use quorate_codec::fields::Writer;
-use quorate_codec::local;
-use quorate_ledger::HoldId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::ScopeId;
-use quorate_proto::storage::v1 as storage;
-use quorate_proto::v1;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use super::backlog::{Backlog, Tally};
+use super::views::{ViewBatch, Views};
+use super::{About, Folded, Projection, ProjectionError, backlog, denials};
 
 /// What it is.
 pub const ABOUT: About = About {

@@ -5,16 +5,13 @@
 
 use std::hint::black_box;
 
-use rust_decimal::Decimal;
-
-use super::Amounts;
-use super::pages::alike;
-use super::put_key;
-use crate::projection::Account;
-use crate::projection::Folded;
-use crate::projection::place_among;
 use quorate_codec::event::stored::Touched;
 use quorate_ledger::warm::TOGETHER;
+use rust_decimal::Decimal;
+
+use super::pages::alike;
+use super::{Amounts, put_key};
+use crate::projection::{Account, Folded, place_among};
 
 /// Of so many accounts it is known where their last change lies: mostly the same holder makes the next.
 const RECENT: usize = if cfg!(test) { 8 } else { 2_048 };

@@ -12,27 +12,19 @@ mod changes;
 mod pages;
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rust_decimal::Decimal;
-
-use self::changes::Changes;
-use super::About;
-use super::Folded;
-use super::Projection;
-use super::ProjectionError;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_codec::Corrupt;
 use quorate_codec::event::stored;
 use quorate_codec::event::stored::Happened;
-use quorate_ledger::Path;
-use quorate_ledger::ResourceId;
-use quorate_store::Space;
-use quorate_store::StateStore;
+use quorate_ledger::{Path, ResourceId};
+use quorate_store::{Space, StateStore};
+use rust_decimal::Decimal;
+
+use self::changes::Changes;
+use super::views::{ViewBatch, Views};
+use super::{About, Folded, Projection, ProjectionError};
 
 /// What it is.
 pub const ABOUT: About = About {

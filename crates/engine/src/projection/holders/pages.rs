@@ -7,15 +7,12 @@
 use std::borrow::Cow;
 use std::iter::Peekable;
 
-use super::Amounts;
-use super::WHAT;
+use quorate_codec::fields::{Fields, Writer};
+use quorate_codec::{Corrupt, local};
+
+use super::{Amounts, WHAT};
 use crate::projection::ProjectionError;
-use crate::projection::views::ViewBatch;
-use crate::projection::views::Views;
-use quorate_codec::Corrupt;
-use quorate_codec::fields::Fields;
-use quorate_codec::fields::Writer;
-use quorate_codec::local;
+use crate::projection::views::{ViewBatch, Views};
 
 /// The key of the last page, behind that of any sum, and one behind that.
 const LAST: &[u8] = &[0xFF; 5];
@@ -206,15 +203,12 @@ mod tests {
 
     use proptest::collection::vec;
     use proptest::prelude::*;
+    use quorate_proto::storage::v1::HolderAmounts;
+    use quorate_store::simulated::{Disk, SimulatedStore};
+    use quorate_store::{Batch, Store as _};
 
     use super::*;
-    use crate::projection::holders::ABOUT;
-    use crate::projection::holders::Changes;
-    use quorate_proto::storage::v1::HolderAmounts;
-    use quorate_store::Batch;
-    use quorate_store::Store as _;
-    use quorate_store::simulated::Disk;
-    use quorate_store::simulated::SimulatedStore;
+    use crate::projection::holders::{ABOUT, Changes};
 
     /// Many are the same, begin alike for long, or differ in zeros at their end.
     fn keys() -> impl Strategy<Value = Vec<u8>> {

@@ -1,7 +1,8 @@
 //! A projection that panics fails alone.
 
-use super::*;
 use quorate_base::panics::planting::plant;
+
+use super::*;
 
 /// The name of the method that panics; "" for none.
 type Trigger = Arc<Mutex<&'static str>>;

@@ -19,31 +19,20 @@ mod slopes;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::fields::{Fields, Writer};
+use quorate_codec::{Corrupt, local};
+use quorate_ledger::LogTime;
+use quorate_store::Space;
 use rust_decimal::Decimal;
 
 use self::retention::Kept;
 pub use self::retention::Retention;
-pub use self::series::Bucket;
-pub use self::series::series;
-pub use self::series::series_of_all;
+pub use self::series::{Bucket, series, series_of_all};
 use self::slopes::Slopes;
-use super::About;
-use super::Account;
-use super::Folded;
-use super::Projection;
-use super::ProjectionError;
-use super::backlog::Backlog;
-use super::backlog::Tally;
-use super::views::ViewBatch;
-use super::views::Views;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
-use quorate_codec::Corrupt;
-use quorate_codec::fields::Fields;
-use quorate_codec::fields::Writer;
-use quorate_codec::local;
-use quorate_ledger::LogTime;
-use quorate_store::Space;
+use super::backlog::{Backlog, Tally};
+use super::views::{ViewBatch, Views};
+use super::{About, Account, Folded, Projection, ProjectionError};
 
 /// What it is.
 pub const ABOUT: About = About {

@@ -3,14 +3,13 @@
 //! The retention is stored with the records. A missing period reads as one without changes, so a reader must know what
 //! was dropped under an earlier setting, or by the node that sent a snapshot.
 
-use super::Period;
-use super::WHAT;
-use crate::projection::ProjectionError;
-use crate::projection::views::ViewBatch;
-use crate::projection::views::Views;
 use quorate_codec::fields::Fields;
 use quorate_codec::local;
 use quorate_ledger::LogTime;
+
+use super::{Period, WHAT};
+use crate::projection::ProjectionError;
+use crate::projection::views::{ViewBatch, Views};
 
 /// The least time for which minutes, hours and days are kept, in milliseconds; 0 is for ever.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,25 +1,12 @@
 //! Usage as it is asked for: all periods of a time, without gaps.
 
+use quorate_ledger::{LogTime, ResourceId, ScopeId};
+use quorate_store::StateStore;
 use rust_decimal::Decimal;
 
-use super::ABOUT;
-use super::Head;
-use super::Kept;
-use super::Minutes;
-use super::Over;
-use super::Period;
-use super::Periods;
-use super::add;
-use super::read_head;
-use super::read_segment;
-use crate::projection::Account;
-use crate::projection::ProjectionError;
-use crate::projection::backlog;
+use super::{ABOUT, Head, Kept, Minutes, Over, Period, Periods, add, read_head, read_segment};
 use crate::projection::views::Views;
-use quorate_ledger::LogTime;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
-use quorate_store::StateStore;
+use crate::projection::{Account, ProjectionError, backlog};
 
 /// What was taken in one period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

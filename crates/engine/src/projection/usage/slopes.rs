@@ -4,8 +4,7 @@
 
 use rust_decimal::Decimal;
 
-use crate::projection::Account;
-use crate::projection::place_among;
+use crate::projection::{Account, place_among};
 
 /// Of so many accounts at most; each has one place.
 const PLACES: usize = if cfg!(test) { 4 } else { 256 };

@@ -10,13 +10,11 @@ mod ladders;
 
 use std::collections::BTreeSet;
 
+use ladders::{EXCEPTIONS, LADDERS, Ladder};
 use quorate_ledger::Rejection;
 
 use super::coverage::Kinds;
 use super::script::Script;
-use ladders::EXCEPTIONS;
-use ladders::LADDERS;
-use ladders::Ladder;
 
 /// All reasons, the first first.
 const ORDER: [&str; 32] = [

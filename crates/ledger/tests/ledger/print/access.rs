@@ -1,12 +1,9 @@
 //! API keys, grants and roles, for people.
 
-use quorate_ledger::access::AccessChange;
-use quorate_ledger::access::Assignment;
-use quorate_ledger::access::Principal;
+use quorate_ledger::access::{AccessChange, Assignment, Principal};
 use quorate_ledger::*;
 
-use super::joined;
-use super::time;
+use super::{joined, time};
 
 pub fn change(change: &AccessChange) -> String {
     match change {

@@ -1,13 +1,10 @@
 //! Rules, autoscaling and alerts in words.
 
-use quorate_ledger::Amount;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
 use quorate_ledger::automation::*;
+use quorate_ledger::{Amount, Scope, State};
 
 use super::super::arguments::duration_text;
-use super::joined;
-use super::time;
+use super::{joined, time};
 
 pub fn autoscale(autoscale: &Autoscale<Amount>) -> String {
     format!(

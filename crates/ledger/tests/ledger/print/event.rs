@@ -3,32 +3,17 @@
 use std::fmt::Write;
 
 use quorate_ledger::access::Identity;
-use quorate_ledger::event::EventLine;
-use quorate_ledger::event::HoldAfter;
-use quorate_ledger::event::Overrun;
-use quorate_ledger::event::OverrunReason;
-use quorate_ledger::event::Touched;
-use quorate_ledger::event::TransferSide;
+use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Touched, TransferSide};
 use quorate_ledger::quota::ClockKind;
 use quorate_ledger::scope::Account;
 use quorate_ledger::*;
 
 use super::super::Result;
-use super::access;
-use super::automation;
-use super::counters;
-use super::joined;
-use super::labelled;
-use super::limit;
-use super::outcome::blocked;
-use super::outcome::explain;
-use super::over_time;
-use super::place;
-use super::policy_text;
-use super::ruled;
-use super::scheduled;
-use super::tagged;
-use super::time;
+use super::outcome::{blocked, explain};
+use super::{
+    access, automation, counters, joined, labelled, limit, over_time, place, policy_text, ruled, scheduled,
+    tagged, time,
+};
 
 pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
     let part = event.part.map_or(String::new(), |part| format!(", part {} of {}", part.index + 1, part.of));

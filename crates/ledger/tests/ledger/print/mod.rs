@@ -20,23 +20,16 @@ mod show;
 
 use std::fmt::Write;
 
-use quorate_ledger::hold::Tags;
-use quorate_ledger::quota::Clock;
-use quorate_ledger::quota::ClockKind;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::OnReduce;
-use quorate_ledger::quota::Planned;
-use quorate_ledger::quota::PolicyField;
-use quorate_ledger::quota::Scheduled;
-use quorate_ledger::scope::Account;
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::tree::TreeRules;
-use quorate_ledger::*;
-
-use super::arguments::duration_text;
 pub use event::event;
 pub use outcome::outcomes;
+use quorate_ledger::hold::Tags;
+use quorate_ledger::quota::{Clock, ClockKind, Enforcement, OnReduce, Planned, PolicyField, Scheduled};
+use quorate_ledger::scope::Account;
+use quorate_ledger::tree::{ChildPolicy, TreeRules};
+use quorate_ledger::*;
 pub use show::show;
+
+use super::arguments::duration_text;
 
 /// When every script begins: 2026-01-01.
 pub const BEGIN_MS: u64 = 1_767_225_600_000;

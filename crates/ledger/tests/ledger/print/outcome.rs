@@ -1,21 +1,13 @@
 //! What a client is told, for people.
 
-use std::fmt::Display;
-use std::fmt::Write;
+use std::fmt::{Display, Write};
 
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::Mismatch;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::rejection::Rule;
-use quorate_ledger::rejection::Taken;
+use quorate_ledger::rejection::{Blocking, Mismatch, QuotaName, Rule, Taken};
 use quorate_ledger::*;
 
 use super::super::Result;
 use super::super::arguments::duration_text;
-use super::ALIKE;
-use super::joined;
-use super::over_time;
-use super::time;
+use super::{ALIKE, joined, over_time, time};
 
 pub fn outcomes(output: &mut String, outcomes: &[Outcome]) -> Result<()> {
     for outcome in outcomes {

@@ -4,18 +4,14 @@ use std::fmt::Write;
 
 use quorate_ledger::billing::CostKey;
 use quorate_ledger::calendar::Window;
-use quorate_ledger::event::Annotated;
-use quorate_ledger::event::Spend;
+use quorate_ledger::event::{Annotated, Spend};
 use quorate_ledger::rejection::BookingConflict;
 use quorate_ledger::timing::Timing;
 use quorate_ledger::*;
 
 use super::super::arguments::duration_text;
-use super::joined;
-use super::labelled;
 use super::outcome::quota;
-use super::place;
-use super::time;
+use super::{joined, labelled, place, time};
 
 /// In UTC.
 fn date(time: LogTime) -> String {

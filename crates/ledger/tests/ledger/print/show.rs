@@ -2,9 +2,7 @@
 
 use std::fmt::Write;
 
-use quorate_ledger::drift::Drift;
-use quorate_ledger::drift::QuotaDrift;
-use quorate_ledger::drift::drift;
+use quorate_ledger::drift::{Drift, QuotaDrift, drift};
 use quorate_ledger::holders::Holder;
 use quorate_ledger::rows::Row;
 use quorate_ledger::template::Template;
@@ -13,19 +11,10 @@ use quorate_ledger::*;
 
 use super::super::Result;
 use super::super::arguments::Arguments;
-use super::access;
-use super::automation;
-use super::counters;
-use super::deadline;
-use super::labelled;
-use super::over_time;
-use super::place;
-use super::policy_text;
-use super::ruled;
-use super::scheduled;
-use super::tagged;
-use super::time;
-use super::time_left;
+use super::{
+    access, automation, counters, deadline, labelled, over_time, place, policy_text, ruled, scheduled,
+    tagged, time, time_left,
+};
 
 pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String> {
     let mut output = String::new();

@@ -1,14 +1,10 @@
 //! Who may do what, by path as text and by searching lists. It shares no code with the ledger.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_ledger::access::SYSTEM;
 
-use super::wish::Caller;
-use super::wish::Grant;
-use super::wish::TOP;
-use super::wish::Wish;
+use super::wish::{Caller, Grant, TOP, Wish};
 
 pub const PERMISSIONS: [&str; 17] = [
     "check",

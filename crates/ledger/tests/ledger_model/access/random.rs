@@ -4,12 +4,8 @@ use quorate_ledger::access::SYSTEM;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use super::oracle::Oracle;
-use super::oracle::PERMISSIONS;
-use super::wish::Caller;
-use super::wish::Grant;
-use super::wish::TOP;
-use super::wish::Wish;
+use super::oracle::{Oracle, PERMISSIONS};
+use super::wish::{Caller, Grant, TOP, Wish};
 
 /// Parents first. "a/bc" begins like "a/b", and is not within it.
 pub const PATHS: [&str; 8] = ["a", "a/b", "a/b/c", "a/bc", "a/d", "z", "z/e", "a/d/c"];

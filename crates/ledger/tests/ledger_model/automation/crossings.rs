@@ -1,34 +1,15 @@
 //! Incidents and the outbox, against an oracle that looks at every alert on every quota in every minute.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_codec::command::Message;
 use quorate_ledger as ledger;
-use quorate_ledger::Event;
-use quorate_ledger::Name;
-use quorate_ledger::Rejection;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::automation::AutomationEvent;
-use quorate_ledger::automation::MAX_BACKLOG;
-use quorate_ledger::automation::Notice;
-use quorate_ledger::automation::Severity;
+use quorate_ledger::automation::{AutomationEvent, MAX_BACKLOG, Notice, Severity};
+use quorate_ledger::{Event, Name, Rejection, Request, RequestId};
 use quorate_proto::v1;
 
-use super::run::Run;
-use super::run::automatic;
-use super::run::is_done;
-use super::run::reserve;
-use crate::over_time::run::GPUS;
-use crate::over_time::run::HOUR;
-use crate::over_time::run::MINUTE;
-use crate::over_time::run::Place;
-use crate::over_time::run::SCOPES;
-use crate::over_time::run::amounts;
-use crate::over_time::run::is_within;
-use crate::over_time::run::place_of;
-use crate::over_time::run::set;
+use super::run::{Run, automatic, is_done, reserve};
+use crate::over_time::run::{GPUS, HOUR, MINUTE, Place, SCOPES, amounts, is_within, place_of, set};
 use crate::tally::Tally;
 
 const CALLS: &str = "api_calls";

@@ -7,13 +7,8 @@ use quorate_ledger::Rejection;
 use quorate_ledger::automation::Source;
 use quorate_proto::v1;
 
-use super::run::Run;
-use super::run::is_below;
-use super::run::is_done;
-use super::run::parent;
-use super::run::reserve;
-use crate::over_time::run::is_within;
-use crate::over_time::run::set;
+use super::run::{Run, is_below, is_done, parent, reserve};
+use crate::over_time::run::{is_within, set};
 use crate::tally::Tally;
 
 type Word = &'static str;

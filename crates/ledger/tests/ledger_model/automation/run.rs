@@ -1,31 +1,16 @@
 //! A ledger with the root `a`, and everybody who must arrive at the same state.
 
 use quorate_audit::replay::Replay;
-use quorate_codec::batch;
-use quorate_codec::block;
-use quorate_codec::command::Message;
-use quorate_codec::command::decode;
-use quorate_codec::event;
-use quorate_codec::rows;
+use quorate_codec::command::{Message, decode};
+use quorate_codec::{batch, block, event, rows};
 use quorate_ledger as ledger;
-use quorate_ledger::Applied;
-use quorate_ledger::Body;
-use quorate_ledger::Event;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
 use quorate_ledger::automation::AutomationEvent;
+use quorate_ledger::{Applied, Body, Event, Name, Path, Request, RequestId, ResourceId, Scope, State};
 use quorate_proto::v1;
-use rand::RngExt;
-use rand::SeedableRng;
 use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 
-use crate::over_time::run::GPUS;
-use crate::over_time::run::START;
+use crate::over_time::run::{GPUS, START};
 
 pub struct Run {
     pub state: State,

@@ -4,25 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_codec::command::Message;
 use quorate_ledger::Event;
-use quorate_ledger::automation::AutomationEvent;
-use quorate_ledger::automation::Direction;
-use quorate_ledger::automation::LimitScaled;
+use quorate_ledger::automation::{AutomationEvent, Direction, LimitScaled};
 use quorate_proto::v1;
 
-use super::run::Run;
-use super::run::automatic;
-use super::run::is_below;
-use super::run::is_done;
-use super::run::parent;
-use super::run::reserve;
-use crate::over_time::run::GPUS;
-use crate::over_time::run::HOUR;
-use crate::over_time::run::MINUTE;
-use crate::over_time::run::SCOPES;
-use crate::over_time::run::START;
-use crate::over_time::run::amounts;
-use crate::over_time::run::is_within;
-use crate::over_time::run::set;
+use super::run::{Run, automatic, is_below, is_done, parent, reserve};
+use crate::over_time::run::{GPUS, HOUR, MINUTE, SCOPES, START, amounts, is_within, set};
 use crate::tally::Tally;
 
 /// After the end of every run, so that all bookings and holds meet there.

@@ -2,12 +2,9 @@
 
 use quorate_proto::v1;
 
-use super::run::Run;
-use super::run::reserve;
+use super::run::{Run, reserve};
 use super::scaling::Settings;
-use crate::over_time::run::GPUS;
-use crate::over_time::run::HOUR;
-use crate::over_time::run::MINUTE;
+use crate::over_time::run::{GPUS, HOUR, MINUTE};
 use crate::tally::Tally;
 
 struct Load {

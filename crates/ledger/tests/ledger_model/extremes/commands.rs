@@ -1,36 +1,18 @@
 //! A generator for every kind of command. A draw is `None` when a constructor refuses it, as a node would.
 
 use quorate_codec::idempotency;
-use quorate_ledger::Command;
-use quorate_ledger::HoldId;
-use quorate_ledger::Name;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::access::AccessChange;
-use quorate_ledger::access::Assignment;
-use quorate_ledger::access::NewKey;
-use quorate_ledger::access::Permissions;
-use quorate_ledger::access::PlanWithGrants;
-use quorate_ledger::access::PrincipalName;
-use quorate_ledger::automation::Alert;
-use quorate_ledger::automation::AlertKind;
-use quorate_ledger::automation::AssignmentRule;
-use quorate_ledger::automation::AutomationChange;
-use quorate_ledger::automation::Named;
-use quorate_ledger::automation::Pattern;
-use quorate_ledger::automation::Selector;
-use quorate_ledger::command;
-use quorate_ledger::command::HoldAmount;
-use quorate_ledger::command::Mode;
+use quorate_ledger::access::{AccessChange, Assignment, NewKey, Permissions, PlanWithGrants, PrincipalName};
+use quorate_ledger::automation::{
+    Alert, AlertKind, AssignmentRule, AutomationChange, Named, Pattern, Selector,
+};
+use quorate_ledger::command::{HoldAmount, Mode};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::quota::PolicyField;
 use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::settings::Setting;
-use quorate_ledger::settings::Settings;
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::tree::Schema;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::settings::{Setting, Settings};
+use quorate_ledger::tree::{ChildPolicy, Schema};
+use quorate_ledger::version::{NEWEST, UpgradeCluster};
+use quorate_ledger::{Command, HoldId, Name, Resource, ResourceKind, command};
 use rand::RngExt;
 
 use super::values::Draw;

@@ -7,22 +7,14 @@ mod commands;
 mod run;
 mod values;
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::panic::AssertUnwindSafe;
-use std::panic::catch_unwind;
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_ledger as ledger;
-use quorate_ledger::Amount;
-use quorate_ledger::Body;
-use quorate_ledger::Cause;
-use quorate_ledger::Event;
-use quorate_ledger::Limit;
-use quorate_ledger::State;
 use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::{Amount, Body, Cause, Event, Limit, State};
 
-use self::commands::KINDS;
-use self::commands::kind_of;
+use self::commands::{KINDS, kind_of};
 use self::run::Run;
 use crate::encoding;
 

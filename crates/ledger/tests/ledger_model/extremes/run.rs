@@ -1,32 +1,15 @@
 //! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
 
 use quorate_codec::batch;
-use quorate_ledger::Command;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Request;
-use quorate_ledger::RequestId;
-use quorate_ledger::State;
-use quorate_ledger::access::Identity;
-use quorate_ledger::access::SYSTEM;
-use quorate_ledger::command;
+use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::NEWEST;
-use quorate_ledger::version::OLDEST;
-use quorate_ledger::version::UpgradeCluster;
-use rand::RngExt;
-use rand::SeedableRng;
+use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster};
+use quorate_ledger::{Command, LogTime, Name, Path, Request, RequestId, State, command};
 use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
 
 use super::commands::KINDS;
-use super::values::DAY;
-use super::values::Draw;
-use super::values::HOUR;
-use super::values::PATHS;
-use super::values::Profile;
-use super::values::RESOURCES;
-use super::values::YEAR;
+use super::values::{DAY, Draw, HOUR, PATHS, Profile, RESOURCES, YEAR};
 
 const JUMPS: [u64; 10] = [1, 1, 999, 60_000, HOUR, HOUR + 1, DAY, 31 * DAY, YEAR, 40 * YEAR];
 

@@ -1,26 +1,13 @@
 //! Names from small pools, so that commands collide, and numbers at and around the bounds.
 
-use quorate_ledger::Amount;
-use quorate_ledger::Labels;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::State;
 use quorate_ledger::amount::MAX_AMOUNT;
-use quorate_ledger::automation::Autoscale;
-use quorate_ledger::automation::Step;
-use quorate_ledger::calendar::Anchor;
-use quorate_ledger::calendar::Every;
-use quorate_ledger::calendar::Zone;
-use quorate_ledger::command::NewLimit;
-use quorate_ledger::command::NewPolicy;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::quota::MAX_DURATION_MS;
-use quorate_ledger::quota::OnReduce;
+use quorate_ledger::automation::{Autoscale, Step};
+use quorate_ledger::calendar::{Anchor, Every, Zone};
+use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::quota::{Enforcement, MAX_DURATION_MS, OnReduce};
 use quorate_ledger::scope::Account;
-use quorate_ledger::timing::Rate;
-use quorate_ledger::timing::Timing;
+use quorate_ledger::timing::{Rate, Timing};
+use quorate_ledger::{Amount, Labels, LogTime, Name, Path, ResourceKind, State};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rust_decimal::Decimal;

@@ -5,17 +5,10 @@ use quorate_codec::command::Message;
 use quorate_codec::digest::StateDigest;
 use quorate_codec::event;
 use quorate_ledger as ledger;
-use quorate_ledger::Body;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::State;
+use quorate_ledger::{Body, Name, Path, State};
 use quorate_proto::v1;
 
-use super::run::GPUS;
-use super::run::MINUTE;
-use super::run::Run;
-use super::run::amounts;
-use super::run::set;
+use super::run::{GPUS, MINUTE, Run, amounts, set};
 
 /// `strict`: nothing is forced, so that every booking must stay whole.
 fn random_command(run: &mut Run, strict: bool) -> Message {

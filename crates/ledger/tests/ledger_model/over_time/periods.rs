@@ -3,11 +3,7 @@
 use quorate_codec::command::Message;
 use quorate_proto::v1;
 
-use super::run::LEVELS;
-use super::run::Run;
-use super::run::START;
-use super::run::amounts;
-use super::run::set;
+use super::run::{LEVELS, Run, START, amounts, set};
 
 /// One quota, a second at a time.
 struct Budget {

@@ -1,23 +1,15 @@
 //! A ledger with a small tree, a clock and a source of random numbers.
 
 use quorate_codec::batch::Prepared;
-use quorate_codec::command::Message;
-use quorate_codec::command::decode;
-use quorate_codec::event;
-use quorate_codec::rows;
+use quorate_codec::command::{Message, decode};
+use quorate_codec::{event, rows};
 use quorate_ledger as ledger;
-use quorate_ledger::Amount;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::RequestId;
-use quorate_ledger::ResourceId;
-use quorate_ledger::State;
 use quorate_ledger::meter::Standing;
 use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::{Amount, Name, Path, RequestId, ResourceId, State};
 use quorate_proto::v1;
-use rand::RngExt;
-use rand::SeedableRng;
 use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 
 /// The default anchor, and so a boundary of every period.
 pub const START: u64 = 978_307_200_000;

@@ -3,24 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use openraft::ChangeMembers;
-use openraft::Precondition;
+use openraft::{ChangeMembers, Precondition};
+use quorate_engine::raft::address_book::Route;
+use quorate_engine::raft::types::{LogId, StoredMembership};
+use quorate_engine::raft::{Member, NodeId, wire};
+use quorate_proto::peer::v1 as peer;
 use tokio::time::timeout;
 use tonic::Status;
 
 use super::Addresses;
-use super::probe::Found;
-use super::probe::duplicate;
-use super::probe::keys_agree;
-use super::succession::Credentials;
-use super::succession::log_id;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::address_book::Route;
-use quorate_engine::raft::types::LogId;
-use quorate_engine::raft::types::StoredMembership;
-use quorate_engine::raft::wire;
-use quorate_proto::peer::v1 as peer;
+use super::probe::{Found, duplicate, keys_agree};
+use super::succession::{Credentials, log_id};
 
 /// How long the old process must have been silent: it may be able to call although it cannot be called.
 const QUIET: Duration = Duration::from_secs(1);

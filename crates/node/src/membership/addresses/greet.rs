@@ -1,28 +1,19 @@
 //! Greets the other members, admits this process on their answers, and says why a member cannot be reached.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::Weak;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use futures_util::future::join3;
-use tokio::time::Instant;
-use tokio::time::timeout;
-use tonic::Code;
-use tonic::Status;
+use futures_util::future::{join_all, join3};
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::{Member, NodeId, wire};
+use quorate_proto::peer::v1 as peer;
+use tokio::time::{Instant, timeout};
+use tonic::{Code, Status};
 
 use super::Addresses;
 use super::clearance::is_cleared;
-use super::probe::duplicate;
-use super::probe::is_key_of;
-use super::probe::other_data;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::types::StoredMembership;
-use quorate_engine::raft::wire;
-use quorate_proto::peer::v1 as peer;
+use super::probe::{duplicate, is_key_of, other_data};
 
 /// Between two rounds of greetings.
 const PERIOD: Duration = Duration::from_secs(1);

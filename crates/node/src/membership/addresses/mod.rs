@@ -29,22 +29,18 @@ mod relocate;
 mod succession;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::address_book::AddressBook;
+use quorate_engine::raft::types::StoredMembership;
+use quorate_engine::raft::wire::encode_member;
+use quorate_engine::raft::{Member, NodeId};
+use quorate_proto::v1;
 use tokio::sync::Notify;
 
 pub(super) use self::probe::explain;
 use crate::context::Context;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::address_book::AddressBook;
-use quorate_engine::raft::types::StoredMembership;
-use quorate_engine::raft::wire::encode_member;
-use quorate_proto::v1;
 
 /// Keeps this node's address book right.
 pub(crate) struct Addresses {

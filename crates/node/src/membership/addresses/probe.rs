@@ -3,23 +3,18 @@
 use std::error::Error;
 use std::time::Duration;
 
-use tokio::time::timeout;
-use tonic::Code;
-use tonic::Status;
-
-use super::Addresses;
-use super::succession::Credentials;
-use super::succession::log_id;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
 use quorate_engine::raft::address_book::Incarnation;
-use quorate_engine::raft::peers::PeerChannel;
-use quorate_engine::raft::peers::Purpose;
+use quorate_engine::raft::peers::{PeerChannel, Purpose};
 use quorate_engine::raft::types::LogId;
-use quorate_engine::raft::wire;
+use quorate_engine::raft::{Member, NodeId, wire};
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::relay_client::RelayClient;
 use quorate_proto::v1;
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+use super::Addresses;
+use super::succession::{Credentials, log_id};
 
 /// How long a process may take to say who it is.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);

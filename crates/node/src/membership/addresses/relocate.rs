@@ -2,23 +2,16 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
-use tokio::time::timeout;
-
-use super::Addresses;
-use super::probe::Found;
-use super::probe::PROBE_TIMEOUT;
-use super::probe::explain;
-use crate::Error;
-use crate::ErrorKind;
-use crate::membership::changes::check_addresses;
-use quorate_engine::raft::Member;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::wire::decode_member;
-use quorate_engine::raft::wire::encode_member;
+use quorate_engine::raft::wire::{decode_member, encode_member};
+use quorate_engine::raft::{Member, NodeId};
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::v1;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Addresses;
+use super::probe::{Found, PROBE_TIMEOUT, explain};
+use crate::membership::changes::check_addresses;
+use crate::{Error, ErrorKind};
 
 const POLL: Duration = Duration::from_millis(20);
 

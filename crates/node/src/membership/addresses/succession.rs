@@ -7,19 +7,15 @@
 use std::sync::Arc;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::address_book::Incarnation;
+use quorate_engine::raft::types::{LogId, StoredMembership};
+use quorate_engine::raft::{NodeId, wire};
+use quorate_proto::peer::v1 as peer;
+use quorate_proto::storage::v1 as storage;
 use tonic::Status;
 
 use super::Addresses;
-use super::probe::Found;
-use super::probe::duplicate;
-use super::probe::is_key_of;
-use quorate_engine::raft::NodeId;
-use quorate_engine::raft::address_book::Incarnation;
-use quorate_engine::raft::types::LogId;
-use quorate_engine::raft::types::StoredMembership;
-use quorate_engine::raft::wire;
-use quorate_proto::peer::v1 as peer;
-use quorate_proto::storage::v1 as storage;
+use super::probe::{Found, duplicate, is_key_of};
 
 /// What one process of a member has of the membership, in its own data directory.
 pub(super) struct Credentials {

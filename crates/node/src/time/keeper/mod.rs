@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use super::slew::Line;
-use super::slew::Slew;
-use quorate_base::planted::Bug;
-use quorate_base::planted::planted;
+use quorate_base::planted::{Bug, planted};
 use quorate_ledger::LogTime;
+
+use super::slew::{Line, Slew};
 
 /// The count is drawn toward the own clock this often, …
 const CORRECTION: Duration = Duration::from_secs(60);

@@ -4,24 +4,19 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering;
-use std::task::Context;
-use std::task::Poll;
-use std::task::ready;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http_body::Frame;
-use tokio::time::Sleep;
-use tokio::time::sleep;
+use quorate_node::{Error, ErrorKind};
+use tokio::time::{Sleep, sleep};
 use tonic::Status;
 use tonic::body::Body;
 
 use super::load_shed::Admission;
 use crate::service::Failure;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
 
 /// How many bytes all such messages may take together. Some of the largest that can be allowed fit in.
 const MOST_BYTES: usize = 256 << 20;
@@ -202,14 +197,10 @@ mod tests {
     use std::convert::Infallible;
     use std::future::poll_fn;
 
-    use futures_util::Stream;
-    use futures_util::StreamExt as _;
-    use futures_util::stream;
+    use futures_util::{Stream, StreamExt as _, stream};
     use http_body::Body as _;
     use http_body_util::StreamBody;
-    use tonic::codegen::http::HeaderName;
-    use tonic::codegen::http::HeaderValue;
-    use tonic::codegen::http::Request;
+    use tonic::codegen::http::{HeaderName, HeaderValue, Request};
     use tonic::service::AxumBody;
     use tower::Service as _;
 

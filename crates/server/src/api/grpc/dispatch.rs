@@ -5,37 +5,22 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
-use futures_util::TryStreamExt as _;
+use futures_util::{FutureExt as _, TryStreamExt as _};
 use prost::Message;
-use tonic::Request;
-use tonic::Response;
-use tonic::Status;
-use tonic::Streaming;
+use quorate_node::deadline::deadline;
+use quorate_proto::{Codec, Undecoded, envoy, v1};
 use tonic::body::Body;
-use tonic::codec;
-use tonic::codegen::BoxFuture;
-use tonic::codegen::http;
+use tonic::codegen::{BoxFuture, http};
 use tonic::server::Grpc;
+use tonic::{Request, Response, Status, Streaming, codec};
 use tower::service_fn;
 
 use super::body_limit::Bounded;
 use super::size_limit;
 use crate::api::metadata;
-use crate::service::Caller;
-use crate::service::Command;
-use crate::service::DEFAULT_TIMEOUT;
-use crate::service::EncodedBatch;
-use crate::service::Failure;
-use crate::service::Operation;
-use crate::service::Query;
-use crate::service::Service;
-use crate::service::Session;
-use quorate_node::deadline::deadline;
-use quorate_proto::Codec;
-use quorate_proto::Undecoded;
-use quorate_proto::envoy;
-use quorate_proto::v1;
+use crate::service::{
+    Caller, Command, DEFAULT_TIMEOUT, EncodedBatch, Failure, Operation, Query, Service, Session,
+};
 
 type Call = http::Request<Bounded>;
 

@@ -4,17 +4,14 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tonic::Status;
-use tonic::codegen::http::HeaderMap;
-use tonic::codegen::http::HeaderValue;
-
-use crate::api::metadata;
-use crate::service::DEFAULT_TIMEOUT;
-use crate::service::Service;
-use crate::service::Session;
 use quorate_node::deadline::timeout;
 use quorate_proto::v1;
+use tokio::time::Instant;
+use tonic::Status;
+use tonic::codegen::http::{HeaderMap, HeaderValue};
+
+use crate::api::metadata;
+use crate::service::{DEFAULT_TIMEOUT, Service, Session};
 
 /// A sheddable call that has not been decoded yet.
 pub(super) struct Admission {

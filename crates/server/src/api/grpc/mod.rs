@@ -19,31 +19,25 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Context;
-use std::task::Poll;
-use std::task::ready;
+use std::task::{Context, Poll, ready};
 
 use futures_util::future::Either;
-use tokio::time::Instant;
-use tonic::body::Body;
-use tonic::codegen::http::Request;
-use tonic::codegen::http::Response;
-use tonic::service::Routes;
-use tower::Service;
-
-use self::body_limit::BodyBudget;
-use self::dispatch::Adapter;
-use self::dispatch::Answer;
-use self::load_shed::Admission;
-use super::metadata;
-use crate::service;
-use crate::service::Failure;
-use crate::service::Operation;
-use crate::service::Session;
 use quorate_base::long_work::Aside;
 use quorate_base::panics::Isolated;
 use quorate_node::Node;
 use quorate_node::deadline::Came;
+use tokio::time::Instant;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+use tonic::service::Routes;
+use tower::Service;
+
+use self::body_limit::BodyBudget;
+use self::dispatch::{Adapter, Answer};
+use self::load_shed::Admission;
+use super::metadata;
+use crate::service;
+use crate::service::{Failure, Operation, Session};
 
 /// All services that clients may call.
 #[derive(Clone)]

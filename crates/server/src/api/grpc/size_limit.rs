@@ -2,13 +2,12 @@
 //! transport, which says so with a code that a client cannot tell from its own trouble with an answer.
 //! Here it becomes what it is: bad input, of which nothing was done.
 
-use tonic::Code;
-use tonic::Status;
+use quorate_ledger::Malformed;
 use tonic::body::Body;
 use tonic::codegen::http::Response;
+use tonic::{Code, Status};
 
 use crate::service::Failure;
-use quorate_ledger::Malformed;
 
 /// The same answer, which says so when a message is too large.
 pub(super) fn explained(answer: Response<Body>, max_message_bytes: usize) -> Response<Body> {

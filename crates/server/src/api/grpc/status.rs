@@ -10,24 +10,18 @@ use std::time::Duration;
 
 use prost::Message as _;
 use prost::bytes::Bytes;
-use tonic::Status;
-use tonic_types::ErrorDetails;
-use tonic_types::StatusExt as _;
-
-use crate::service::ErrorDetail;
-use crate::service::Failure;
-use crate::service::abbreviate;
-use crate::service::truncate;
 use quorate_codec::rejection::encode_blocking;
 use quorate_describe as describe;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
 use quorate_ledger::rejection::Blocking;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_ledger::{Malformed, Rejection};
 use quorate_node::watch::NoEvents;
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::unreadable;
 use quorate_proto::v1::ERROR_DOMAIN as DOMAIN;
+use tonic::Status;
+use tonic_types::{ErrorDetails, StatusExt as _};
+
+use crate::service::{ErrorDetail, Failure, abbreviate, truncate};
 
 const REJECTION: &str = "type.googleapis.com/quorate.v1.Rejection";
 

@@ -1,13 +1,9 @@
 //! Short names for built-in resources, unless the ledger has a resource of that name.
 
-use prost_reflect::DynamicMessage;
-use prost_reflect::ReflectMessage as _;
-use prost_reflect::Value;
-
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
+use prost_reflect::{DynamicMessage, ReflectMessage as _, Value};
 use quorate_proto::v1;
+
+use crate::service::{Caller, Failure, Service};
 
 const ALIASES: [(&str, &str); 4] =
     [("cpu", "vcpus"), ("memory", "memory_gb"), ("storage", "storage_gb"), ("gpu", "concurrent_gpus")];

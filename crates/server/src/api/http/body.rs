@@ -3,13 +3,10 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::HeaderMap;
-use axum::http::StatusCode;
-use axum::http::header;
+use axum::http::{HeaderMap, StatusCode, header};
 use http_body::Body as _;
 use http_body_util::BodyExt as _;
-use tokio::sync::Semaphore;
-use tokio::sync::SemaphorePermit;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
 use super::Problem;
@@ -118,9 +115,7 @@ mod tests {
     use std::convert::Infallible;
 
     use axum::response::IntoResponse as _;
-    use futures_util::FutureExt as _;
-    use futures_util::StreamExt as _;
-    use futures_util::stream;
+    use futures_util::{FutureExt as _, StreamExt as _, stream};
 
     use super::*;
 

@@ -5,18 +5,11 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use axum::extract::Request;
-use axum::http::HeaderValue;
-use axum::http::StatusCode;
-use axum::http::header;
-use tower_http::cors::AllowHeaders;
-use tower_http::cors::AllowMethods;
-use tower_http::cors::CorsLayer;
+use axum::http::{HeaderValue, StatusCode, header};
+use quorate_config::{Config, HttpSettings};
+use tower_http::cors::{AllowHeaders, AllowMethods, CorsLayer};
 
-use super::Problem;
-use super::REQUEST_ID;
-use super::rate_limit;
-use quorate_config::Config;
-use quorate_config::HttpSettings;
+use super::{Problem, REQUEST_ID, rate_limit};
 
 pub(super) struct Guard {
     hosts: Vec<String>,

@@ -35,14 +35,11 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
-use axum::http::HeaderName;
-use axum::http::HeaderValue;
-use axum::http::StatusCode;
-use axum::http::header;
-use axum::response::IntoResponse as _;
-use axum::response::Response;
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::on;
 use futures_util::future::BoxFuture;
+use quorate_config::{Config, HttpSettings};
 use tokio::time::Instant;
 use tower::ServiceExt as _;
 
@@ -50,11 +47,7 @@ use self::body::BodyLimits;
 use self::guard::Guard;
 use self::problem::Problem;
 use super::metadata;
-use crate::service::Service;
-use crate::service::Trace;
-use crate::service::info_if;
-use quorate_config::Config;
-use quorate_config::HttpSettings;
+use crate::service::{Service, Trace, info_if};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 

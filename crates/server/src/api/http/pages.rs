@@ -1,29 +1,20 @@
 //! What is no RPC: the dashboard, Swagger UI, the OpenAPI document and the metrics.
 
 use std::borrow::Cow;
-use std::sync::Arc;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::extract::Request;
-use axum::http::HeaderMap;
-use axum::http::StatusCode;
-use axum::http::header;
-use axum::response::IntoResponse as _;
-use axum::response::Redirect;
-use axum::response::Response;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
-use utoipa_swagger_ui::Config;
-
-use super::Shared;
-use super::no_route;
-use super::openapi;
-use super::problem::Problem;
-use super::sign_in;
-use crate::service::Caller;
-use crate::service::DEFAULT_TIMEOUT;
 use quorate_base::long_work::aside;
 use quorate_base::panics::Isolated;
+use utoipa_swagger_ui::Config;
+
+use super::problem::Problem;
+use super::{Shared, no_route, openapi, sign_in};
+use crate::service::{Caller, DEFAULT_TIMEOUT};
 
 const DASHBOARD_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \

@@ -1,18 +1,11 @@
 //! Query parameters. Each is a field of the request, or of a message in it: `scope` or `filter.scope`, `labels[team]`.
 
-use prost_reflect::DynamicMessage;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::MapKey;
-use prost_reflect::MessageDescriptor;
-use prost_reflect::ReflectMessage as _;
-use prost_reflect::Value;
-
-use super::json::Shape;
-use super::json::names;
-use super::json::names::Named;
-use super::json::read::Scalar;
-use super::json::read::scalar;
+use prost_reflect::{DynamicMessage, FieldDescriptor, MapKey, MessageDescriptor, ReflectMessage as _, Value};
 use quorate_ledger::Malformed;
+
+use super::json::names::Named;
+use super::json::read::{Scalar, scalar};
+use super::json::{Shape, names};
 
 /// The fields of a request whose own fields are parameters.
 fn groups(request: &MessageDescriptor) -> impl Iterator<Item = (FieldDescriptor, MessageDescriptor)> {

@@ -2,21 +2,18 @@
 
 use std::time::Duration;
 
-use axum::http::StatusCode;
-use axum::http::header;
-use axum::response::IntoResponse;
-use axum::response::Response;
-use tonic::Code;
-
-use super::json;
-use crate::service::ErrorDetail;
-use crate::service::Failure;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
 use quorate_base::panics::Panicked;
 use quorate_ledger::Malformed;
 use quorate_node::ErrorKind;
 use quorate_node::watch::NoEvents;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
+use tonic::Code;
+
+use super::json;
+use crate::service::{ErrorDetail, Failure};
 
 /// Of the text for people; the rejection has everything.
 const DETAIL_CHARACTERS: usize = 4_096;

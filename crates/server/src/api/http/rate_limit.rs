@@ -2,16 +2,11 @@
 
 use std::fmt::Write as _;
 
-use axum::http::HeaderName;
-use axum::http::HeaderValue;
-use axum::http::StatusCode;
+use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::Response;
-use prost_reflect::DynamicMessage;
-use prost_reflect::Value;
+use prost_reflect::{DynamicMessage, Value};
 
-use crate::service::Caller;
-use crate::service::Operation;
-use crate::service::Service;
+use crate::service::{Caller, Operation, Service};
 
 pub(super) const STATE: HeaderName = HeaderName::from_static("ratelimit");
 pub(super) const POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");

@@ -4,16 +4,12 @@ use std::sync::LazyLock;
 
 use axum::http::Uri;
 use axum::routing::MethodFilter;
-use prost_reflect::DescriptorPool;
-use prost_reflect::DynamicMessage;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::MethodDescriptor;
+use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, MethodDescriptor};
+use quorate_proto as proto;
 
 use super::call::Handler;
-use super::rest;
-use super::rpc;
+use super::{rest, rpc};
 use crate::service::Operation;
-use quorate_proto as proto;
 
 const COMPILED: &str = "the descriptors were compiled with the program";
 

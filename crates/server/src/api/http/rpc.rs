@@ -5,26 +5,15 @@ use std::io;
 
 use axum::body::Body;
 use axum::http::header;
-use axum::response::IntoResponse as _;
-use axum::response::Response;
-use futures_util::Stream;
-use futures_util::StreamExt as _;
-use futures_util::TryStreamExt as _;
-use futures_util::stream;
-use prost::Message;
-use prost::Name;
+use axum::response::{IntoResponse as _, Response};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use prost::{Message, Name};
+use quorate_proto::v1;
 
 use super::Problem;
-use super::call::Answer;
-use super::call::Call;
-use super::call::Handler;
+use super::call::{Answer, Call, Handler};
 use super::json::write;
-use crate::service::Command;
-use crate::service::EncodedBatch;
-use crate::service::Failure;
-use crate::service::Operation;
-use crate::service::Query;
-use quorate_proto::v1;
+use crate::service::{Command, EncodedBatch, Failure, Operation, Query};
 
 quorate_proto::http_handlers!();
 

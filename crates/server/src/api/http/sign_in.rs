@@ -3,24 +3,18 @@
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::http::StatusCode;
-use axum::http::header;
 use axum::http::request::Parts;
-use axum::response::IntoResponse;
-use axum::response::Redirect;
-use axum::response::Response;
-
-use super::call::Answer;
-use super::call::Call;
-use super::json::write;
-use super::problem::Problem;
-use crate::api::metadata;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::Session;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
 use quorate_base::net::Origin;
 use quorate_ledger::access::UNAUTHENTICATED;
 use quorate_proto::rest::v1 as rest;
+
+use super::call::{Answer, Call};
+use super::json::write;
+use super::problem::Problem;
+use crate::api::metadata;
+use crate::service::{Failure, Service, Session};
 
 /// A browser cannot give a WebSocket a header, so it offers this subprotocol and `bearer.TOKEN`.
 pub(super) const SUBPROTOCOL: &str = "quorate";

@@ -1,13 +1,12 @@
 //! Completes the requests that make a token.
 
-use crate::service::Caller;
-use crate::service::command::CommandResult;
 use quorate_codec::command::Message;
 use quorate_config::auth::token;
-use quorate_ledger::access::Permission;
-use quorate_ledger::access::Permissions;
-use quorate_ledger::access::Rights;
+use quorate_ledger::access::{Permission, Permissions, Rights};
 use quorate_proto::v1;
+
+use crate::service::Caller;
+use crate::service::command::CommandResult;
 
 /// What the response says of the key.
 #[derive(Debug, Default)]

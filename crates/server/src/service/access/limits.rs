@@ -2,17 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use quorate_config::AuthSettings;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_node::{Error, ErrorKind};
+use tokio::time::Instant;
 
 /// The token bucket of calls holds what it refills in this time.
 const BURST: Duration = Duration::from_secs(1);

@@ -22,23 +22,20 @@ mod watch;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub(super) use self::keys::IssuedKey;
-use self::limits::Limits;
-pub(super) use self::need::Need;
-pub(crate) use self::session::Presented;
-pub(crate) use self::session::Session;
-use self::session::Sessions;
-pub(super) use self::sight::Sight;
-use super::Caller;
-use super::Failure;
-use super::Service;
 use quorate_codec::access;
 use quorate_config::AuthSettings;
 use quorate_config::auth::oidc::Provider;
 use quorate_ledger::Rejection;
-use quorate_ledger::access::ANONYMOUS;
-use quorate_ledger::access::TokenHash;
+use quorate_ledger::access::{ANONYMOUS, TokenHash};
 use quorate_node::Node;
+
+pub(super) use self::keys::IssuedKey;
+use self::limits::Limits;
+pub(super) use self::need::Need;
+use self::session::Sessions;
+pub(crate) use self::session::{Presented, Session};
+pub(super) use self::sight::Sight;
+use super::{Caller, Failure, Service};
 
 /// What one node knows of its callers besides the ledger.
 pub(crate) struct Gate {

@@ -2,19 +2,14 @@
 
 use std::sync::Arc;
 
-use super::Sight;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Operation;
-use crate::service::Service;
-use crate::service::operation::ledger_commands;
 use quorate_codec::access::TOP;
 use quorate_codec::command;
 use quorate_ledger::Rejection;
-use quorate_ledger::access::Permission;
-use quorate_ledger::access::Permissions;
-use quorate_ledger::access::Rights;
-use quorate_ledger::access::permission_denied;
+use quorate_ledger::access::{Permission, Permissions, Rights, permission_denied};
+
+use super::Sight;
+use crate::service::operation::ledger_commands;
+use crate::service::{Caller, Failure, Operation, Service};
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service) enum Need {

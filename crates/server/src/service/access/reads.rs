@@ -1,19 +1,11 @@
 //! The reads of the service `Auth`.
 
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::page;
 use quorate_codec::access;
-use quorate_ledger::Path;
-use quorate_ledger::State;
-use quorate_ledger::access::ANONYMOUS;
-use quorate_ledger::access::Permission;
-use quorate_ledger::access::Permissions;
-use quorate_ledger::access::Principal;
-use quorate_ledger::access::SHIPPED_ROLES;
-use quorate_ledger::access::credential_of;
+use quorate_ledger::access::{ANONYMOUS, Permission, Permissions, Principal, SHIPPED_ROLES, credential_of};
+use quorate_ledger::{Path, State};
 use quorate_proto::v1;
+
+use crate::service::{Caller, Failure, Service, page};
 
 fn grants(
     state: &State,

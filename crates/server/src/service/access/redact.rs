@@ -1,11 +1,12 @@
 //! Takes out of events, holds, quotas and bookings what lies outside a tenant's subtrees.
 
-use super::Sight;
 use quorate_codec::event::names_scope;
 use quorate_codec::rejection;
 use quorate_proto::v1;
 use quorate_proto::v1::access_changed::Change;
 use quorate_proto::v1::event::Body;
+
+use super::Sight;
 
 impl Sight {
     pub(in crate::service) fn hold(&self, mut hold: v1::Hold) -> v1::Hold {

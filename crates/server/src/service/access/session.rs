@@ -2,32 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use quorate_base::net::Origin;
+use quorate_config::auth::oidc::Refusal;
+use quorate_config::auth::{recovery, token};
+use quorate_ledger::access::{ANONYMOUS, Identity, PrincipalName, Rights, TokenHash};
+use quorate_ledger::{LogTime, State, access};
+use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
 use super::Sight;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use quorate_base::net::Origin;
-use quorate_config::auth::oidc::Refusal;
-use quorate_config::auth::recovery;
-use quorate_config::auth::token;
-use quorate_ledger::LogTime;
-use quorate_ledger::State;
-use quorate_ledger::access;
-use quorate_ledger::access::ANONYMOUS;
-use quorate_ledger::access::Identity;
-use quorate_ledger::access::PrincipalName;
-use quorate_ledger::access::Rights;
-use quorate_ledger::access::TokenHash;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use crate::service::{Caller, Failure, Service};
 
 /// For so long a signature is not looked at again.
 const CACHED_FOR: Duration = Duration::from_secs(1);

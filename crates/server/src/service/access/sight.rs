@@ -2,20 +2,11 @@
 
 use std::sync::Arc;
 
-use rust_decimal::Decimal;
-
-use quorate_ledger::Grant;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
 use quorate_ledger::access::Rights;
-use quorate_ledger::outcome::Details;
-use quorate_ledger::outcome::Verdict;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::BookingConflict;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::outcome::{Details, Verdict};
+use quorate_ledger::rejection::{Blocking, BookingConflict, QuotaName, Rule};
+use quorate_ledger::{Grant, Path, Rejection, Revision, State};
+use rust_decimal::Decimal;
 
 /// The subtrees that exist for a caller.
 #[derive(Debug, Clone)]

@@ -2,25 +2,17 @@
 
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream;
-use tokio::time::Instant;
-use tokio::time::timeout;
-
-use super::Need;
-use super::Sight;
-use super::limits::Slot;
-use crate::service::Caller;
-use crate::service::DEFAULT_TIMEOUT;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::Watched;
+use futures_util::{StreamExt, stream};
 use quorate_ledger::Revision;
-use quorate_ledger::access::Permission;
-use quorate_ledger::access::Permissions;
+use quorate_ledger::access::{Permission, Permissions};
 use quorate_node::Read;
 use quorate_proto::v1;
 use quorate_proto::v1::watch_response::Item;
+use tokio::time::{Instant, timeout};
+
+use super::limits::Slot;
+use super::{Need, Sight};
+use crate::service::{Caller, DEFAULT_TIMEOUT, Failure, Service, Watched};
 
 /// How often a silent watch looks at its permission.
 const POLL: Duration = Duration::from_millis(200);

@@ -2,22 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::Listing;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use quorate_codec::automation::encode_alert;
-use quorate_codec::automation::encode_notice;
-use quorate_codec::automation::encode_notification;
+use quorate_codec::automation::{encode_alert, encode_notice, encode_notification};
 use quorate_codec::command::Message;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
 use quorate_ledger::access::Permission;
-use quorate_ledger::automation::Named;
-use quorate_ledger::automation::Notice;
+use quorate_ledger::automation::{Named, Notice};
+use quorate_ledger::{Malformed, Path, Revision, State};
 use quorate_proto::v1;
+
+use super::Listing;
+use crate::service::{Caller, Failure, Service};
 
 impl Service {
     /// Channels are in the configuration, which the ledger does not know.

@@ -4,25 +4,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tokio::time::Instant;
-use tokio::time::sleep;
-
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::page;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_ledger::Command;
-use quorate_ledger::Path;
-use quorate_ledger::Revision;
-use quorate_ledger::Scope;
-use quorate_ledger::automation::AlertKind;
-use quorate_ledger::automation::AutomationChange;
-use quorate_ledger::automation::ConditionKey;
-use quorate_ledger::automation::Monitor;
-use quorate_ledger::automation::Named;
-use quorate_ledger::automation::Placed;
+use quorate_base::panics::{Isolated, isolate};
+use quorate_ledger::automation::{AlertKind, AutomationChange, ConditionKey, Monitor, Named, Placed};
 use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::{Command, Path, Revision, Scope};
+use tokio::time::{Instant, sleep};
+
+use crate::service::{Failure, Service, page};
 
 /// How soon a new or changed alert is noticed.
 const POLL: Duration = Duration::from_secs(2);

@@ -5,14 +5,11 @@ mod findings;
 mod rules;
 
 use prost::Message;
+use quorate_ledger::{Path, Revision, State};
 
 pub(crate) use self::findings::watch_findings;
 pub(super) use self::rules::export_rules;
-use super::Failure;
-use super::page;
-use quorate_ledger::Path;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
+use super::{Failure, page};
 
 /// A request for a page of things that are ordered by revision and lie in a subtree.
 struct Listing {

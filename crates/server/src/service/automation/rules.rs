@@ -1,22 +1,13 @@
 //! Lists rules, and explains them for a scope.
 
-use super::Listing;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::page;
-use crate::service::size;
-use quorate_codec::automation::encode_rule;
-use quorate_codec::automation::encode_source;
-use quorate_codec::command;
-use quorate_codec::policy;
-use quorate_ledger::Scope;
-use quorate_ledger::State;
-use quorate_ledger::automation::AssignmentRule;
-use quorate_ledger::automation::Named;
-use quorate_ledger::automation::Placed;
-use quorate_ledger::automation::Source;
+use quorate_codec::automation::{encode_rule, encode_source};
+use quorate_codec::{command, policy};
+use quorate_ledger::automation::{AssignmentRule, Named, Placed, Source};
+use quorate_ledger::{Scope, State};
 use quorate_proto::v1;
+
+use super::Listing;
+use crate::service::{Caller, Failure, Service, page, size};
 
 const MAX_CANDIDATES: usize = 1000;
 

@@ -1,21 +1,12 @@
 //! The charges of a request as one ledger command, and the charges that a rejection is about.
 
+use quorate_ledger::command::{Batch, Consume, HoldAmount, Refund};
+use quorate_ledger::hold::Tags;
+use quorate_ledger::rejection::{Blocking, QuotaName};
+use quorate_ledger::{Command, LogTime, Malformed, Name, Path, Rejection};
 use rust_decimal::Decimal;
 
 use crate::service::Failure;
-use quorate_ledger::Command;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::command::Batch;
-use quorate_ledger::command::Consume;
-use quorate_ledger::command::HoldAmount;
-use quorate_ledger::command::Refund;
-use quorate_ledger::hold::Tags;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::rejection::QuotaName;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Action {

@@ -1,16 +1,12 @@
 //! The limit, the remainder and the reset time that a status shows, from this node's replica.
 
+use quorate_codec::view;
+use quorate_ledger::calendar::Every;
+use quorate_ledger::{Amount, LogTime, State};
+use quorate_proto::envoy::{Limit, Seconds, Status, Unit};
+
 use super::charge::Charge;
 use crate::service::access::Sight;
-use quorate_codec::view;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::State;
-use quorate_ledger::calendar::Every;
-use quorate_proto::envoy::Limit;
-use quorate_proto::envoy::Seconds;
-use quorate_proto::envoy::Status;
-use quorate_proto::envoy::Unit;
 
 /// A budget or a rate.
 pub(super) struct Bound {

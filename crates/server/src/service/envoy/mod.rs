@@ -13,34 +13,17 @@ mod rules;
 
 use std::sync::Arc;
 
+use quorate_base::panics::{Isolated, isolate};
+use quorate_config::envoy::{DescriptorRule, EnvoySettings};
+use quorate_ledger::command::MAX_LINES;
+use quorate_ledger::{Malformed, Name, Path, RequestId, Revision};
+use quorate_proto::envoy::{Code, Entry, Header, RateLimitRequest, RateLimitResponse, Status};
 use tokio::time::Instant;
 
-use self::charge::Action;
-use self::charge::Charge;
-use self::charge::Denial;
+use self::charge::{Action, Charge, Denial};
 use self::limit::Bound;
-use super::Caller;
-use super::Failure;
-use super::Operation;
-use super::Service;
-use super::command;
 use super::normalize::text::nfc;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_config::envoy::DescriptorRule;
-use quorate_config::envoy::EnvoySettings;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::RequestId;
-use quorate_ledger::Revision;
-use quorate_ledger::command::MAX_LINES;
-use quorate_proto::envoy::Code;
-use quorate_proto::envoy::Entry;
-use quorate_proto::envoy::Header;
-use quorate_proto::envoy::RateLimitRequest;
-use quorate_proto::envoy::RateLimitResponse;
-use quorate_proto::envoy::Status;
+use super::{Caller, Failure, Operation, Service, command};
 
 /// The answer to a call, for the metrics.
 #[derive(Clone, Copy)]

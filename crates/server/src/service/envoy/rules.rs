@@ -1,9 +1,10 @@
 //! From a descriptor to a rule and a path. The values of a descriptor are chosen by the proxy's clients.
 
-use crate::service::normalize::text::nfc;
 use quorate_config::envoy::DescriptorRule;
 use quorate_ledger::Path;
 use quorate_proto::envoy::Entry;
+
+use crate::service::normalize::text::nfc;
 
 /// Bounds the work of normalising. No longer value shrinks to a segment.
 const MAX_VALUE_BYTES: usize = 1_024;

@@ -2,38 +2,23 @@
 
 use std::ops::Range;
 
-use super::MOST_FINDINGS;
-use super::bounded;
-use super::float;
-use super::history::History;
-use super::history::Hour;
-use super::history::within;
-use super::patterns::Anomalies;
-use super::patterns::Trends;
-use super::recommend::per_month;
-use super::survey::MOST_QUOTAS;
-use super::survey::Selection;
-use super::survey::Subject;
-use super::survey::Survey;
-use super::survey::period_ms;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::cost;
-use crate::service::page;
-use quorate_codec::command;
-use quorate_codec::number;
 use quorate_codec::sum::Sum;
+use quorate_codec::{command, number};
 use quorate_engine::projection::costs;
 use quorate_engine::projection::costs::Grouping;
 use quorate_insight::anomalies::MEMORY_MS;
 use quorate_insight::series::HOUR_MS;
-use quorate_insight::statistics::mean;
-use quorate_insight::statistics::rounded;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
+use quorate_insight::statistics::{mean, rounded};
 use quorate_ledger::price::COST;
+use quorate_ledger::{LogTime, Path};
 use quorate_proto::v1;
+
+use super::history::{History, Hour, within};
+use super::patterns::{Anomalies, Trends};
+use super::recommend::per_month;
+use super::survey::{MOST_QUOTAS, Selection, Subject, Survey, period_ms};
+use super::{MOST_FINDINGS, bounded, float};
+use crate::service::{Caller, Failure, Service, cost, page};
 
 fn usage(subject: &Subject, hours: &[Hour], denials: u64, now: LogTime) -> v1::QuotaAnalytics {
     let (mut sum, mut length) = (0.0, 0.0_f64);

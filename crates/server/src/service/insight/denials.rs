@@ -3,20 +3,16 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use rust_decimal::Decimal;
-
-use super::survey::Subject;
-use super::survey::Survey;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::access::Sight;
-use crate::service::page;
 use quorate_codec::number;
 use quorate_engine::projection::denials;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
+use rust_decimal::Decimal;
+
+use super::survey::{Subject, Survey};
+use crate::service::access::Sight;
+use crate::service::{Failure, Service, page};
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Denied {

@@ -1,28 +1,18 @@
 //! Forecasts of quotas, and when they run out.
 
-use super::bounded;
-use super::float;
-use super::history::History;
-use super::history::values;
-use super::survey::Selection;
-use super::survey::Subject;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
 use quorate_base::long_work::Aside;
 use quorate_describe::utc;
 use quorate_insight::budget::Budget;
 use quorate_insight::forecast;
 use quorate_insight::forecast::Forecast;
-use quorate_insight::series::DAY_MS;
-use quorate_insight::series::HOUR_MS;
-use quorate_insight::series::Series;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
+use quorate_insight::series::{DAY_MS, HOUR_MS, Series};
+use quorate_ledger::{Amount, LogTime, Malformed, Name, Path};
 use quorate_proto::v1;
+
+use super::history::{History, values};
+use super::survey::{Selection, Subject};
+use super::{bounded, float};
+use crate::service::{Caller, Failure, Service};
 
 /// A weekly profile with a trend takes four and a half weeks.
 const HISTORY_MS: u64 = 35 * DAY_MS;

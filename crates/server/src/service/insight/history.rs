@@ -2,18 +2,15 @@
 
 use std::ops::Range;
 
-use super::float;
-use super::survey::Subject;
-use super::survey::Survey;
-use crate::service::Failure;
-use crate::service::Service;
 use quorate_describe::utc;
 use quorate_engine::projection::usage;
-use quorate_engine::projection::usage::Bucket;
-use quorate_engine::projection::usage::Period;
+use quorate_engine::projection::usage::{Bucket, Period};
 use quorate_insight::series::HOUR_MS;
-use quorate_ledger::LogTime;
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
+
+use super::float;
+use super::survey::{Subject, Survey};
+use crate::service::{Failure, Service};
 
 /// Accounts per read. A read starts again when the projection is flushed meanwhile, so it must be short.
 const AT_ONCE: usize = 32;

@@ -2,32 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use rust_decimal::Decimal;
-
-use super::MOST_FINDINGS;
-use super::recommend::Advice;
-use super::recommend::Place;
-use super::survey::Survey;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::access::Sight;
-use crate::service::page;
 use quorate_codec::number;
 use quorate_describe::utc;
 use quorate_insight::series::DAY_MS;
-use quorate_ledger::Hold;
-use quorate_ledger::HoldId;
-use quorate_ledger::Limit;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
-use quorate_ledger::Policy;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
 use quorate_ledger::quota::Terms;
+use quorate_ledger::{Hold, HoldId, Limit, LogTime, Path, Policy, ResourceId, ResourceKind, ScopeId, State};
 use quorate_proto::v1;
 use quorate_proto::v1::RecommendationKind as Kind;
+use rust_decimal::Decimal;
+
+use super::MOST_FINDINGS;
+use super::recommend::{Advice, Place};
+use super::survey::Survey;
+use crate::service::access::Sight;
+use crate::service::{Failure, Service, page};
 
 const LEAKED_AFTER_MS: u64 = DAY_MS;
 const IDLE_AFTER_MS: u64 = 7 * DAY_MS;

@@ -1,26 +1,18 @@
 //! Limits to raise or lower.
 
-use rust_decimal::Decimal;
-use rust_decimal::RoundingStrategy::AwayFromZero;
-
-use super::float;
-use super::recommend::Advice;
-use super::recommend::Demand;
-use super::recommend::Place;
-use super::recommend::WEEK_HOURS;
-use super::survey::period_ms;
 use quorate_codec::number;
 use quorate_codec::policy::encode_limit;
 use quorate_insight::series::HOUR_MS;
 use quorate_insight::statistics::rounded;
 use quorate_insight::trend::Trend;
-use quorate_ledger::Amount;
-use quorate_ledger::Limit;
-use quorate_ledger::Path;
-use quorate_ledger::Policy;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ScopeId;
+use quorate_ledger::{Amount, Limit, Path, Policy, ResourceId, ScopeId};
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+use rust_decimal::RoundingStrategy::AwayFromZero;
+
+use super::float;
+use super::recommend::{Advice, Demand, Place, WEEK_HOURS};
+use super::survey::period_ms;
 
 /// Shares of the limit: a need from the first on raises it, and one up to the second lowers it.
 const TIGHT: f64 = 0.9;

@@ -22,11 +22,11 @@ mod survey;
 mod tiers;
 
 use prost::Message;
+use quorate_insight::series::DAY_MS;
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
 
 use super::size;
-use quorate_insight::series::DAY_MS;
 
 const MONTH_MS: u64 = 30 * DAY_MS;
 

@@ -3,29 +3,19 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::MOST_FINDINGS;
-use super::bounded;
-use super::history::History;
-use super::history::values;
-use super::history::within;
-use super::survey::MOST_QUOTAS;
-use super::survey::Selection;
-use super::survey::Subject;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
 use quorate_base::long_work::Aside;
 use quorate_insight::anomalies;
 use quorate_insight::anomalies::MEMORY_MS;
-use quorate_insight::series::HOUR_MS;
-use quorate_insight::series::Sample;
+use quorate_insight::series::{HOUR_MS, Sample};
 use quorate_insight::statistics::rounded;
-use quorate_insight::trend::LEAST_DAYS;
-use quorate_insight::trend::Trend;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
+use quorate_insight::trend::{LEAST_DAYS, Trend};
+use quorate_ledger::{LogTime, Name, Path};
 use quorate_proto::v1;
+
+use super::history::{History, values, within};
+use super::survey::{MOST_QUOTAS, Selection, Subject};
+use super::{MOST_FINDINGS, bounded};
+use crate::service::{Caller, Failure, Service};
 
 #[derive(Default)]
 pub(super) struct Anomalies {

@@ -2,44 +2,24 @@
 
 use std::cmp::Reverse;
 
-use rust_decimal::Decimal;
-
-use super::MONTH_MS;
-use super::MOST_FINDINGS;
-use super::bounded;
-use super::denials::Denials;
-use super::denials::Denied;
-use super::float;
-use super::history::History;
-use super::history::values;
-use super::history::within;
-use super::limits::Proposal;
-use super::survey::Selection;
-use super::survey::Subject;
-use super::survey::Survey;
-use super::survey::period_ms;
-use super::tiers::Tiers;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::access::Sight;
-use quorate_codec::number;
-use quorate_codec::policy;
+use quorate_codec::{number, policy};
 use quorate_describe::span_text;
 use quorate_insight::anomalies::MEMORY_MS;
 use quorate_insight::budget::most_per_period;
 use quorate_insight::series::HOUR_MS;
 use quorate_insight::statistics::rounded;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::Path;
-use quorate_ledger::Policy;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
+use quorate_ledger::{Amount, LogTime, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId, State};
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::denials::{Denials, Denied};
+use super::history::{History, values, within};
+use super::limits::Proposal;
+use super::survey::{Selection, Subject, Survey, period_ms};
+use super::tiers::Tiers;
+use super::{MONTH_MS, MOST_FINDINGS, bounded, float};
+use crate::service::access::Sight;
+use crate::service::{Caller, Failure, Service};
 
 /// Less history does not show that a smaller limit or tier would do: it may miss the busy day of the week.
 pub(super) const WEEK_HOURS: usize = 7 * 24;

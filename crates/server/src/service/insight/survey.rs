@@ -2,37 +2,22 @@
 
 use std::ops::Range;
 
-use tokio::time::Instant;
-
-use super::MONTH_MS;
-use crate::service::Caller;
-use crate::service::DEFAULT_TIMEOUT;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::page;
-use crate::service::projections::Wanted;
 use quorate_codec::command;
-use quorate_insight::series::DAY_MS;
-use quorate_insight::series::HOUR_MS;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::Policy;
-use quorate_ledger::Rejection;
-use quorate_ledger::Resource;
-use quorate_ledger::ResourceId;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::Scope;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
+use quorate_insight::series::{DAY_MS, HOUR_MS};
 use quorate_ledger::meter::Standing;
 use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::scope::Account;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_ledger::{
+    Amount, LogTime, Malformed, Name, Path, Policy, Rejection, Resource, ResourceId, ResourceKind, Scope,
+    ScopeId, State,
+};
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+use tokio::time::Instant;
+
+use super::MONTH_MS;
+use crate::service::projections::Wanted;
+use crate::service::{Caller, DEFAULT_TIMEOUT, Failure, Service, page};
 
 pub(super) const MOST_QUOTAS: usize = 2_000;
 const MOST_SCOPES: usize = 20_000;

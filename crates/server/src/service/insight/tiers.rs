@@ -3,28 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rust_decimal::Decimal;
-
-use super::float;
-use super::recommend::Advice;
-use super::recommend::Demand;
-use super::recommend::Place;
-use super::recommend::WEEK_HOURS;
-use super::recommend::per_month;
-use super::survey::Survey;
-use super::survey::period_ms;
-use super::survey::template_of;
-use crate::service::page;
 use quorate_codec::number;
-use quorate_ledger::Amount;
-use quorate_ledger::Limit;
-use quorate_ledger::Policy;
-use quorate_ledger::ScopeId;
-use quorate_ledger::State;
 use quorate_ledger::calendar::Every;
 use quorate_ledger::price::COST;
 use quorate_ledger::template::Template;
+use quorate_ledger::{Amount, Limit, Policy, ScopeId, State};
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::float;
+use super::recommend::{Advice, Demand, Place, WEEK_HOURS, per_month};
+use super::survey::{Survey, period_ms, template_of};
+use crate::service::page;
 
 /// So many of the cheapest are tried.
 const MOST_TIERS: usize = 64;

@@ -1,11 +1,10 @@
 //! Gauges of rules, autoscaling and alerts.
 
 use prometheus::Registry;
-
-use super::gauge;
-use super::gauges;
 use quorate_ledger::State;
 use quorate_ledger::automation::Severity;
+
+use super::{gauge, gauges};
 
 pub(super) fn collect(registry: &Registry, state: &State) {
     let counts = [

@@ -2,8 +2,7 @@
 
 use prometheus::Registry;
 
-use super::counters;
-use super::gauges;
+use super::{counters, gauges};
 use crate::notify::Breaker;
 use crate::service::Service;
 

@@ -4,16 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prometheus::Histogram;
+use quorate_store::{Batch, Done, Durability, LogStore, Read, Space, StoreError};
 use tokio::time::Instant;
 
 use super::Metrics;
-use quorate_store::Batch;
-use quorate_store::Done;
-use quorate_store::Durability;
-use quorate_store::LogStore;
-use quorate_store::Read;
-use quorate_store::Space;
-use quorate_store::StoreError;
 
 struct Timed {
     log: Arc<dyn LogStore>,

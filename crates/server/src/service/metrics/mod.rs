@@ -15,30 +15,20 @@ mod quotas;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use prometheus::Gauge;
-use prometheus::GaugeVec;
-use prometheus::Histogram;
-use prometheus::HistogramOpts;
-use prometheus::HistogramVec;
-use prometheus::IntCounter;
-use prometheus::IntCounterVec;
-use prometheus::Opts;
-use prometheus::Registry;
-use prometheus::TextEncoder;
 use prometheus::core::Collector;
-
-use self::quotas::Violations;
-use super::Operation;
-use super::Service;
-use super::envoy;
+use prometheus::{
+    Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry,
+    TextEncoder,
+};
 use quorate_base::long_work::aside;
 use quorate_base::panics::isolated_count;
 use quorate_config::MetricsSettings;
-use quorate_ledger::Outcome;
-use quorate_ledger::Rejection;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_ledger::{Outcome, Rejection};
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+
+use self::quotas::Violations;
+use super::{Operation, Service, envoy};
 
 /// Upper bounds, in seconds.
 const BUCKETS: [f64; 15] =

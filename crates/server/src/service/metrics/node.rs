@@ -1,11 +1,10 @@
 //! The gauges of the node itself.
 
 use prometheus::Registry;
-
-use super::gauge;
-use super::gauges;
 use quorate_node::Node;
 use quorate_proto::v1::Role;
+
+use super::{gauge, gauges};
 
 pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms: Option<u64>) {
     let status = node.own_status(false).await;

@@ -1,26 +1,15 @@
 //! The series per quota. A scrape looks at a bounded part of the tree, the upper levels first.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
-use std::sync::Mutex;
-use std::sync::MutexGuard;
-use std::sync::PoisonError;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use prometheus::IntCounter;
-use prometheus::Registry;
-
-use super::counters;
-use super::gauge;
-use super::gauges;
-use super::register;
-use crate::service::summary::percent;
+use prometheus::{IntCounter, Registry};
 use quorate_config::MetricsSettings;
-use quorate_ledger::Amount;
-use quorate_ledger::LogTime;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
-use quorate_ledger::State;
 use quorate_ledger::rejection::Blocking;
+use quorate_ledger::{Amount, LogTime, Name, Path, State};
+
+use super::{counters, gauge, gauges, register};
+use crate::service::summary::percent;
 
 const LABELS: [&str; 3] = ["entity_id", "resource_type", "level"];
 

@@ -7,21 +7,17 @@
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
 use quorate_base::values::quantity;
-use quorate_base::values::quantity::Quantity;
-use quorate_base::values::quantity::Target;
+use quorate_base::values::quantity::{Quantity, Target};
 use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
-use quorate_ledger::State;
 use quorate_ledger::price::COST;
+use quorate_ledger::{Malformed, Rejection, State};
 use quorate_node as node;
 use quorate_node::ErrorKind;
 use quorate_proto::v1;
+
+use crate::service::{Caller, Failure, Service};
 
 /// An amount in a message that is no plain decimal.
 struct Spelled<'a> {

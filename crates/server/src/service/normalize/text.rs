@@ -6,18 +6,15 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use unicode_normalization::UnicodeNormalization as _;
-use unicode_normalization::is_nfc;
-
-use crate::service::Service;
 use quorate_codec::batch::fingerprint;
 use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_ledger::Command;
-use quorate_ledger::Malformed;
-use quorate_ledger::text::EXTENDED_SINCE;
-use quorate_ledger::text::check_printable;
+use quorate_ledger::text::{EXTENDED_SINCE, check_printable};
+use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
+use unicode_normalization::{UnicodeNormalization as _, is_nfc};
+
+use crate::service::Service;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -153,9 +150,10 @@ impl Service {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_describe::escape::is_unprintable;
     use quorate_ledger::text::unprintable_class;
+
+    use super::*;
 
     #[test]
     fn the_ledger_refuses_the_characters_that_output_escapes() {

@@ -1,13 +1,10 @@
 //! Periods, anchors, rates and time zones take the one form that the log has.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::sync::PoisonError;
+use std::sync::{Mutex, PoisonError};
 
-use jiff::SignedDuration;
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
-
+use jiff::{SignedDuration, Timestamp};
 use quorate_base::values::duration;
 use quorate_codec::command::Message;
 use quorate_ledger::Malformed;

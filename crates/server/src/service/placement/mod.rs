@@ -6,35 +6,24 @@ mod count;
 
 use std::collections::BTreeSet;
 
+use quorate_codec::command::Message;
+use quorate_codec::{command, number, rejection};
+use quorate_describe as describe;
+use quorate_ledger::amount::MAX_AMOUNT;
+use quorate_ledger::command::{Command, Line, Reserve};
+use quorate_ledger::outcome::Verdict;
+use quorate_ledger::rejection::Rejection;
+use quorate_ledger::{DryRun, Malformed, Revision, access};
+use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use self::count::Count;
-use self::count::Probe;
-use super::Caller;
-use super::Failure;
-use super::Service;
-use super::abbreviate;
+use self::count::{Count, Probe};
 use super::access::Sight;
 use super::command::CommandResult;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::usage::room;
-use quorate_codec::command;
-use quorate_codec::command::Message;
-use quorate_codec::number;
-use quorate_codec::rejection;
-use quorate_describe as describe;
-use quorate_ledger::DryRun;
-use quorate_ledger::Malformed;
-use quorate_ledger::Revision;
-use quorate_ledger::access;
-use quorate_ledger::amount::MAX_AMOUNT;
-use quorate_ledger::command::Command;
-use quorate_ledger::command::Line;
-use quorate_ledger::command::Reserve;
-use quorate_ledger::outcome::Verdict;
-use quorate_ledger::rejection::Rejection;
-use quorate_proto::v1;
+use super::{Caller, Failure, Service, abbreviate};
 
 const MAX_CANDIDATES: usize = 1_000;
 /// The limit on candidates times lines.

@@ -4,20 +4,15 @@
 
 use std::collections::BTreeSet;
 
-use super::compare::Entry;
-use super::compare::base_key;
-use super::pause;
-use super::stale;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
 use quorate_codec::command::Message;
-use quorate_ledger::HoldId;
-use quorate_ledger::Path;
-use quorate_ledger::Revision;
+use quorate_ledger::{HoldId, Path, Revision};
 use quorate_node::watch::NoEvents;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
+
+use super::compare::{Entry, base_key};
+use super::{pause, stale};
+use crate::service::{Caller, Failure, Service};
 
 const MAX_EVENTS: u64 = 1_000_000;
 const PAGE: usize = 1_000;

@@ -2,15 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rust_decimal::Decimal;
-
 use quorate_codec::number;
-use quorate_ledger::HoldId;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
+use quorate_ledger::{HoldId, Name, Path};
 use quorate_proto::v1;
-use quorate_proto::v1::HoldDriftKind;
-use quorate_proto::v1::RepairOutcome;
+use quorate_proto::v1::{HoldDriftKind, RepairOutcome};
+use rust_decimal::Decimal;
 
 /// Amounts by scope and resource. A list, since most have one or two lines.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -2,33 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::compare::Amounts;
-use super::compare::Entry;
-use super::compare::LiveHold;
-use super::compare::Skip;
-use super::compare::base_key;
-use super::pause;
-use super::refusal;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::normalize::amounts;
-use crate::service::page::MOST_LOOKED_AT;
-use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_codec::idempotency;
-use quorate_ledger::Amount;
-use quorate_ledger::Command;
-use quorate_ledger::Hold;
-use quorate_ledger::HoldId;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::ResourceKind;
-use quorate_ledger::State;
+use quorate_codec::{command, idempotency};
 use quorate_ledger::command::Line;
 use quorate_ledger::hold::HoldLine;
+use quorate_ledger::{Amount, Command, Hold, HoldId, Malformed, Path, Rejection, ResourceKind, State};
 use quorate_proto::v1;
+
+use super::compare::{Amounts, Entry, LiveHold, Skip, base_key};
+use super::{pause, refusal};
+use crate::service::normalize::amounts;
+use crate::service::page::MOST_LOOKED_AT;
+use crate::service::{Caller, Failure, Service};
 
 const MAX_ITEMS: usize = 100_000;
 /// Of items and holds together.

@@ -15,27 +15,19 @@ mod repair;
 #[cfg(test)]
 mod tests;
 
+use quorate_base::panics::{Isolated, isolate};
+use quorate_codec::command;
+use quorate_ledger::access::Permission;
+use quorate_ledger::{Malformed, Path, Rejection, Revision};
+use quorate_node::{Error, ErrorKind};
+use quorate_proto::v1;
+use quorate_proto::v1::RepairOutcome;
 use tokio::time::Instant;
 
 use self::changes::Changes;
 use self::compare::Drift;
-use super::Caller;
-use super::Failure;
-use super::Service;
 use super::access::Need;
-use super::size;
-use quorate_base::panics::Isolated;
-use quorate_base::panics::isolate;
-use quorate_codec::command;
-use quorate_ledger::Malformed;
-use quorate_ledger::Path;
-use quorate_ledger::Rejection;
-use quorate_ledger::Revision;
-use quorate_ledger::access::Permission;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_proto::v1;
-use quorate_proto::v1::RepairOutcome;
+use super::{Caller, Failure, Service, size};
 
 const MAX_LISTED: usize = 1_000;
 const MAX_LISTED_BYTES: usize = 1 << 20;

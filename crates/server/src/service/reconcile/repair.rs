@@ -2,31 +2,19 @@
 
 use std::sync::Arc;
 
-use super::changes::Changes;
-use super::compare::Amounts;
-use super::compare::Drift;
-use super::compare::LiveHold;
-use super::compare::Step;
-use super::compare::text;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::command;
 use quorate_codec::batch::Prepared;
 use quorate_codec::command::Message;
 use quorate_codec::idempotency;
-use quorate_ledger::Command;
-use quorate_ledger::HoldId;
-use quorate_ledger::Malformed;
-use quorate_ledger::Rejection;
-use quorate_ledger::Revision;
-use quorate_ledger::State;
 use quorate_ledger::command::Release;
 use quorate_ledger::key::KEY_REUSED;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
+use quorate_ledger::{Command, HoldId, Malformed, Rejection, Revision, State};
+use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 use quorate_proto::v1::RepairOutcome;
+
+use super::changes::Changes;
+use super::compare::{Amounts, Drift, LiveHold, Step, text};
+use crate::service::{Caller, Failure, Service, command};
 
 /// Keys that are checked again and repaired together.
 const CHUNK: usize = 256;

@@ -1,14 +1,8 @@
 //! The comparison, without a node.
 
-use super::compare::Amounts;
-use super::compare::Entry;
-use super::compare::LiveHold;
-use super::compare::Skip;
-use super::compare::Step;
-use super::compare::base_key;
-use super::compare::compare;
-use quorate_ledger::Name;
-use quorate_ledger::Path;
+use quorate_ledger::{Name, Path};
+
+use super::compare::{Amounts, Entry, LiveHold, Skip, Step, base_key, compare};
 
 /// From words like `cpu=4 ram=8`.
 fn amounts(text: &str) -> Amounts {

@@ -4,32 +4,20 @@ mod response;
 
 use std::time::Duration;
 
+use quorate_base::long_work::wait_aside;
+use quorate_codec::command::Message;
+use quorate_codec::event::Recorded;
+use quorate_codec::{Corrupt, block, event, plan};
+use quorate_ledger::what_if::{Overlay, Replay};
+use quorate_ledger::{LogTime, Malformed, ResourceId, Revision};
+use quorate_node::{Error, ErrorKind, Read};
+use quorate_proto::v1;
 use tokio::task::yield_now;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
-use super::Caller;
-use super::Failure;
-use super::Service;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
-use quorate_base::long_work::wait_aside;
-use quorate_codec::Corrupt;
-use quorate_codec::block;
-use quorate_codec::command::Message;
-use quorate_codec::event;
-use quorate_codec::event::Recorded;
-use quorate_codec::plan;
-use quorate_ledger::LogTime;
-use quorate_ledger::Malformed;
-use quorate_ledger::ResourceId;
-use quorate_ledger::Revision;
-use quorate_ledger::what_if::Overlay;
-use quorate_ledger::what_if::Replay;
-use quorate_node::Error;
-use quorate_node::ErrorKind;
-use quorate_node::Read;
-use quorate_proto::v1;
+use super::{Caller, Failure, Service};
 
 const MAX_EVENTS: u32 = 10_000_000;
 const MAX_PLAN_ITEMS: usize = 65_536;

@@ -3,14 +3,14 @@
 use std::cmp::Reverse;
 
 use prost::Message as _;
-
-use super::Coverage;
-use crate::service::truncate;
 use quorate_codec::rejection;
 use quorate_describe::sentence;
 use quorate_ledger::Revision;
 use quorate_ledger::what_if::Report;
 use quorate_proto::v1;
+
+use super::Coverage;
+use crate::service::truncate;
 
 const MAX_DIFFERENCES: usize = 1_000;
 const MAX_BYTES: usize = 1 << 20;

@@ -5,29 +5,15 @@ mod random;
 
 use std::collections::BTreeMap;
 
-use oracle::Answer;
-use oracle::Ask;
-use oracle::Conflict;
-use oracle::Mode;
-use oracle::Oracle;
-use oracle::Refusal;
-use quorate_ledger::Body;
-use quorate_ledger::Granted;
-use quorate_ledger::Rejection;
+use oracle::{Answer, Ask, Conflict, Mode, Oracle, Refusal};
 use quorate_ledger::calendar::Window;
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::rejection::BookingConflict;
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::rejection::{BookingConflict, Rule};
+use quorate_ledger::{Body, Granted, Rejection};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use super::run::GPUS;
-use super::run::HOUR;
-use super::run::Place;
-use super::run::Run;
-use super::run::START;
-use super::run::place_of;
-use super::run::set;
+use super::run::{GPUS, HOUR, Place, Run, START, place_of, set};
 use crate::tally::Tally;
 
 const RESOURCES: [&str; 2] = [GPUS, "instances"];

@@ -1,14 +1,12 @@
 //! Bookings by brute force: a command is carried out on a copy, and every hour to come is added up before and after.
 //! Times are whole hours from the start of the run.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use quorate_ledger::booking::BookingEnd;
 
-use crate::over_time::run::Place;
-use crate::over_time::run::is_within;
+use crate::over_time::run::{Place, is_within};
 
 pub type Lines = Vec<(Place, u64)>;
 

@@ -3,21 +3,9 @@
 use quorate_codec::command::Message;
 use quorate_proto::v1;
 
-use super::QUOTAS;
-use super::RESOURCES;
-use super::oracle::Ask;
-use super::oracle::Change;
-use super::oracle::Mode;
-use super::oracle::Oracle;
-use super::time_of;
-use crate::over_time::run::GPUS;
-use crate::over_time::run::HOUR;
-use crate::over_time::run::Place;
-use crate::over_time::run::Run;
-use crate::over_time::run::SCOPES;
-use crate::over_time::run::amounts;
-use crate::over_time::run::is_within;
-use crate::over_time::run::set;
+use super::oracle::{Ask, Change, Mode, Oracle};
+use super::{QUOTAS, RESOURCES, time_of};
+use crate::over_time::run::{GPUS, HOUR, Place, Run, SCOPES, amounts, is_within, set};
 
 /// `None` when there is nothing to do it to.
 pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {

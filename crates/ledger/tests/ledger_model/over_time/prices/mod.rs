@@ -10,28 +10,13 @@ mod tariff;
 
 use std::collections::BTreeSet;
 
-use oracle::Ask;
-use oracle::Figures;
-use oracle::Oracle;
-use oracle::Quota;
-use oracle::Refusal;
-use oracle::TICKS_AN_HOUR;
-use quorate_ledger::Body;
-use quorate_ledger::Event;
-use quorate_ledger::Rejection;
+use oracle::{Ask, Figures, Oracle, Quota, Refusal, TICKS_AN_HOUR};
 use quorate_ledger::outcome::Verdict;
+use quorate_ledger::{Body, Event, Rejection};
 use quorate_proto::v1;
-use tariff::COST;
-use tariff::CPUS;
-use tariff::GPU_HOURS;
+use tariff::{COST, CPUS, GPU_HOURS};
 
-use super::run::GPUS;
-use super::run::HOUR;
-use super::run::Run;
-use super::run::SCOPES;
-use super::run::START;
-use super::run::place_of;
-use super::run::set;
+use super::run::{GPUS, HOUR, Run, SCOPES, START, place_of, set};
 use crate::tally::Tally;
 
 const TICK: u64 = HOUR / TICKS_AN_HOUR;

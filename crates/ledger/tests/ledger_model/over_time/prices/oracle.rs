@@ -1,18 +1,11 @@
 //! Cost by a clock that ticks: a command is carried out on a copy, and every budget is added up before and after.
 //! Times are ticks from the start of the run.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::run::GPUS;
-use super::tariff::COST;
-use super::tariff::Charge;
-use super::tariff::GPU_HOURS;
-use super::tariff::Price;
-use super::tariff::Tariff;
-use super::tariff::is_budget;
-use crate::over_time::run::Place;
-use crate::over_time::run::is_within;
+use super::tariff::{COST, Charge, GPU_HOURS, Price, Tariff, is_budget};
+use crate::over_time::run::{Place, is_within};
 
 /// So that few prices come out even in a tick.
 pub const TICKS_AN_HOUR: u64 = 6;

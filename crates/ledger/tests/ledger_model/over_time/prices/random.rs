@@ -4,20 +4,10 @@ use quorate_codec::command::Message;
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use super::TICK;
-use super::oracle::Ask;
-use super::oracle::Lines;
-use super::oracle::Oracle;
-use super::tariff::COST;
-use super::tariff::CPUS;
-use super::tariff::GPU_HOURS;
-use super::tariff::Price;
-use super::tariff::decimals;
-use super::tariff::is_budget;
-use super::time_of;
-use crate::over_time::run::GPUS;
-use crate::over_time::run::Run;
-use crate::over_time::run::SCOPES;
+use super::oracle::{Ask, Lines, Oracle};
+use super::tariff::{COST, CPUS, GPU_HOURS, Price, decimals, is_budget};
+use super::{TICK, time_of};
+use crate::over_time::run::{GPUS, Run, SCOPES};
 
 /// Up to `most` whole units: a round amount, which meets limits exactly, or one with every decimal, which is rounded.
 pub fn amount(run: &mut Run, resource: &str, most: u64) -> u64 {

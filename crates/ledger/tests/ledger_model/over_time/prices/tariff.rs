@@ -1,7 +1,6 @@
 //! Every price that was ever set, and what an amount costs by them. Amounts count the last decimal of their resource.
 
-use crate::over_time::run::GPUS;
-use crate::over_time::run::is_within;
+use crate::over_time::run::{GPUS, is_within};
 
 pub const CPUS: &str = "vcpus";
 pub const GPU_HOURS: &str = "gpu_hours";

@@ -12,10 +12,7 @@ pub(super) mod read;
 mod tests;
 pub(super) mod write;
 
-use prost_reflect::EnumDescriptor;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::Kind;
-use prost_reflect::MessageDescriptor;
+use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 
 /// Converting more than this is long work.
 pub(super) const LARGE_BYTES: usize = 64 << 10;

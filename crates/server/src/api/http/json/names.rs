@@ -1,11 +1,8 @@
 //! What fields and enum values are called in JSON.
 
-use prost_reflect::DynamicMessage;
-use prost_reflect::EnumDescriptor;
-use prost_reflect::EnumValueDescriptor;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::Kind;
-use prost_reflect::MessageDescriptor;
+use prost_reflect::{
+    DynamicMessage, EnumDescriptor, EnumValueDescriptor, FieldDescriptor, Kind, MessageDescriptor,
+};
 
 use super::Shape;
 

@@ -6,26 +6,18 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use prost_reflect::DynamicMessage;
-use prost_reflect::FieldDescriptor;
-use prost_reflect::Kind;
-use prost_reflect::MapKey;
-use prost_reflect::MessageDescriptor;
-use prost_reflect::ReflectMessage as _;
-use prost_reflect::Value;
+use prost_reflect::{
+    DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage as _, Value,
+};
+use quorate_base::values::{duration, time};
+use quorate_ledger::Malformed;
 use serde::Deserialize;
-use serde::de::MapAccess;
-use serde::de::Visitor;
+use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::MAX_VALUES;
-use super::Shape;
-use super::names;
 use super::names::Named;
+use super::{MAX_VALUES, Shape, names};
 use crate::service::truncate;
-use quorate_base::values::duration;
-use quorate_base::values::time;
-use quorate_ledger::Malformed;
 
 /// Reads a body into an empty message, and returns the numbers of the fields that it names. Fields that only
 /// `read_only` has are passed over.

@@ -1,13 +1,12 @@
 use std::collections::BTreeSet;
 
 use prost_reflect::DynamicMessage;
+use quorate_proto::v1;
 use serde_json::json;
 
 use super::*;
-use crate::api::http::parameters;
-use crate::api::http::routes;
 use crate::api::http::routes::POOL;
-use quorate_proto::v1;
+use crate::api::http::{parameters, routes};
 
 fn read<M: prost::Name + Default>(body: &str, query: &str) -> Result<M, String> {
     let mut message = DynamicMessage::new(POOL.get_message_by_name(&M::full_name()).unwrap());

@@ -2,24 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use axum::http::HeaderValue;
-use axum::http::header;
+use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
-use prost_reflect::DynamicMessage;
-use prost_reflect::ReflectMessage as _;
-use prost_reflect::Value;
-use serde::Serialize;
-use serde::Serializer;
-use serde::ser::SerializeMap as _;
-
-use super::LARGE_BYTES;
-use super::Shape;
-use super::names;
-use crate::api::http::routes::POOL;
+use prost_reflect::{DynamicMessage, ReflectMessage as _, Value};
 use quorate_base::long_work::aside_if;
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
+
+use super::{LARGE_BYTES, Shape, names};
+use crate::api::http::routes::POOL;
 
 /// On one line.
 pub(in crate::api::http) fn text<M: prost::Name>(message: &M) -> String {

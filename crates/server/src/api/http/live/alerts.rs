@@ -1,14 +1,13 @@
 //! Cost alerts.
 
-use rust_decimal::Decimal;
-
-use super::messages::about;
-use crate::service::Service;
-use crate::service::percent;
 use quorate_ledger::price::COST;
 use quorate_proto::rest::v1::LiveData;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
+use rust_decimal::Decimal;
+
+use super::messages::about;
+use crate::service::{Service, percent};
 
 /// In percent of the limit, ascending.
 const THRESHOLDS: [u32; 2] = [80, 100];

@@ -1,23 +1,11 @@
 //! The messages of one reader, from a watch.
 
-use std::collections::BTreeMap;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use futures_util::stream::BoxStream;
-use tokio::time::Instant;
-use tokio::time::timeout_at;
-
-use super::alerts;
-use super::messages;
-use crate::service::Caller;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::Watched;
-use crate::service::normalize_names;
+use futures_util::{StreamExt as _, stream};
 use quorate_base::panics::isolate_stream;
 use quorate_ledger::Malformed;
 use quorate_proto::rest::v1 as rest;
@@ -25,6 +13,10 @@ use quorate_proto::rest::v1::LiveType;
 use quorate_proto::v1;
 use quorate_proto::v1::watch_request::Start;
 use quorate_proto::v1::watch_response::Item;
+use tokio::time::{Instant, timeout_at};
+
+use super::{alerts, messages};
+use crate::service::{Caller, Failure, Service, Watched, normalize_names};
 
 const MAX_COALESCE_MS: u64 = 10_000;
 

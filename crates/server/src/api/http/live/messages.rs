@@ -1,18 +1,16 @@
 //! The live messages of one event. Their order depends on the event alone: cursors count them.
 
-use rust_decimal::Decimal;
-
-use crate::service::Service;
-use crate::service::percent;
 use quorate_base::values::quota_id;
 use quorate_codec::number;
 use quorate_describe as describe;
 use quorate_proto::rest::v1 as rest;
-use quorate_proto::rest::v1::LiveData;
-use quorate_proto::rest::v1::LiveType;
+use quorate_proto::rest::v1::{LiveData, LiveType};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 use quorate_proto::v1::rejection::Reason;
+use rust_decimal::Decimal;
+
+use crate::service::{Service, percent};
 
 fn text(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())

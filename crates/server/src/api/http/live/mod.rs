@@ -16,26 +16,18 @@ use std::convert::Infallible;
 
 use axum::body::Body;
 use axum::extract::FromRequestParts as _;
-use axum::extract::ws::CloseFrame;
-use axum::extract::ws::Message;
-use axum::extract::ws::WebSocket;
-use axum::extract::ws::WebSocketUpgrade;
-use axum::extract::ws::close_code;
+use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::http::header;
 use axum::response::IntoResponse as _;
-use futures_util::SinkExt as _;
-use futures_util::StreamExt as _;
-
-use self::feed::Update;
-use self::feed::Updates;
-use super::Problem;
-use super::call::Answer;
-use super::call::Call;
-use super::json::write;
+use futures_util::{SinkExt as _, StreamExt as _};
 use quorate_ledger::Malformed;
-use quorate_ledger::access::PERMISSION_DENIED;
-use quorate_ledger::access::UNAUTHENTICATED;
+use quorate_ledger::access::{PERMISSION_DENIED, UNAUTHENTICATED};
 use quorate_proto::rest::v1 as rest;
+
+use self::feed::{Update, Updates};
+use super::Problem;
+use super::call::{Answer, Call};
+use super::json::write;
 
 /// A reader has nothing to say but pings.
 const MAX_INCOMING_BYTES: usize = 1 << 10;

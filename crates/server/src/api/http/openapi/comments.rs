@@ -1,8 +1,6 @@
 //! Descriptions and examples, from the comments in the protos.
 
-use prost_reflect::FieldDescriptor;
-use prost_reflect::FileDescriptor;
-use prost_reflect::MethodDescriptor;
+use prost_reflect::{FieldDescriptor, FileDescriptor, MethodDescriptor};
 use serde_json::Value;
 
 /// The comment above an item, with each paragraph on one line.

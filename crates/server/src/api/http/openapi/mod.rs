@@ -9,19 +9,12 @@ mod comments;
 mod schemas;
 
 use prost_reflect::FieldDescriptor;
-use serde_json::Map;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
-use self::schemas::Direction;
-use self::schemas::Schemas;
-use super::json::Shape;
-use super::json::names;
-use super::parameters;
-use super::rate_limit;
-use super::routes;
-use super::routes::POOL;
-use super::routes::Route;
+use self::schemas::{Direction, Schemas};
+use super::json::{Shape, names};
+use super::routes::{POOL, Route};
+use super::{parameters, rate_limit, routes};
 
 const DESCRIPTION: &str = "\
 A replicated quota ledger. Any node answers every route.

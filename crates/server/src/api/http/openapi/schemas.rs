@@ -2,17 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use prost_reflect::FieldDescriptor;
-use prost_reflect::Kind;
-use prost_reflect::MessageDescriptor;
-use serde_json::Map;
-use serde_json::Value;
-use serde_json::json;
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
+use quorate_base::values::quota_id;
+use serde_json::{Map, Value, json};
 
 use super::comments;
-use crate::api::http::json::Shape;
-use crate::api::http::json::names;
-use quorate_base::values::quota_id;
+use crate::api::http::json::{Shape, names};
 
 /// Input takes more forms than output has.
 #[derive(Clone, Copy, PartialEq, Eq)]

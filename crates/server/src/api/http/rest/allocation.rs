@@ -1,17 +1,15 @@
 //! Allocations: holds that are committed at once unless they have a time to live.
 
 use axum::http::StatusCode;
-
-use super::created;
-use crate::api::http::Problem;
-use crate::api::http::call::Answer;
-use crate::api::http::call::Call;
-use crate::api::http::json::write;
-use crate::service::Lines;
-use crate::service::truncate;
 use quorate_ledger::Malformed;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
+
+use super::created;
+use crate::api::http::Problem;
+use crate::api::http::call::{Answer, Call};
+use crate::api::http::json::write;
+use crate::service::{Lines, truncate};
 
 fn hold_id(id: &str) -> Result<u64, Problem> {
     let detail = || format!("{:?} is no id of an allocation", truncate(id, 100));

@@ -3,25 +3,19 @@
 //! A retry under an idempotency key must send the command of its first attempt, whatever has happened since. So a
 //! read never supplies a value for a command, and where it chooses between commands the key is looked up first.
 
-use axum::http::StatusCode;
-use axum::http::header;
-use prost_reflect::DynamicMessage;
-use prost_reflect::ReflectMessage as _;
+use axum::http::{StatusCode, header};
+use prost_reflect::{DynamicMessage, ReflectMessage as _};
+use quorate_ledger::Malformed;
+use quorate_proto::rest::v1 as rest;
+use quorate_proto::{FieldMask, v1};
 
-use super::created;
-use super::quota;
 use super::quota::name_of;
+use super::{created, quota};
 use crate::api::http::Problem;
-use crate::api::http::call::Answer;
-use crate::api::http::call::Call;
+use crate::api::http::call::{Answer, Call};
 use crate::api::http::json::write;
 use crate::api::http::routes::POOL;
-use crate::service::Failure;
-use crate::service::normalize_names;
-use quorate_ledger::Malformed;
-use quorate_proto::FieldMask;
-use quorate_proto::rest::v1 as rest;
-use quorate_proto::v1;
+use crate::service::{Failure, normalize_names};
 
 /// The ledger has no default for it.
 const DEFAULT_MAX_BURST_MS: u64 = 5 * 60_000;

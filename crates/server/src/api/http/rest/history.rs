@@ -3,17 +3,15 @@
 use std::borrow::Cow;
 
 use axum::http::header;
-use axum::response::IntoResponse as _;
-use axum::response::Response;
-
-use crate::api::http::call::Answer;
-use crate::api::http::call::Call;
-use crate::api::http::json::write;
-use crate::service::Failure;
+use axum::response::{IntoResponse as _, Response};
 use quorate_ledger::Malformed;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
 use quorate_proto::v1::UsagePeriod;
+
+use crate::api::http::call::{Answer, Call};
+use crate::api::http::json::write;
+use crate::service::Failure;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;

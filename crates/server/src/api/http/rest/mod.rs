@@ -14,19 +14,14 @@ mod history;
 mod quota;
 mod reservation;
 
-use axum::http::HeaderValue;
-use axum::http::StatusCode;
-use axum::http::header;
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
-
-use super::Problem;
-use super::call::Answer;
-use super::call::Call;
-use super::call::Handler;
-use super::json::write;
-use super::live;
-use crate::service::Operation;
 use quorate_proto::rest::v1 as rest;
+
+use super::call::{Answer, Call, Handler};
+use super::json::write;
+use super::{Problem, live};
+use crate::service::Operation;
 
 /// The handler of an RPC, and the operation that it is admitted and scheduled as.
 pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {

@@ -1,22 +1,16 @@
 //! A quota as a flat resource with an id, and the routes that read it.
 
-use axum::http::HeaderValue;
-use axum::http::StatusCode;
-use axum::http::header;
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
-use rust_decimal::Decimal;
-
-use crate::api::http::Problem;
-use crate::api::http::call::Answer;
-use crate::api::http::call::Call;
-use crate::api::http::json::write;
-use crate::service::Failure;
-use crate::service::Service;
-use crate::service::percent;
-use crate::service::truncate;
 use quorate_base::values::quota_id;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use crate::api::http::Problem;
+use crate::api::http::call::{Answer, Call};
+use crate::api::http::json::write;
+use crate::service::{Failure, Service, percent, truncate};
 
 /// What an id stands for.
 pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {

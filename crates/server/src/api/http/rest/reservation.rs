@@ -1,12 +1,12 @@
 //! Reservations: bookings of one line and one window.
 
-use super::created;
-use crate::api::http::call::Answer;
-use crate::api::http::call::Call;
-use crate::api::http::json::write;
-use crate::service::Failure;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
+
+use super::created;
+use crate::api::http::call::{Answer, Call};
+use crate::api::http::json::write;
+use crate::service::Failure;
 
 /// Names the fields of a booking as a flat request has them.
 fn flat(failure: Failure) -> Failure {
