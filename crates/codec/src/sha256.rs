@@ -1,8 +1,8 @@
 //! SHA-256 as everything here takes it, but for the checks of proofs: they take `sha2`, and so share nothing with
 //! what makes proofs.
 //!
-//! Many messages are hashed side by side where that is faster: it takes about half of the time that `ring` takes for
-//! one after the other, and a third where the processor has no instructions for SHA-256.
+//! Many messages are hashed side by side where that is faster: with the processor's SHA instructions, in about half
+//! the time that `ring` takes for one after the other.
 
 use std::sync::LazyLock;
 
@@ -64,8 +64,6 @@ fn faster() -> Option<HashMany> {
         // For these instructions some processors slow down everything else.
         let slows_down = tape_sha256::backend().starts_with("avx512");
         return (!slows_down).then_some(tape_sha256::hash_many_prefixed);
-    } else if is_x86_feature_detected!("avx2") {
-        return Some(tape_sha256_avx2::hash_many_prefixed);
     }
     None
 }
