@@ -3,12 +3,14 @@
 //!
 //! Knows nothing of what is asked, only whether it may be asked again.
 
+use std::any::Any;
 use std::error::Error;
 use std::future::Future;
-use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use quorate_proto::v1::rejection::Reason;
 use tokio::time::Instant;
 use tonic::transport::Channel;
@@ -33,6 +35,12 @@ const REFUSALS_PER_NODE: u32 = 4;
 const NO_TIME: &str = "the deadline passed before the first try";
 const NO_PLACE: &str = "it was not sent: this client has as many calls under way as the cluster answers in time; ask \
                         for less, or try again later";
+
+/// The response message of any RPC.
+type Reply = Box<dyn Any + Send>;
+
+/// Sends one try, given a request with its metadata and without its message.
+type Attempt<'a> = dyn Fn(Channel, Request<()>) -> BoxFuture<'static, Result<Reply, Status>> + Sync + 'a;
 
 /// What asking twice does, and so what a call that nobody answered means.
 #[derive(Debug, Clone, Copy)]
@@ -68,10 +76,20 @@ impl Client {
     /// same but for its deadline, each time.
     pub(super) async fn call<Q, A, S, F>(&self, repeat: Repeat, message: Q, send: S) -> Result<A, ClientError>
     where
-        Q: Clone,
-        S: Fn(Channel, Request<Q>) -> F,
-        F: Future<Output = Result<Response<A>, Status>>,
+        Q: Clone + Send + Sync,
+        A: Send + 'static,
+        S: Fn(Channel, Request<Q>) -> F + Send + Sync,
+        F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
+        let attempt = |channel, request: Request<()>| {
+            let sent = send(channel, request.map(|()| message.clone()));
+            sent.map_ok(|reply| Box::new(reply.into_inner()) as Reply).boxed()
+        };
+        Ok(*self.retry(repeat, &attempt).await?.downcast().expect("it is the reply of this RPC"))
+    }
+
+    /// Not generic, so that the loop is compiled once and not for each RPC.
+    async fn retry(&self, repeat: Repeat, attempt: &Attempt<'_>) -> Result<Reply, ClientError> {
         let inner = &*self.inner;
         let deadline = Instant::now() + inner.timeout;
         let (mut pauses, mut maybe_sent, mut last) = (Pauses::default(), false, None);
@@ -94,14 +112,11 @@ impl Client {
                 _ => self.node_to_ask(),
             };
             let limit = if self.read.is_past() { rest } else { rest.min(inner.try_timeout) };
-            let request = self.request(message.clone(), limit);
+            let mut request = self.request_without_deadline(());
+            request.set_timeout(limit);
             // The channel keeps the deadline of the request too, but not while it waits for a
             // connection.
-            let answer = {
-                // Where it is: what is under way of a call is large, and would be copied.
-                let call = pin!(send(inner.nodes.channel(node), request));
-                tokio::time::timeout(limit, call).await
-            };
+            let answer = tokio::time::timeout(limit, attempt(inner.nodes.channel(node), request)).await;
             let answer = answer
                 .unwrap_or_else(|_| Err(Status::deadline_exceeded(format!("no answer within {limit:?}"))));
             let halfway = begin + limit / 2;
@@ -114,7 +129,7 @@ impl Client {
                         // Its caller learns from `endpoint` which node has done it.
                         inner.nodes.prefer_if_given(node);
                     }
-                    return Ok(reply.into_inner());
+                    return Ok(reply);
                 }
                 Err(status) => status,
             };
@@ -160,12 +175,6 @@ impl Client {
             }
             last = Some(said);
         }
-    }
-
-    fn request<Q>(&self, message: Q, limit: Duration) -> Request<Q> {
-        let mut request = self.request_without_deadline(message);
-        request.set_timeout(limit);
-        request
     }
 
     /// For a stream, which lives as long as somebody has commands for it.
@@ -368,9 +377,11 @@ mod tests {
             let options = ClientOptions { timeout, seed: Some(seed), ..Default::default() };
             let client = Client::new(&["127.0.0.1:1".to_owned()], options).expect("an address");
             let begin = Instant::now();
-            let node = async |_, _| match begin.elapsed() {
-                Duration::ZERO => Err(put_off("OVERLOADED", timeout)),
-                _ => Ok(Response::new(())),
+            let node = |_, _| {
+                std::future::ready(match begin.elapsed() {
+                    Duration::ZERO => Err(put_off("OVERLOADED", timeout)),
+                    _ => Ok(Response::new(())),
+                })
             };
             let is_granted = client.call(Repeat::Command(new_request_id()), (), node).await.is_ok();
             assert_eq!(is_granted, begin.elapsed() <= timeout * 3 / 4, "after {:?}", begin.elapsed());

@@ -1,8 +1,8 @@
 //! The breaker over the real retry loop, with scripted answers and paused time.
 
-use std::cell::Cell;
 use std::collections::HashMap;
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tonic::{ConnectError, Response};
 use tonic_types::{ErrorDetails, StatusExt as _};
@@ -34,9 +34,9 @@ fn down() -> Status {
 
 /// Sends a command whose tries fail as scripted, the last again and again; without a script it is answered. True for an outage.
 async fn send(breaker: &CircuitBreaker, script: &[Status]) -> bool {
-    let tries = Cell::new(0_usize);
+    let tries = AtomicUsize::new(0);
     let node = |_: tonic::transport::Channel, _: tonic::Request<()>| {
-        let status = script.get(tries.replace(tries.get() + 1)).or(script.last());
+        let status = script.get(tries.fetch_add(1, Ordering::Relaxed)).or(script.last());
         std::future::ready(status.cloned().map_or(Ok(Response::new(())), Err))
     };
     let call = |client: Client| async move { client.call(Repeat::Command(new_request_id()), (), node).await };
