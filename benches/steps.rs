@@ -115,12 +115,11 @@ impl Entries {
     }
 
     fn read(&self) -> Duration {
-        let mut familiar = Default::default();
         let mut time = Duration::ZERO;
         for entry in &self.reservations {
             count(&mut time, || {
                 let payload = batch::unpack(entry).expect("a payload");
-                let mut reader = batch::Reader::open(&payload, Some(&mut familiar)).expect("an entry");
+                let mut reader = batch::Reader::open(&payload, None).expect("an entry");
                 while reader.go_on().expect("a part of it") {}
             });
         }
@@ -128,7 +127,7 @@ impl Entries {
     }
 
     fn decide(&self) -> Duration {
-        let (mut state, mut familiar) = (State::default(), Default::default());
+        let mut state = State::default();
         let mut time = Duration::ZERO;
         for (index, entry) in (1..).zip(std::iter::once(&self.tree).chain(&self.reservations)) {
             if index == 2 {
@@ -136,7 +135,7 @@ impl Entries {
             }
             count(&mut time, || {
                 let payload = batch::unpack(entry).expect("a payload");
-                let reader = batch::Reader::open(&payload, Some(&mut familiar)).expect("an entry");
+                let reader = batch::Reader::open(&payload, None).expect("an entry");
                 let position = Position { term: 1, index };
                 drop(decide(&mut state, NOW_MS.into(), reader, position).expect("all of it"));
             });

@@ -5,9 +5,10 @@ pub use quorate_codec::Corrupt;
 
 pub mod batch {
     pub use quorate_codec::batch::{
-        Canonical, Decoded, LARGEST, Prepared, Reader, commands, decode, encode, encode_request, encoded,
-        fingerprint, join, pack, unpack,
+        Decoded, LARGEST, Prepared, Reader, commands, decode, encode, encode_request, encoded, fingerprint,
+        join, pack, unpack,
     };
+    pub use quorate_codec::familiar::Canonical;
 }
 pub mod block {
     pub use quorate_codec::block::{decode, event, events, in_full, push, sent};

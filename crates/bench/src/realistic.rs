@@ -1,5 +1,4 @@
-//! The jobs and amounts of `--realistic`: no two reservations of a run are the same command, so none is
-//! served from a node's decode cache.
+//! The jobs and amounts of `--realistic`: no two reservations of a run are the same command.
 //!
 //! Knows nothing of scopes or of how a reservation is sent.
 

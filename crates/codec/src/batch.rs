@@ -94,7 +94,7 @@ impl Prepared {
     pub fn decode_all(requests: Vec<Vec<u8>>) -> Result<Vec<Self>, Corrupt> {
         let mut names = Names::default();
         let decode = |bytes: Vec<u8>| {
-            let request = Unread::new(&bytes)?.read(&mut names, None)?;
+            let request = Unread::new(&bytes)?.read(&mut names)?;
             Ok(Self { request, bytes })
         };
         requests.into_iter().map(decode).collect()
@@ -140,33 +140,6 @@ impl Unhashed {
     pub(super) fn hash_all(all: &mut Vec<Self>) -> impl Iterator<Item = Prepared> {
         let hashes = sha256_of_each(&[], &all.iter().map(Self::command).collect::<Vec<_>>());
         all.drain(..).zip(hashes).map(|(request, hash)| request.with(start_of(hash)))
-    }
-}
-
-/// What is the same in all requests with one command, whoever sends them.
-#[derive(Debug)]
-pub struct Canonical {
-    command: Command,
-    fingerprint: Fingerprint,
-    /// Of a request.
-    field: Box<[u8]>,
-}
-
-impl Canonical {
-    pub(super) fn of(request: &Request) -> Self {
-        let mut field = Vec::with_capacity(USUAL);
-        write_command(&mut field, &request.command);
-        Self { command: request.command.clone(), fingerprint: request.fingerprint, field: field.into() }
-    }
-
-    /// What [`Prepared::new`] would make of it.
-    #[inline]
-    pub(super) fn under(&self, id: RequestId, actor: Arc<str>, reason: Arc<str>) -> Prepared {
-        let request =
-            Request { id, fingerprint: self.fingerprint, actor, reason, command: self.command.clone() };
-        let (mut bytes, _) = begin(&request);
-        bytes.extend_from_slice(&self.field);
-        Prepared { request, bytes }
     }
 }
 
@@ -301,12 +274,11 @@ pub struct Reader<'a> {
     /// How many of them were read.
     read: usize,
     names: Names,
-    familiar: Option<&'a mut Familiar<Reserve>>,
 }
 
 impl<'a> Reader<'a> {
-    /// At the first part, which has no requests if the entry has none. Commands that are familiar are not read again.
-    pub fn open(bytes: &'a [u8], familiar: Option<&'a mut Familiar<Reserve>>) -> Result<Self, Corrupt> {
+    /// At the first part, which has no requests if the entry has none.
+    pub fn open(bytes: &'a [u8], _: Option<&'a mut Familiar<Reserve>>) -> Result<Self, Corrupt> {
         let mut stamp = Stamp::from(0);
         let (mut refused_clock, mut refused_node) = (None, 0);
         // Not too few, as most are: what is not used of it costs nothing. And not too many when few of them are large.
@@ -324,7 +296,7 @@ impl<'a> Reader<'a> {
         stamp.refused = refused_clock.map(|clock| RefusedClock { clock, node: refused_node });
         let most = requests.len().min(TOGETHER);
         let part = Decoded { stamp, requests: Vec::with_capacity(most), commands: Vec::with_capacity(most) };
-        let mut reader = Self { part, requests, read: 0, names: Names::default(), familiar };
+        let mut reader = Self { part, requests, read: 0, names: Names::default() };
         reader.go_on()?;
         Ok(reader)
     }
@@ -341,7 +313,7 @@ impl<'a> Reader<'a> {
 
     /// Reads the next part; false when there is none.
     pub fn go_on(&mut self) -> Result<bool, Corrupt> {
-        let Self { part: Decoded { requests, commands, .. }, names, familiar, .. } = self;
+        let Self { part: Decoded { requests, commands, .. }, names, .. } = self;
         requests.clear();
         commands.clear();
         let Some(next) = self.requests[self.read..].chunks(TOGETHER).next() else { return Ok(false) };
@@ -351,11 +323,8 @@ impl<'a> Reader<'a> {
             unread.push(Unread::new(request)?);
         }
         commands.extend(unread.iter().map(Unread::one));
-        if let Some(familiar) = familiar {
-            familiar.warm(commands.iter().copied(), |reserve| reserve.lines()[0].if_sequence);
-        }
         for request in &unread {
-            requests.push(request.read(names, familiar.as_deref_mut())?);
+            requests.push(request.read(names)?);
         }
         Ok(true)
     }
@@ -418,7 +387,7 @@ impl<'a> Unread<'a> {
     }
 
     #[inline]
-    fn read(&self, names: &mut Names, familiar: Option<&mut Familiar<Reserve>>) -> Result<Request, Corrupt> {
+    fn read(&self, names: &mut Names) -> Result<Request, Corrupt> {
         let corrupt = |error: prost::DecodeError| Corrupt::new(WHAT, error);
         Ok(Request {
             id: request_id(self.id)?,
@@ -426,7 +395,7 @@ impl<'a> Unread<'a> {
             actor: again(&mut names.actor, self.actor)?,
             reason: again(&mut names.reason, self.reason)?,
             command: match required(self.command, WHAT, "the command")? {
-                (ONE, one) => match plain_reserve(one, names, familiar) {
+                (ONE, one) => match command::read_plain_reserve(one, &mut names.resource) {
                     Some(reserve) => reserve,
                     None => logged(Logged::One(v1::BatchCommand::decode(one).map_err(corrupt)?))?,
                 },
@@ -434,22 +403,6 @@ impl<'a> Unread<'a> {
             },
         })
     }
-}
-
-#[inline]
-fn plain_reserve(
-    bytes: &[u8],
-    names: &mut Names,
-    mut familiar: Option<&mut Familiar<Reserve>>,
-) -> Option<Command> {
-    if let Some(known) = familiar.as_mut().and_then(|familiar| familiar.get(bytes)) {
-        return Some(Command::Reserve(known.clone()));
-    }
-    let command = command::read_plain_reserve(bytes, &mut names.resource)?;
-    if let (Some(familiar), Command::Reserve(reserve)) = (familiar, &command) {
-        familiar.meet(bytes, || reserve.clone());
-    }
-    Some(command)
 }
 
 fn logged(message: Logged) -> Result<Command, Corrupt> {
@@ -465,7 +418,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_that_comes_again_is_not_read_again_and_is_the_same() {
+    fn an_entry_that_is_read_in_parts_has_all_its_requests() {
         let request = |number: u8| {
             let amount = (1 + number % 2).to_string();
             let line =
@@ -477,17 +430,12 @@ mod tests {
         };
         let requests: Vec<_> = (0..70).map(request).collect();
         let entry = encode(&1.into(), &requests);
-        let mut familiar = Familiar::default();
-        let mut reader = Reader::open(&entry, Some(&mut familiar)).expect("an entry");
+        let mut reader = Reader::open(&entry, None).expect("an entry");
         let mut decoded = reader.part().requests.clone();
         while reader.go_on().expect("a part") {
             decoded.extend_from_slice(&reader.part().requests);
         }
         assert_eq!(decoded, requests);
-        let [Command::Reserve(one), Command::Reserve(again)] = [4, 68].map(|at| &decoded[at].command) else {
-            panic!("they are reservations");
-        };
-        assert!(std::ptr::eq(one.lines(), again.lines()));
     }
 
     #[test]

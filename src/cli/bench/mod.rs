@@ -35,8 +35,8 @@ One thread asks, from this machine. Latency is that of a call, from when it shou
 fixed --rate that may be long before it did. Throughput is what was granted or answered; what was
 denied, refused or unknown is counted by itself.
 
-Without --realistic every reservation is for one unit and has no job, so commands repeat and nodes
-serve them from their decode cache. Use --realistic to see what a scheduler would get.
+Without --realistic every reservation is for one unit and has no job, so commands repeat.
+Use --realistic to see what a scheduler would get.
 
 With --protocol http and no mode it measures allocations over HTTP against unary gRPC, and then the
 latency of checks, the overview, the utilization and a scrape, each for --duration.

@@ -10,8 +10,8 @@ use quorate_ledger::{Command, Name, RequestId};
 use quorate_proto::v1;
 
 use super::plain::{RESERVE, read_reserve_request};
-use crate::batch::{Canonical, Prepared, Unhashed};
-use crate::familiar::Familiar;
+use crate::batch::{Prepared, Unhashed};
+use crate::familiar::{Canonical, Familiar};
 use crate::fields::Fields;
 
 const WHAT: &str = "a batch";
@@ -38,12 +38,11 @@ pub enum Sent {
     Message(Box<v1::BatchCommand>),
 }
 
-/// Reservations that came to a node before, by what follows their request ids.
+/// Ignored; the released [`Reader::new`] takes one.
 pub type SentBefore = Arc<Mutex<Familiar<Canonical>>>;
 
 /// Reads the commands of one caller.
 pub struct Reader {
-    before: SentBefore,
     actor: Arc<str>,
     reason: Arc<str>,
     /// That of the line before: it mostly is the same.
@@ -52,104 +51,63 @@ pub struct Reader {
 
 impl Reader {
     /// Of somebody who asks for a reason.
-    pub fn new(before: SentBefore, actor: Arc<str>, reason: Arc<str>) -> Self {
-        Self { before, actor, reason, resource: None }
+    pub fn new(_: SentBefore, actor: Arc<str>, reason: Arc<str>) -> Self {
+        Self { actor, reason, resource: None }
     }
 
-    /// A command from its bytes.
+    /// Decodes one command.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Sent, DecodeError> {
-        Ok(match self.begin(bytes)? {
-            Begun::Done(sent) => sent,
-            Begun::New(new, request) => self.end(new, request.hash()),
+        Ok(match self.plain(bytes) {
+            Some((tag, request)) => Sent::Plain { tag, request: request.hash() },
+            None => Sent::Message(Box::decode(bytes)?),
         })
     }
 
-    /// The same of many, in their order, and sooner.
+    /// Decodes many commands in order, faster than calling `read` on each: reservations are hashed together.
     pub fn read_all<'a>(
         &mut self,
         commands: impl Iterator<Item = &'a [u8]>,
         mut take: impl FnMut(Sent),
     ) -> Result<(), DecodeError> {
-        let mut waiting = Waiting::default();
+        let mut pending = Pending::default();
         for bytes in commands {
-            match self.begin(bytes)? {
-                Begun::Done(sent) if waiting.order.is_empty() => take(sent),
-                Begun::Done(sent) => waiting.order.push(Turn::Done(sent)),
-                Begun::New(new, request) => {
-                    waiting.order.push(Turn::New(new));
-                    waiting.requests.push(request);
+            if let Some((tag, request)) = self.plain(bytes) {
+                pending.tags.push(tag);
+                pending.requests.push(request);
+                if pending.tags.len() == TOGETHER {
+                    pending.flush(&mut take);
                 }
-            }
-            if waiting.order.len() == TOGETHER {
-                self.end_all(&mut waiting, &mut take);
+            } else {
+                pending.flush(&mut take);
+                take(Sent::Message(Box::decode(bytes)?));
             }
         }
-        self.end_all(&mut waiting, &mut take);
+        pending.flush(&mut take);
         Ok(())
     }
 
+    /// The fast path: a usual reservation, with its tag.
     #[inline]
-    fn begin<'a>(&mut self, bytes: &'a [u8]) -> Result<Begun<'a>, DecodeError> {
-        self.plain(bytes).map_or_else(|| Box::decode(bytes).map(Sent::Message).map(Begun::Done), Ok)
-    }
-
-    #[inline]
-    fn plain<'a>(&mut self, bytes: &'a [u8]) -> Option<Begun<'a>> {
+    fn plain(&mut self, bytes: &[u8]) -> Option<(u64, Unhashed)> {
         let (tag, id, asked) = parts_of_plain(bytes)?;
-        let (actor, reason) = (Arc::clone(&self.actor), Arc::clone(&self.reason));
-        // To read it takes less than to wait for another caller.
-        if let Ok(mut before) = self.before.try_lock()
-            && let Some(known) = before.get(asked)
-        {
-            return Some(Begun::Done(Sent::Plain { tag, request: known.under(id, actor, reason) }));
-        }
         let command = read_reserve_request(asked, &mut self.resource).filter(is_ascii)?;
-        Some(Begun::New(New { tag, asked }, Unhashed::new(id, actor, reason, command)))
-    }
-
-    #[inline]
-    fn end(&self, New { tag, asked }: New<'_>, request: Prepared) -> Sent {
-        if let Ok(mut before) = self.before.try_lock() {
-            before.meet(asked, || Canonical::of(&request.request));
-        }
-        Sent::Plain { tag, request }
-    }
-
-    fn end_all(&self, waiting: &mut Waiting<'_>, take: &mut impl FnMut(Sent)) {
-        let mut requests = Unhashed::hash_all(&mut waiting.requests);
-        for turn in waiting.order.drain(..) {
-            take(match turn {
-                Turn::Done(sent) => sent,
-                Turn::New(new) => self.end(new, requests.next().expect("each new one has a request")),
-            });
-        }
+        Some((tag, Unhashed::new(id, Arc::clone(&self.actor), Arc::clone(&self.reason), command)))
     }
 }
 
-/// A usual reservation that is not familiar, with what follows its request id.
-#[derive(Clone, Copy)]
-struct New<'a> {
-    tag: u64,
-    asked: &'a [u8],
-}
-
-/// A command that is read as far as it is by itself.
-enum Begun<'a> {
-    Done(Sent),
-    New(New<'a>, Unhashed),
-}
-
-/// New ones that are hashed together, and those that came behind them.
+/// Consecutive reservations that are not hashed yet.
 #[derive(Default)]
-struct Waiting<'a> {
-    order: Vec<Turn<'a>>,
-    /// Of the new ones.
+struct Pending {
+    tags: Vec<u64>,
     requests: Vec<Unhashed>,
 }
 
-enum Turn<'a> {
-    Done(Sent),
-    New(New<'a>),
+impl Pending {
+    fn flush(&mut self, take: &mut impl FnMut(Sent)) {
+        for (request, tag) in Unhashed::hash_all(&mut self.requests).zip(self.tags.drain(..)) {
+            take(Sent::Plain { tag, request });
+        }
+    }
 }
 
 /// Whether a reservation is canonical for certain. Any other is left to the message, which the service normalises.
@@ -199,8 +157,6 @@ pub fn independent_commands(batch: &[u8]) -> Option<Vec<Range<usize>>> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_ledger::Request;
-
     use super::*;
     use crate::command;
     use crate::command::Message;
@@ -241,7 +197,7 @@ mod tests {
             let mut command = reservation(tag);
             let Some(Message::Reserve(reserve)) = &mut command.command else { panic!("a reservation") };
             match tag % 7 {
-                // Soon familiar, left to the message, and new with many lengths.
+                // Repeated, left to the message, and new with many lengths.
                 0 | 1 => {}
                 2 => reserve.largest_holders = 1,
                 _ => reserve.job = "j".repeat(tag.try_into().expect("a small one")),
@@ -261,19 +217,7 @@ mod tests {
     #[test]
     fn whatever_is_read_without_a_message_is_what_the_message_leads_to() {
         let mut read = 0;
-        // What somebody else has sent is familiar, and says nothing of him.
-        let before = SentBefore::default();
-        let mut other = Reader::new(Arc::clone(&before), "bert".into(), "".into());
-        (0..2).for_each(|_| drop(plain(&mut other, &reservation(7).encode_to_vec())));
-        let mut reader = Reader::new(before, "anna".into(), "why".into());
-        let [one, again] = [1, 2].map(|tag| match plain(&mut reader, &reservation(tag).encode_to_vec()) {
-            Some(Sent::Plain {
-                request: Prepared { request: Request { command: Command::Reserve(reserve), .. }, .. },
-                ..
-            }) => reserve,
-            other => panic!("{other:?}"),
-        });
-        assert!(std::ptr::eq(one.lines(), again.lines()), "it was read again");
+        let mut reader = Reader::new(SentBefore::default(), "anna".into(), "why".into());
         for tag in [0, 300] {
             let bytes = reservation(tag).encode_to_vec();
             assert!(plain(&mut reader, &bytes).is_some());

@@ -52,9 +52,7 @@ use quorate_base::long_work::{aside, wait_aside};
 use quorate_base::panics::fatal;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Reader;
-use quorate_codec::familiar::Familiar;
 use quorate_codec::{batch, counted, event, keys, local};
-use quorate_ledger as ledger;
 use quorate_ledger::rows::{Changes, RowKey};
 use quorate_ledger::{LogTime, Outcome, Revision, State};
 use quorate_proto::storage::v1 as storage;
@@ -108,8 +106,6 @@ pub struct Replica {
     version: SharedVersion,
     /// The newest events, for whoever folds them.
     fresh: FreshEvents,
-    /// Commands of earlier entries.
-    familiar: Mutex<Familiar<ledger::command::Reserve>>,
     /// The newest snapshot of this run.
     snapshot: Mutex<Option<(LogPosition, Arc<dyn Snapshot>)>>,
     /// Raised before a snapshot replaces everything, and after: odd in between.
@@ -146,7 +142,6 @@ impl Replica {
             progress: watch::Sender::new(progress),
             version: SharedVersion::default(),
             fresh: FreshEvents::default(),
-            familiar: Mutex::default(),
             snapshot: Mutex::new(None),
             generation: AtomicU64::new(0),
             checkpoints: AtomicU64::new(0),
@@ -361,9 +356,7 @@ impl Replica {
             EntryBody::Batch(packed) => Some(batch::unpack(packed)?),
             EntryBody::Blank | EntryBody::Membership(_) => None,
         };
-        let mut familiar = self.familiar.lock().expect(NO_PANIC);
-        let cache = Some(&mut *familiar);
-        let reader = payload.as_deref().map(|bytes| self.or_stop(id, bytes, || Reader::open(bytes, cache)));
+        let reader = payload.as_deref().map(|bytes| self.or_stop(id, bytes, || Reader::open(bytes, None)));
         let reader = reader.transpose()?;
         let (_applying, writing) = (self.applying(), self.writing());
         let mut current = self.current_mut();

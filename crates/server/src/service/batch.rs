@@ -64,7 +64,7 @@ impl super::Command for EncodedBatch {
 
 impl Service {
     fn reader(&self, caller: &Caller) -> Reader {
-        Reader::new(self.decode_cache.clone(), caller.actor.clone(), caller.reason.clone())
+        Reader::new(Default::default(), caller.actor.clone(), caller.reason.clone())
     }
 
     /// From an encoded `BatchRequest` to an encoded `BatchResponse`: aside, unless there is no room for it.

@@ -87,7 +87,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::panics::Isolated;
-use quorate_codec::command::sent::SentBefore;
 use quorate_config::envoy::EnvoySettings;
 use quorate_ledger::text::EXTENDED_SINCE;
 use quorate_node::Node;
@@ -113,7 +112,6 @@ pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct Service {
     node: Arc<Node>,
-    decode_cache: SentBefore,
     plans: Arc<rollout::Limits>,
     /// One what-if at a time: each holds two copies of the state.
     what_if: Arc<tokio::sync::Mutex<()>>,
@@ -129,7 +127,6 @@ impl Service {
     pub(crate) fn new(node: Arc<Node>, metrics: Arc<Metrics>, gate: Arc<Gate>) -> Self {
         Self {
             node,
-            decode_cache: Arc::default(),
             plans: Arc::default(),
             what_if: Arc::default(),
             last_times: Arc::default(),
