@@ -26,7 +26,8 @@ if [[ ! -x $program ]]; then
     awk '/^\[/ { skip = /^\[profile\./ } !skip' Cargo.toml >manifest
     printf '%s\n' "$profile" | cat manifest - >Cargo.toml
     # Cargo would take one checkout's artefacts for the other's if both had the same name and version.
-    sed -i "/^name = \"quorate\"$/{n;s/^\(version = \"[^\"]*\)\"/\1+${commit:0:7}\"/;}" Cargo.toml Cargo.lock
+    sed -i "0,/^version = /s/^\(version = \"[^\"]*\)\"/\1+${commit:0:7}\"/" Cargo.toml
+    cargo update --workspace --quiet
     echo "Building ${commit:0:7}." >&2
     CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target cargo build --release --locked --quiet --bin quorate >&2
     mkdir -p "${program%/*}"

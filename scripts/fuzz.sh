@@ -38,6 +38,7 @@ path = "target.rs"
 
 [dependencies]
 bytes = "1"
+ethnum = "1"
 libfuzzer-sys = "0.4"
 prost = "0.14"
 quorate = { path = "$QUORATE_ROOT" }

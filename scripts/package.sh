@@ -43,7 +43,7 @@ if [[ -z $binary ]]; then
     binary=$CARGO_TARGET_DIR/release/quorate
 fi
 [[ -f $binary && -x $binary ]] || die "$binary is not a program"
-version=$(sed -n '/^\[package\]/,/^\[/ s/^version = "\(.*\)"/\1/p' Cargo.toml)
+version=$(sed -n '/^\[workspace\.package\]/,/^\[/ s/^version = "\(.*\)"/\1/p' Cargo.toml)
 [[ $("$binary" --version) == "quorate $version" ]] || die "$binary is not quorate $version, the version of this checkout"
 
 work=$(mktemp -d)

@@ -4,7 +4,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
-readonly FEATURE=planted-bugs SOURCE=src/planted.rs SIMULATION=sim TEST=the_seed_of_the_environment
+readonly FEATURE=planted-bugs SOURCE=crates/base/src/planted.rs SIMULATION=sim TEST=the_seed_of_the_environment
 
 # One of the store, one of the node, one of the rules.
 readonly QUICK=(state-in-two-batches read-without-read-index ancestor-unchecked)

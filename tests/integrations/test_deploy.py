@@ -116,7 +116,7 @@ def a_backup_verifies(folder: Path, env: dict[str, str]) -> None:
 
 def test_the_chart_passes_lint_and_has_the_version_of_the_program(tmp_path: Path) -> None:
     execute(["helm", "lint", "--strict", CHART, IMAGE, WEBHOOK], isolated_env(tmp_path))
-    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["package"]["version"]
+    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
     assert yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"] == version
 
 

@@ -1,4 +1,4 @@
-//! The methods that take a request as it is, generated from the protos by `proto/codegen/client.rs`.
+//! The methods that take a request as it is, generated from the protos by `proto/build/codegen/client.rs`.
 
 use uuid::Uuid;
 

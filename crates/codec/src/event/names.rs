@@ -26,7 +26,7 @@ pub fn names_scope(event: &v1::Event, is_it: impl Fn(&str) -> bool) -> bool {
 
 type Look<'a, 'l> = &'l mut dyn FnMut(Named<'a>) -> bool;
 
-/// Implemented from the field names in the protos: see `proto/codegen/names.rs`.
+/// Implemented from the field names in the protos: see `proto/build/codegen/names.rs`.
 trait Names {
     fn any<'a>(&'a self, is_it: Look<'a, '_>) -> bool;
 }

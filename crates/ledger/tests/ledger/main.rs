@@ -2,7 +2,7 @@
 //!
 //! Each block of a script is a few commands, and after `---` what the ledger answers: the outcome,
 //! the events (those of time first), and the counters of everything an event touched. After a
-//! change of the rules, `UPDATE_GOLDENFILES=1 cargo test --test ledger` writes the
+//! change of the rules, `UPDATE_GOLDENFILES=1 cargo test -p quorate-ledger --test ledger` writes the
 //! scripts anew; review them as a diff.
 //!
 //! Whatever a script is about, `check` looks at more after each of its commands: whether those who

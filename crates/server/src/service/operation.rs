@@ -1,4 +1,4 @@
-//! The operations of the API and the handler of each, generated from the protos by `proto/codegen/server.rs`.
+//! The operations of the API and the handler of each, generated from the protos by `proto/build/codegen/server.rs`.
 
 use quorate_codec::command::Message;
 

@@ -1,4 +1,4 @@
-//! An abridged block against the events in full. `tests/ledger_model` does the same with random commands of all kinds.
+//! An abridged block against the events in full. The model does the same with random commands of all kinds.
 
 use quorate_ledger as ledger;
 use quorate_ledger::{RequestId, State};

@@ -1,5 +1,5 @@
 //! Decodes a call, hands it to the service, and encodes the result. The routes are generated from the protos by
-//! `proto/codegen/server.rs`.
+//! `proto/build/codegen/server.rs`.
 
 use std::convert::Infallible;
 use std::sync::Arc;

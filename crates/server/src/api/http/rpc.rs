@@ -1,4 +1,4 @@
-//! The routes that are one RPC each. `proto/codegen/server.rs` generates which handler an RPC has.
+//! The routes that are one RPC each. `proto/build/codegen/server.rs` generates which handler an RPC has.
 
 use std::convert::Infallible;
 use std::io;

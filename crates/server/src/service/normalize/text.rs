@@ -29,7 +29,7 @@ pub(crate) enum Kind {
 
 type Visit<'a> = &'a mut dyn FnMut(Kind, &mut String) -> Result<(), Malformed>;
 
-/// Implemented from the field names in the protos: see `proto/codegen/texts.rs`.
+/// Implemented from the field names in the protos: see `proto/build/codegen/texts.rs`.
 pub(crate) trait Texts {
     /// Stops at the first error, and names the field in it.
     fn visit(&mut self, visit: Visit<'_>) -> Result<(), Malformed>;
