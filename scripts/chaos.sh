@@ -90,4 +90,4 @@ if [[ -n $other ]]; then
 fi
 # The whole workspace, so that dependencies have the features of the gate's build.
 if [[ -n ${QUORATE_CHAOS_POWER:-} ]]; then cargo build --quiet --workspace --example quorate-power --test chaos; fi
-exec cargo test --quiet --workspace --test chaos -- --exact chaos --ignored --nocapture
+exec cargo test --quiet --workspace --test chaos -- --exact on_demand_chaos --ignored --nocapture

@@ -2,7 +2,9 @@
 # The gate: what a change has to pass. Prints the time of each step, and exits with 0 only when all pass.
 #
 #   scripts/test.sh          format, lints, the suites without their slowest cases, a few seeds, real kills
-#   scripts/test.sh --full   also the long runs: see docs/testing.md
+#   scripts/test.sh --full   also the long runs, with a new seed: see docs/testing.md
+#
+# QUORATE_TEST_SEED repeats a run's seed.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -10,38 +12,6 @@ cd "$QUORATE_ROOT"
 
 readonly RELEASED=(57ea054 f3a006c)
 readonly MODEL=the_ledger_does_what_a_naive_ledger_does
-
-# Left to --full, by a part of their names.
-readonly SLOW=(
-    a_bucket_keeps_the_newest_backups
-    a_change_of_members_whose_leader_dies_in_the_middle_can_be_finished
-    a_grace_and_a_scheduled_change_end_in_time_although
-    a_live_hold_takes_at_least_the_memory
-    a_million_holds_are_backed_up_while_grants_go_on_and_restored_in_bounded_memory
-    a_node_that_cannot_take_a_snapshot_stops
-    a_node_that_is_killed_again_and_again_while_it_catches_up
-    a_node_that_lacks_an_event_behind_a_large_entry
-    a_node_that_lacks_its_first_events
-    a_node_with_another_history_stops_when_the_others_agree
-    a_plan_of_200_000_quotas_goes_in_parts
-    a_projection_is_made_anew_while_the_others_go_on
-    a_thousand_watchers_of_one_node
-    an_open_cluster_is_closed_node_by_node
-    clients_that_race_for_one_quota
-    counted_denials_show_up_in_their_quota
-    events_that_were_let_go_are_gone_from_every_disk
-    memory_is_compared_with_that_of_empty_nodes
-    nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens
-    one_changed_byte_anywhere_in_the_events_is_found
-    the_past_is_the_same_on_every_node_over_kills
-    the_same_seed_gives_the_same_trace
-    the_scenarios_that_are_kept_pass
-    the_seed_of_the_environment
-    watchers_see_every_event_once_while_nodes_are_killed
-    watchers_that_do_not_read_cost_a_node_no_memory_and_get_everything_later
-    whatever_goes_wrong_no_answer_is_lost_and_all_nodes_agree
-    who_sends_too_much_is_refused_alone
-)
 
 # Older than the shellcheck step, and exempt from it.
 readonly UNLINTED=" chaos cluster dist env peers planted quickstart rocksdb setup sim "
@@ -57,6 +27,11 @@ case "$*" in
     ;;
 esac
 
+if [[ -n $full ]]; then seed=$((RANDOM * 32768 + RANDOM + 8)); else seed=1; fi
+readonly seed=${QUORATE_TEST_SEED:-$seed}
+export PROPTEST_RNG_SEED=$seed QUORATE_FUZZ_SEED=$seed QUORATE_HTTP_SEED=$seed QUORATE_CHAOS_SEED=$seed
+echo "QUORATE_TEST_SEED=$seed"
+
 minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
 times="" running="start" background="" background_log=""
@@ -69,7 +44,7 @@ finish() {
         verdict="failed in: $running"
         if ((code == 0)); then code=1; fi
     fi
-    printf '\n%s%s  %s\n' "$times" "$(minutes $SECONDS)" "$verdict"
+    printf '\n%s%s  %s\n' "$times" "$(minutes $SECONDS)" "$verdict (QUORATE_TEST_SEED=$seed)"
     exit "$code"
 }
 trap finish EXIT
@@ -105,10 +80,10 @@ lint_python() {
 client_only() { CC=false CXX=false cargo clippy --locked --package quorate-released-client -- -D warnings; }
 
 suites() {
-    local skip=() fuzz_seconds=60
-    if [[ -z $full ]]; then skip=("${SLOW[@]/#/--skip=}" "--skip=$MODEL") fuzz_seconds=1; fi
+    local choice=(--include-ignored --skip=on_demand_) fuzz_seconds=60
+    if [[ -z $full ]]; then choice=("--skip=$MODEL") fuzz_seconds=1; fi
     QUORATE_FUZZ_SECONDS=${QUORATE_FUZZ_SECONDS:-$fuzz_seconds} \
-        cargo test --locked --workspace --no-fail-fast -- ${skip[@]+"${skip[@]}"}
+        cargo test --locked --workspace --no-fail-fast -- "${choice[@]}"
 }
 
 rolling_upgrade() { # COMMIT
@@ -165,9 +140,10 @@ else
     step "dependencies: cargo-deny" scripts/deny.sh
     step "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
     # With those of the suites: 200 seeds, 20 of them twice.
-    step "simulation: 192 more seeds" scripts/sim.sh --first 8 --seeds 192 --twice 18
+    step "simulation: 192 more seeds" scripts/sim.sh --first "$seed" --seeds 192 --twice 18
     step "extreme values: ten million commands" \
-        env QUORATE_EXTREME_COMMANDS=10000000 cargo test --locked --workspace --test ledger_model -- extremes::
+        env QUORATE_EXTREME_SEED="$seed" QUORATE_EXTREME_COMMANDS=10000000 \
+        cargo test --locked --workspace --test ledger_model -- extremes::
     step "planted bugs" scripts/planted.sh --quick
     # Only that they work: speed is measured by scripts/bench.sh.
     step "benches" cargo test --workspace --bench ledger --bench events --bench steps

@@ -60,6 +60,7 @@ fn reads_are_timed_beside_the_load_on_nodes_with_tls_and_a_key() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_live_hold_takes_at_least_the_memory_of_its_job_and_labels() {
     let report = measured("lifecycle --holds 50000 --count 1 --memory --spawn 1");
     assert!((52.0..2_000.0).contains(&figure(&report, "memory_per_live_hold_b")), "{report}");

@@ -151,6 +151,7 @@ fn a_node_with_a_past_serves_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn memory_is_compared_with_that_of_empty_nodes() {
     let report = measured("memory --spawn 3");
     assert!(report["figures"]["an_empty_node_mb"].as_f64() > Some(1.0), "{report}");

@@ -49,9 +49,10 @@ use crate::machine::run_apart;
 use crate::options::Options;
 
 /// The test that `run_apart` runs in a process of its own.
-const INSIDE: &str = "inside";
+const INSIDE: &str = "on_demand_inside";
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens() {
     run_apart(&Options::of(60, std::process::id().into()), INSIDE).await;
 }
@@ -59,13 +60,13 @@ async fn nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens() {
 /// What `scripts/chaos.sh` runs.
 #[tokio::test]
 #[ignore = "as long as the environment says; run scripts/chaos.sh"]
-async fn chaos() {
+async fn on_demand_chaos() {
     run_apart(&Options::from_environment(), INSIDE).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "started by the others"]
-async fn inside() {
+async fn on_demand_inside() {
     if env::var(machine::DIRECTORY).is_err() {
         println!("nothing to do: it was not started by another test");
         return;

@@ -214,6 +214,7 @@ fn is_end(event: &v1::Event) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_grace_and_a_scheduled_change_end_in_time_although_the_leader_is_killed_and_restarted() {
     let mut cluster = Cluster::of_three().await;
     let history = History::default();
@@ -226,6 +227,7 @@ async fn a_grace_and_a_scheduled_change_end_in_time_although_the_leader_is_kille
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_grace_and_a_scheduled_change_end_in_time_although_no_log_remembers_them() {
     let settings =
         Settings { raft: "snapshot_after_entries = 10000\nkeep_entries = 1", ..Settings::default() };

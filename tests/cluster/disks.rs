@@ -223,7 +223,9 @@ async fn a_node_refuses_early_admits_releases_stops_when_its_disk_is_full_and_co
     let directory = Directory::new();
     let mut node = Node::new(directory.path(), 1);
     let Some(disk) = SmallDisk::at(&node.data_dir, 384) else {
-        eprintln!("skipped: no name spaces for users here, so no small disk");
+        // Not with eprintln: the harness would capture it, and show only "ok".
+        writeln!(std::io::stderr(), "skipped: the test of a full disk needs user namespaces")
+            .expect("it is said");
         return;
     };
     let raft = "checkpoint_interval_ms = 100\n[disk]\nreserve_bytes = 67108864";

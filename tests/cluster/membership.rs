@@ -183,6 +183,7 @@ async fn a_cluster_is_not_formed_while_a_member_is_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_change_of_members_whose_leader_dies_in_the_middle_can_be_finished() {
     let mut cluster = Cluster::of_three().await;
     let history = History::default();

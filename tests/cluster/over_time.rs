@@ -113,6 +113,7 @@ async fn an_empty_bucket_stays_empty_over_a_leader_change_and_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn counted_denials_show_up_in_their_quota() {
     let (_cluster, shell) = one_node().await;
     shell.answer("quota set acme api_calls 0 --count-denials").await;

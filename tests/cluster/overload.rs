@@ -134,6 +134,7 @@ fn reason(status: &Status) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn who_sends_too_much_is_refused_alone_and_every_command_takes_effect_once() {
     let cluster = Cluster::of_three().await;
     let leader = cluster.leader().await;

@@ -57,6 +57,7 @@ async fn check(cluster: &Cluster, events: &[v1::Event]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_past_is_the_same_on_every_node_over_kills_and_snapshots() {
     let mut cluster = Cluster::form(Settings { raft: SMALL, ..Settings::default() }).await;
     let history = History::default();

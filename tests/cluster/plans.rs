@@ -68,6 +68,7 @@ async fn a_plan_just_beyond_one_command_goes_in_parts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_plan_of_200_000_quotas_goes_in_parts() {
     compare_apply_export_and_prune(50_000).await;
 }

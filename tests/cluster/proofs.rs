@@ -104,6 +104,7 @@ async fn what_is_exported_verifies_and_replays_to_the_state_of_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn events_that_were_let_go_are_gone_from_every_disk_and_the_rest_is_proven() {
     let mut cluster = Cluster::of_three().await;
     let shell = Shell::new(&cluster);
@@ -230,12 +231,14 @@ async fn said_without(remove: impl FnOnce(&mut Batch, u64)) -> (String, u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_node_that_lacks_an_event_behind_a_large_entry_finds_it_and_stops() {
     let (said, end) = said_without(|batch, end| batch.delete(Space::Events, keys::block(end - 1))).await;
     assert!(said.contains(&format!("the events {0} to {0} are missing", end - 1)), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_node_that_lacks_its_first_events_does_not_take_them_for_removed() {
     let remove = |batch: &mut Batch, end| batch.delete_range(Space::Events, keys::block(0), keys::block(end));
     let (said, end) = said_without(remove).await;

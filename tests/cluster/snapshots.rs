@@ -64,6 +64,7 @@ async fn a_node_that_was_paused_past_a_purge_takes_a_snapshot_without_a_restart(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_node_that_is_killed_again_and_again_while_it_catches_up_still_comes_back() {
     let settings = Settings { raft: SMALL_LOG, ..Settings::default() };
     let mut cluster = Cluster::form(settings).await;

@@ -176,7 +176,7 @@ async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/test.sh --full"]
-async fn released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost() {
+async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost() {
     let released = PathBuf::from(std::env::var_os("QUORATE_RELEASED_BIN").expect("QUORATE_RELEASED_BIN"));
     let directory = Directory::new();
     let ours = Seat::here(directory.path());

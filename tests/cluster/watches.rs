@@ -146,6 +146,7 @@ async fn of_one() -> (Cluster, Client) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_thousand_watchers_of_one_node_each_see_every_event_once() {
     let (cluster, _) = of_one().await;
     // A thousand watchers may keep a busy machine from anything else for longer than others wait.
@@ -163,6 +164,7 @@ async fn a_thousand_watchers_of_one_node_each_see_every_event_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn watchers_that_do_not_read_cost_a_node_no_memory_and_get_everything_later() {
     let (cluster, client) = of_one().await;
     let mut events = EventsClient::new(cluster.nodes[0].channel()).max_decoding_message_size(16 << 20);

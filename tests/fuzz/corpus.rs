@@ -35,7 +35,7 @@ const MOST_KEPT: usize = 900_000;
 
 #[test]
 #[ignore = "writes the corpus"]
-fn the_kept_inputs_are_made_anew() {
+fn on_demand_the_kept_inputs_are_made_anew() {
     let sequences = sequences();
     let mut kept = 0;
     for target in TARGETS {

@@ -77,12 +77,14 @@ const SEEDS: u64 = 8;
 const REPEATED: u64 = 2;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn whatever_goes_wrong_no_answer_is_lost_and_all_nodes_agree() {
     let sweep = Sweep::run(0, SEEDS, 0, |_| false).await;
     sweep.check().unwrap_or_else(|problem| panic!("{problem}"));
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_scenarios_that_are_kept_pass() {
     for Scenario { name, about, .. } in scenarios::ALL {
         let summary = sweep::scenario(name).await;
@@ -93,6 +95,7 @@ async fn the_scenarios_that_are_kept_pass() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_same_seed_gives_the_same_trace() {
     let mut traces = BTreeSet::new();
     let dir = tempfile::tempdir().expect("a folder can be made");

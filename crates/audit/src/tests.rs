@@ -223,14 +223,24 @@ fn without_a_key_that_of_the_export_is_believed_and_that_is_said() {
 }
 
 #[test]
+fn one_changed_byte_in_the_events_is_found() {
+    change_each_byte(13);
+}
+
+#[test]
+#[ignore = "slow"]
 fn one_changed_byte_anywhere_in_the_events_is_found() {
+    change_each_byte(1);
+}
+
+fn change_each_byte(stride: usize) {
     let ledger = ledger();
     for form in [Form::Json, Form::Protobuf] {
         let records = ledger.records(1, ledger.size());
         let header = written(form, &records[..1]).len();
         let trailer = written(form, &records[records.len() - 1..]).len() - export::beginning(form).len();
         let bytes = written(form, &records);
-        for position in header..bytes.len() - trailer {
+        for position in (header..bytes.len() - trailer).step_by(stride) {
             let mut changed = bytes.clone();
             changed[position] ^= 1;
             let result = verify(changed.as_slice(), &[signer().verifier()], &[], false);

@@ -14,6 +14,7 @@ const BATCH: usize = 5_000;
 const EXTRA_KB: u64 = 200_000;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_million_holds_are_backed_up_while_grants_go_on_and_restored_in_bounded_memory() {
     let mut cluster = Cluster::form(alone()).await;
     let (shell, client) = (Shell::new(&cluster), cluster.client(0));

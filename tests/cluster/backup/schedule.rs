@@ -105,6 +105,7 @@ impl S3 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_bucket_keeps_the_newest_backups() {
     let mut cluster = Cluster::form(alone()).await;
     let shell = Shell::new(&cluster);

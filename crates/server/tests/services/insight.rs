@@ -415,7 +415,7 @@ async fn hours_are_kept_as_configured_and_a_longer_retention_invents_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a measurement"]
-async fn the_time_of_the_analytics_of_100_and_of_1000_quotas_with_30_days() {
+async fn on_demand_the_time_of_the_analytics_of_100_and_of_1000_quotas_with_30_days() {
     let tenants = [("small", 100), ("large", 1_000)];
     let teams: Vec<_> = tenants
         .into_iter()

@@ -375,6 +375,7 @@ async fn who_does_not_read_holds_up_nobody_and_gets_everything_later() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_thousand_watchers_of_one_node_each_see_everything_once() {
     let mut bench = Bench::new().await;
     bench.make_room().await;

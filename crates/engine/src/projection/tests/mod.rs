@@ -207,6 +207,7 @@ fn few_events_that_touch_many_records_are_written_too() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_projection_is_made_anew_while_the_others_go_on() {
     let source = Source::new();
     let mut story = Story::begin(&source, 2);
