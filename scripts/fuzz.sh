@@ -22,6 +22,20 @@ corpus=$QUORATE_ROOT/tests/fuzz/corpus/$harness
 package=$CARGO_TARGET_DIR/libfuzzer
 mkdir -p "$package"
 cp Cargo.lock "$package/"
+
+# libFuzzer takes a file per input, and adds its own to the folder.
+inputs=$package/corpus/$harness
+if [[ ! -d $inputs ]]; then
+    mkdir -p "$inputs"
+    cp "$corpus"/* "$inputs/"
+    rm "$inputs/generated.hex"
+    number=0
+    while read -r escaped; do
+        number=$((number + 1))
+        printf '%b' "$escaped" >"$inputs/$number"
+    done < <(sed 's/../\\x&/g' "$corpus/generated.hex")
+fi
+
 cat >"$package/Cargo.toml" <<END
 [package]
 name = "quorate-fuzz"
@@ -64,4 +78,4 @@ set_up
 if [[ $verb == check ]]; then exec cargo check --manifest-path "$package/Cargo.toml"; fi
 cargo +nightly fuzz --version >/dev/null 2>&1 ||
     die "cargo-fuzz is missing; run: rustup toolchain install nightly && cargo install cargo-fuzz"
-exec cargo +nightly fuzz "$verb" --fuzz-dir "$package" "$harness" "$corpus" -- "$@"
+exec cargo +nightly fuzz "$verb" --fuzz-dir "$package" "$harness" "$inputs" -- "$@"

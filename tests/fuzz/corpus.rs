@@ -18,7 +18,7 @@ use quorate::raft::types::{LogId, Vote};
 use quorate::raft::wire;
 
 use super::TARGETS;
-use super::drive::{corpus, folder, is_new};
+use super::drive::{GENERATED, corpus, folder, is_new};
 use super::harness::seen;
 use super::harness::sequence::{AUTOMATED, SIGNED, Sequence, TIMED};
 use super::harness::state::Records;
@@ -64,10 +64,13 @@ fn on_demand_the_kept_inputs_are_made_anew() {
             (target.harness)(input);
             is_new(&mut seen) || by_hand
         });
-        for (position, input) in chosen.enumerate() {
+        let mut packed = String::new();
+        for input in chosen {
             kept += input.len();
-            fs::write(folder.join(format!("{position:03}")), input).expect("write an input");
+            packed.extend(input.iter().map(|byte| format!("{byte:02x}")));
+            packed.push('\n');
         }
+        fs::write(folder.join(GENERATED), packed).expect("write the inputs");
     }
     assert!(kept < MOST_KEPT, "{kept} bytes are too much to keep");
 }

@@ -28,6 +28,9 @@ pub struct Target {
     pub most: usize,
 }
 
+/// The file with the generated inputs of a target: one per line, in hex.
+pub const GENERATED: &str = "generated.hex";
+
 /// How long a harness runs when nobody says.
 const SECONDS: u64 = 1;
 
@@ -59,7 +62,12 @@ pub fn corpus(name: &str) -> Vec<Vec<u8>> {
     let entries = fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();
-    paths.iter().map(|path| fs::read(path).expect("a kept input")).collect()
+    let named = paths.iter().filter(|path| !path.ends_with(GENERATED));
+    let generated = fs::read_to_string(folder.join(GENERATED)).expect("the generated inputs");
+    let unpack = |line: &str| {
+        (0..line.len()).step_by(2).map(|at| u8::from_str_radix(&line[at..at + 2], 16).expect("hex")).collect()
+    };
+    generated.lines().map(unpack).chain(named.map(|path| fs::read(path).expect("a kept input"))).collect()
 }
 
 /// Where the inputs of a target are kept.
