@@ -1,12 +1,12 @@
-//! What is counted at accounts, apart from their rows.
+//! The counter journal: account counters that are stored ahead of their rows.
 //!
-//! Where there are a million accounts, most reservations change one that no other does for long, and to write a row
-//! somewhere among all the others takes longer than to decide. So only what is counted there is written at once, that
-//! of all accounts in one record, and the rows follow in the order of their keys (`replica::write_behind`). Until then they
-//! are behind: whoever reads rows has them completed here.
+//! With a million accounts, most reservations change an account that is not changed again for a long time, and a random
+//! row write costs more than deciding the command. So only the counters (`used`, `held` and the sequence) are written
+//! at once, in one record for all accounts. The rows follow later, in key order (`replica::write_behind`). Until then a
+//! stored row is stale, and readers must bring it up to date with [`Counted::complete`].
 //!
-//! Such a record has rows of accounts that end with the sequence. It rises with every change of what is counted, so
-//! it says which of two is the newer one.
+//! A journal record holds account rows cut off after the sequence field. The sequence increases with every change of
+//! the counters, so among the row and the journal records the highest sequence wins.
 
 use std::borrow::Cow;
 

@@ -1,9 +1,8 @@
-//! Protobuf field by field, for what is read and written so often that a message in between would cost
-//! more than what is in it.
+//! Reads and writes the protobuf wire format field by field, for hot paths where building a generated message would
+//! cost more than processing its contents.
 //!
-//! What is written is what the messages would be encoded to: fields by their numbers, ascending, and none
-//! that is empty. What is read may have been written by a newer version: fields that nobody asks for are
-//! passed over.
+//! The output must equal the generated encoder's: fields in ascending order, and empty fields omitted unless they have
+//! explicit presence. The input may come from a newer release, so fields that the caller does not read are skipped.
 
 use std::fmt::Display;
 use std::io::Write as _;

@@ -1,8 +1,9 @@
-//! Reservations as most of them are, written for the log and read out of it without a message in between: each
-//! node reads each of them, and the message would cost more than what is made of it.
+//! Fast path for reservations: encodes and decodes them without building the generated protobuf message. Every node
+//! decodes every reservation, and building the message would cost more than building the command.
 //!
-//! What is written and read here is what the message would lead to. Whatever is unusual is left to the message,
-//! and so is whatever is wrong: there is one place that says what.
+//! Both directions must give the same result as the generated code. The encoder handles every reservation. The decoder
+//! returns `None` for unusual or invalid input and the caller falls back to the generated message, so errors are
+//! reported in one place only.
 
 use std::sync::Arc;
 

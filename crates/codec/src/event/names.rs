@@ -1,8 +1,7 @@
-//! What an event names: the scopes, resources and holds that it touches, that its body tells of, and
-//! that were asked for.
+//! Finds the scopes, resources and holds that an event names in its touched accounts, its body or its command.
 //!
-//! Numbers of scopes and resources are left out: what has a number in a body is touched by the event
-//! or was asked for, and stands there by name.
+//! Numeric ids of scopes and resources are skipped. This misses nothing: a scope or resource that a body refers to by
+//! id also appears by name in the touched accounts or in the command.
 
 use quorate_proto::v1;
 

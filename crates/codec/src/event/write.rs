@@ -1,8 +1,8 @@
-//! The events of one log entry in full, with what was asked, so that whoever has them alone can
-//! decide all of it again.
+//! Writes the events of one log entry in full, with their commands, so that every decision can be replayed from the
+//! events alone.
 //!
-//! The first event of a request carries its command; of an atomic batch that took effect each event
-//! carries its own, since each command of a batch has one event.
+//! The first event of a request carries its command. In an atomic batch that took effect, each command has exactly one
+//! event, and each event carries its own command.
 
 use std::iter::Zip;
 use std::num::NonZeroU64;

@@ -1,16 +1,16 @@
-//! Events in JSON, as they are exported, to their bytes at once: an audit that makes a message of each,
-//! only to have it encoded, takes longer for that than for all it does.
+//! Fast path from exported JSON events to their protobuf bytes. Building a message for each event only to encode it
+//! would take longer than the rest of an audit.
 //!
 //! | file | subject |
 //! |---|---|
 //! | `mod` | messages and their fields |
-//! | `scan` | texts, numbers and marks in JSON |
-//! | `schema` | what fields messages have |
-//! | `once` | whether every key stands there once |
+//! | `scan` | JSON strings, numbers and punctuation |
+//! | `schema` | the fields of each message |
+//! | `once` | the check for duplicate keys |
 //!
-//! It knows little more than the form in which this program writes JSON. Of anything else (spaces, escapes,
-//! a field twice, a number in another form) it makes nothing: then a message has to be made, by what knows
-//! every form and can say what is wrong. Whatever it makes is what the message would be encoded to.
+//! The fast path accepts little more than the JSON that this program writes, and its output must equal the encoding of
+//! the generated message. For other input (whitespace, escapes, a duplicate field, another number format) [`record`]
+//! returns `None`. The caller then falls back to [`any_record`], which accepts every form and reports errors.
 
 mod once;
 mod scan;

@@ -1,17 +1,20 @@
-//! Rows of holds and requests as a node keeps them: each reservation leaves one of both, and of their hundred bytes
-//! seventy say again what their neighbours say.
+//! Delta encoding of hold and request rows, as a node stores them. Each reservation leaves one row of each kind, and 70
+//! of their 100 bytes repeat the neighbouring rows.
 //!
-//! Neighbours that are alike stand in a *run*, a field of their `Record` in the place of their rows. **The digest of a
-//! state stays that of the rows in full**, which [`in_full`] makes again byte for byte.
+//! Similar adjacent rows form a *run*, a field of their `Record` that replaces them. **The state digest still covers
+//! the full rows**, which [`in_full`] reconstructs byte for byte.
 //!
-//! Numbers are varints. A *step* is the difference to the same number of the row before, or to 0, with its sign in the
-//! lowest bit. A run begins with how many rows it has.
+//! Numbers are varints. A *delta* is the zigzag-encoded difference from the same number in the previous row, or from 0
+//! in the first. A run is its row count (at most 64), the shared values, and then the values of each row.
 //!
-//! | field | of | what all share | of each |
-//! |---|---|---|---|
-//! | 2 | holds of one line | resource; its decimals; behind their length the fields from `actor` on | steps of its id, `created_at_ms`, `expires_at_ms` and `revision`; scope; units `held` and `used` |
-//! | 3 | requests that made a hold, with nothing more to tell | the first 15 bytes of the id | its last byte; 16 bytes of fingerprint; steps of `revision` and `expires_at_ms` |
-//! | 4 | the same after a restore | the offset of hold ids from revisions; then as 3 | as 3 |
+//! - Field 2, holds with one line.
+//!   - Shared: the resource; its decimals; the fields from `actor` on, length-prefixed.
+//!   - Per row: deltas of the id, `created_at_ms`, `expires_at_ms` and `revision`; the scope; units `held` and `used`.
+//! - Field 3, requests whose outcome is a new hold and nothing else.
+//!   - Shared: the first 15 bytes of the id.
+//!   - Per row: the last byte of the id; 16 bytes of fingerprint; deltas of `revision` and `expires_at_ms`.
+//! - Field 4, the same requests after a restore: as field 3, but the shared values begin with the offset of hold ids
+//!   from revisions.
 
 use std::borrow::Cow;
 use std::iter::Peekable;

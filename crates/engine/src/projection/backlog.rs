@@ -1,17 +1,20 @@
-//! What happened to accounts and is not yet in their own records.
+//! Write-behind for the per-account records of a projection.
 //!
-//! Where there are a million accounts, most events touch one that no other does for long, and to read and write a record
-//! for each takes longer than all else that a node does. So what happens is only noted, a few bytes behind those of the
-//! neighbours. Neighbourhoods take turns to be *settled*: then the records of an account are written once for all its
-//! notes. Until then whoever reads them adds the notes himself. Where few accounts are touched, all are settled with each
-//! write, and no note is ever stored.
+//! With a million accounts, most events touch an account that is not touched again for a long time, and a
+//! read-modify-write per event would cost more than all other work of the node. So each change is appended as a *note*
+//! of a few bytes to its *neighbourhood*: a bucket of 512 consecutive scopes, for one resource.
+//!
+//! Neighbourhoods are *settled* round-robin: the notes of each account are merged into its records in one write, and
+//! deleted in the same batch. Until then, readers apply the stored notes on top of the account's records. If few
+//! accounts are touched, every flush settles all of them and no note is stored.
 //!
 //! | key | value |
 //! |---|---|
-//! | 0xFF, five times; neighbourhood, 4 bytes; resource, 4 bytes; weight up to its end, 4 bytes | format byte; notes |
+//! | 0xFF, five times; neighbourhood, 4 bytes; resource, 4 bytes; cumulative weight, 4 bytes | format byte; notes |
 //!
-//! A note is the place of its scope in the neighbourhood (2 bytes, the low one first), how much later it is than the one
-//! before it in the record (a varint), and what the projection says.
+//! The weight estimates the cost of reading a neighbourhood up to and including this record: 1 per note, 64 per record.
+//! A note holds the offset of its scope in the neighbourhood (2 bytes, little-endian), its time or revision as a delta
+//! from the previous note in the record (a varint), and the projection's payload.
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,10 @@
-//! Folds the events into all projections: those that have come furthest go on with what is new, and
-//! those behind (new ones, or ones made anew) catch up page by page in between.
+//! Folds events into all projections. The most advanced projections take new events first; new or rebuilt ones catch up
+//! in between, one page at a time.
 //!
-//! What was folded is written when somebody waits for it, when much has come together, or when it has waited long
-//! enough: one projection after the other, so that what is made of them need not be in memory for all
-//! at once.
+//! Folded changes are flushed when a reader waits for them, when enough have accumulated, or when a flush is due.
+//! Projections are flushed one at a time, so only one write batch is in memory at once.
 //!
-//! A projection that panics stops at its last write until it is rebuilt or loaded again. The others go on.
+//! A projection that panics stays at its last flush until it is rebuilt or reloaded. The others continue.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,9 +1,11 @@
-//! What the others have acknowledged to this node while it leads, and what this node is told that it has
-//! acknowledged itself.
+//! Stops a follower whose log is shorter than it has acknowledged.
 //!
-//! A node whose whole data directory went back has no way to know: its high-water mark went back with its
-//! log. But its leader counts on what it was told, and is right to: with it entries are committed. So a leader
-//! says on every call how far the other has come, and one that has not come so far stops.
+//! A node cannot detect that its whole data directory was rolled back, because its high-water mark is rolled back with
+//! its log. The leader, however, has counted the lost entries towards a quorum and may have committed them.
+//!
+//! So the leader sends the highest index that the follower has acknowledged to it in this term, with each heartbeat and
+//! when it opens a replication stream. A follower whose log ends before that index stops, unless it has since voted
+//! for a later leader, which may have truncated the log legitimately.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

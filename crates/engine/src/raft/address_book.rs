@@ -1,7 +1,8 @@
-//! Which process this node deals with for each member, and whether this process may act as a member itself.
+//! Tracks which process represents each member, and whether this process may act as a member itself.
 //!
-//! A copy of a data directory has the member's key, so the key alone cannot tell two such processes apart. An address
-//! can: only one process answers there. `node::membership::addresses` decides; `peers` and `fence` enforce.
+//! A process started on a copy of a data directory has the member's key, so the key cannot distinguish it from the
+//! original. The address can, because only one process answers there. `node::membership::addresses` decides which
+//! process is the member; `peers` and `fence` enforce the decision.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock};

@@ -1,7 +1,8 @@
-//! Offline: makes a data directory that of a member of a new cluster, whose log begins where the state stands.
+//! Rewrites a data directory, offline, for a member of a new cluster whose log starts after the existing state.
 //!
-//! The result looks as if the node had installed a snapshot whose last entry named the new members. Nothing is in the
-//! log, so a node that is added later gets a snapshot, and never replays the new log onto an empty state.
+//! The result looks as if the node had installed a snapshot whose last entry set the new membership. The log is empty
+//! and counts as purged up to that entry. A node that is added later therefore receives a snapshot, and never replays
+//! the new log onto an empty state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,9 +1,11 @@
 //! Adapters of the consensus engine: the log and the state machine on the stores, the network,
 //! and the peer service. No rules live here.
 //!
-//! The state is flushed lazily. What that rests on: an entry is durable in the log of a quorum
-//! before it is applied; the log is purged only up to a snapshot, and a snapshot is flushed; after
-//! a restart a node serves reads only through a read index that it has applied again.
+//! The state is flushed lazily, so a crash can lose applied entries from it. This is safe because:
+//!
+//! - an entry is durable in the logs of a quorum before it is applied;
+//! - the log is purged only up to a snapshot, and a snapshot is flushed, so the lost entries can be replayed;
+//! - after a restart, a node serves reads only once it has applied up to a read index again.
 
 mod acknowledged;
 pub mod address_book;

@@ -1,8 +1,10 @@
-//! While one entry follows the other, a node hears that one is committed together with the next.
+//! Commit piggybacking: under steady load, a follower learns the new commit index together with the next entry.
 //!
-//! The consensus engine sends a request of its own for that at once, which doubles the messages for each
-//! entry. A linearizable read does not wait for the next: to confirm that it leads, the leader asks all nodes, and
-//! tells them with that. Watches and reads of a revision that is to come may wait for so long.
+//! openraft sends a separate request as soon as the commit index advances, which doubles the messages per entry. So if
+//! the last two requests with entries were less than 3 ms apart, the next request waits up to 3 ms for a new entry.
+//!
+//! Linearizable reads are not delayed: the heartbeats that confirm the read index also carry the commit index. On a
+//! follower, watches and reads that wait for a revision may be delayed by those 3 ms.
 
 use std::time::Duration;
 

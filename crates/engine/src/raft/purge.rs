@@ -1,12 +1,14 @@
-//! When the log behind a snapshot is removed: as soon as nobody is on the way to it.
+//! Log compaction: purges the entries that a snapshot covers once no follower needs them to catch up.
 //!
-//! A follower that is sent a snapshot goes on with the log from there. The engine by itself keeps so many entries
-//! behind its newest snapshot and no more, whoever is on the way: where sending one takes longer than the others need
-//! for as many entries, the follower comes too late, is sent the next one, and never catches up. Nor does it know how
-//! large they are. So it is told to keep them all, and what nobody needs is removed here.
+//! A follower that installs a snapshot needs the log from that point on. openraft keeps a fixed number of entries
+//! before its newest snapshot, regardless of their size and of lagging followers. If the cluster appends more than that
+//! during a transfer, the follower needs another snapshot and never catches up. So openraft is configured to keep all
+//! entries, and this module purges them. It limits both entries and bytes, and allows 10 times the usual limits while a
+//! responsive follower still needs the entries.
 //!
-//! It does not remove what it is sending, though, and to a follower that takes in less than the others write it never
-//! ends: so that is ended here, too. Then the follower is sent a snapshot instead.
+//! openraft does not purge entries that it is replicating, and replication to a follower slower than the write rate
+//! never finishes. So this module also ends a stream whose next entry has been outside the extended limits for 2 s.
+//! The follower is then sent a snapshot.
 
 use std::collections::BTreeMap;
 use std::future::pending;

@@ -1,9 +1,16 @@
-//! Requests to a node and its answers, in turns.
+//! Orders the responses on an AppendEntries stream so that an old response cannot confirm a newer read.
 //!
-//! The consensus engine takes an answer to mean that the other node has seen every request about the same
-//! entries that was made by then, also one that is still on its way to it. That there is nothing newer than
-//! what a read sees would then be confirmed by an answer that is older than the read. So an answer is told
-//! only when none of those requests is without one, and no request is made while the engine takes one in.
+//! A linearizable read is safe once a quorum has acknowledged requests that were sent after the read arrived. openraft
+//! matches a response to requests by log id: it counts the response for every request so far whose entries it covers,
+//! even one still in flight. A request without entries, for example, is covered by the response to the previous one.
+//! A response that predates the read could then confirm leadership, and the read could be stale.
+//!
+//! Two rules prevent this:
+//!
+//! 1. A successful response is dropped if openraft would also count it for the next request in flight. Responses arrive
+//!    in order, one per request, so a later one reports the same progress. Conflicts and errors are never dropped.
+//! 2. Creating a request and processing a response exclude each other: they take *turns*. Otherwise openraft could
+//!    create a request after a response has passed rule 1, and count the response for that request.
 
 use std::collections::VecDeque;
 use std::pin::Pin;

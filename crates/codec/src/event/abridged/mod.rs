@@ -1,28 +1,32 @@
-//! The events of a log entry as a node keeps them: without what follows from those before.
+//! Delta encoding of the events of one log entry, as a node stores them.
 //!
-//! An event stands for itself, so most of a reservation's 340 bytes say again what its neighbours say: the time, the
-//! names of the accounts above it, and counters that differ by its amount. To write all of that, have it compressed and
-//! read it back for the projections took a quarter of a node's time. Here an account is named once for a block, and
-//! after that only its changes are told.
+//! A full event is self-contained, so most of a reservation's 340 bytes repeat its neighbours: the time, the names of
+//! the ancestor accounts, and counters that differ only by its amount. Writing, compressing and reading back full
+//! events for the projections took a quarter of a node's time. A block names an account once and then stores only its
+//! deltas.
 //!
-//! **What is proven stays the event in full**, byte for byte as [`write_entry`](super::write_entry) writes it.
-//! [`Reader`] makes those bytes again, and must make the same of the same block for ever: another form needs another
-//! first byte.
+//! **Proofs cover the full event**, byte for byte as [`write_entry`](super::write_entry) writes it. [`Reader`]
+//! reconstructs those bytes, and its output for a given block must never change: a new format needs a new first byte.
 //!
-//! Numbers are varints, amounts and changes are units of their resource with the sign in the lowest bit, and *bytes*
-//! follow their length. A block is the byte 3, its first revision, log time, Raft term and Raft index, and its events.
-//! After a restore it begins with the byte 4 instead, and the offset of hold ids from revisions follows the index.
-//! An event is either 0 and its *bytes* in full, after which no account is known any more, or:
+//! Numbers are varints. Amounts and deltas are zigzag-encoded units of their resource, and *bytes* are length-prefixed.
+//! A block is the byte 3, its first revision, log time, Raft term and Raft index, and its events. After a restore it
+//! begins with the byte 4 instead, and the offset of hold ids from revisions follows the index.
 //!
-//! | what | how |
+//! An event is either 0 and its full *bytes*, which clears the block's table of accounts, or these parts:
+//!
+//! | part | encoding |
 //! |---|---|
-//! | cause | 1: time. 2 and 16 bytes: a request with this id. 2 + n: one whose id is n more than the last |
-//! | of a request | 16 bytes of fingerprint; *bytes* of the actor, as it is signed |
-//! | accounts | how many; then of each which it is, the change of `used`, and that of `held` |
-//! | which account | n: the n-th that became known. 0: one that becomes known, perhaps once more, with *bytes* of the fields 1 to 4 of its `Touched`, its decimals, and `used`, `held` and `sequence` before the event |
-//! | of a request | *bytes* of the reason; where the path of the last account was cut out of the command, or 0; *bytes* of what is left of the command |
-//! | lines of a new hold | how many; then of each its account among those of the event, `held` and `used` |
-//! | body | its field of `Event`; of a new hold without its number and its lines |
+//! | cause | 1: time. 2 and 16 bytes: a request with this id. 2 + n: a request whose id is the previous one plus n |
+//! | requests only | 16 bytes of fingerprint; *bytes* of the actor, as it is signed |
+//! | accounts | count; then for each an account reference, the delta of `used` and the delta of `held` |
+//! | requests only | *bytes* of the reason; cut offset, or 0; *bytes* of the rest of the command |
+//! | lines of a new hold | count, 0 for other events; then for each its index in the event's accounts, `held`, `used` |
+//! | body | its field of `Event`; for a new hold, without the id and the lines |
+//!
+//! An account reference n > 0 is the n-th entry of the table. The reference 0 appends an entry, possibly for an account
+//! that already has one. It is followed by *bytes* of fields 1 to 4 of the account's `Touched`, its decimals, and
+//! `used`, `held` and `sequence` before the event. The cut offset is the position at which the path of the last account
+//! was removed from the command.
 
 mod read;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Costs: what was spent of `cost_usd`, by minute, scope, priced resource, consumer and labels.
+//! Costs: spending of `cost_usd`, by minute, scope, priced resource, consumer and labels.
 //!
 //! | key | value |
 //! |---|---|
@@ -6,8 +6,9 @@
 //! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
 //! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
 //!
-//! Sums are only appended, under the paths of their time. A stretch of events ends with a write, a move or a deletion;
-//! so `report` can tell which of those came after a sum, and replays them on its path.
+//! Sums are append-only and keep the path that their scope had at the time. Each sum covers one *stretch* of events,
+//! which ends at a flush, a scope move or a scope deletion. No move or deletion falls inside a stretch, so `report`
+//! finds a sum's current path by replaying those that follow the first revision of its stretch.
 
 mod report;
 

@@ -1,6 +1,8 @@
-//! The events that closed holds. Most holds have no other after the one that made them, and a key for each costs more
-//! than to decide it: so neighbours that end between two writes share a record. A hold ends once, so whoever looks for
-//! one reads little of the others, however long they live.
+//! The index of events that closed holds.
+//!
+//! Most holds have only two events, creation and closing, and one key per hold would cost more than deciding the
+//! command. So holds whose ids differ only in the last byte share a record if they close between the same two flushes.
+//! A hold closes once, so a lookup reads at most 256 entries, however long the neighbouring holds live.
 
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::{HoldId, Revision};

@@ -1,17 +1,19 @@
-//! History: which events touched a quota, a hold, or the holds of a job.
+//! History: an index of the events that touched a quota, a hold, or the holds of a job.
 //!
-//! Revisions lie in runs: what came together between two writes is one record. All runs of one stretch of the
-//! ledger lie together: so what is new comes into the last few, and the rest stays as it is. Whoever looks
-//! for a subject looks into each stretch. Those of quotas may wait in the `backlog` before they are a run.
+//! A *run* is one record with the revisions that a subject collected between two writes. Keys begin with the *stretch*,
+//! a range of 2^24 revisions, so new runs go into the last few stretches and older key ranges stay unchanged. In
+//! return, a query seeks once per stretch. The revisions of a quota may wait in the `backlog` before they become a run.
 //!
 //! | key | value |
 //! |---|---|
 //! | stretch, 4 bytes; 1; scope, 4 bytes; resource, 4 bytes; first revision, 8 bytes | `Revisions` |
-//! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`; the one that made it follows from its id |
+//! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`, except the one that created the hold |
 //! | stretch, 4 bytes; 3; job; 0; first revision, 8 bytes | `Revisions` |
-//! | stretch, 4 bytes; 4; holds, the first 7 bytes; first revision, 8 bytes | `Revisions` that closed them (`ends`); earlier programs put those under 2 |
-//! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` that the quota denied (`denied`) |
+//! | stretch, 4 bytes; 4; hold, its first 7 bytes; first revision, 8 bytes | `Revisions` that closed holds (`ends`) |
+//! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` of denials (`denied`) |
 //! | 0xff, 4 times; 6; revision, 8 bytes | `ScopeMoved`, its paths only |
+//!
+//! The revision that created a hold follows from its id. Older releases stored closing revisions under tag 2.
 
 pub mod denied;
 mod ends;

@@ -1,7 +1,7 @@
-//! What is to be added to sums with the next write.
+//! Buffers the deltas that the next flush adds to the sums.
 //!
-//! They lie one behind the other as they came, and are put in order once: to look for each among half a million would
-//! wait for memory several times.
+//! Deltas are appended in arrival order and sorted once, at the flush. Looking each one up in a map of half a million
+//! keys would cost several cache misses.
 
 use std::hint::black_box;
 

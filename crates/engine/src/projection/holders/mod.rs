@@ -1,12 +1,11 @@
-//! Holders: who takes how much of a resource where, by consumer, or by actor where a hold names no
-//! consumer.
+//! Holders: the amount of a resource that each consumer takes at each scope. A hold without a consumer counts for its
+//! actor.
 //!
-//! What is taken is counted at the scope that it was asked for alone; what is taken below a scope is the sum
-//! over a run of keys. A scope that moves takes its keys along; what a deleted scope has spent goes to its parent.
+//! An amount is counted only at the scope for which it was requested, not at the ancestors; the total of a subtree is a
+//! range scan. Moving a scope rewrites its keys. Deleting a scope adds its spending to its parent.
 //!
-//! The key of a sum: resource, 4 bytes; path; 0; 0 and a consumer, or 1 and an actor. They are stored in `pages`.
-//!
-//! In paths '/' is written as the byte 1: so the keys of everything below a scope follow its own.
+//! The key of a sum: resource, 4 bytes; path; 0; then 0 and a consumer, or 1 and an actor. Sums are stored in `pages`.
+//! In the path, '/' is encoded as the byte 1, so the keys of a scope's descendants directly follow its own.
 
 mod changes;
 mod pages;

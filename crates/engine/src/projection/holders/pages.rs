@@ -1,8 +1,8 @@
-//! Sums by key, many to a record: one of the store costs as much as some dozens of them.
+//! Packs sums into sorted pages, because one record in the store costs as much as several dozen sums.
 //!
-//! A page is a `HolderAmounts`. It has the sums whose keys are behind that of the page before it and not behind its own;
-//! so the first record at or behind a key is the one with its sum. Earlier programs wrote one sum under its own key, which
-//! is such a page, too.
+//! A page is a `HolderAmounts`, stored under an inclusive upper bound of its keys: it holds the sums with
+//! `previous page's key < key <= this page's key`. A seek to a sum's key therefore lands on its page. Older releases
+//! stored each sum under its own key; such a record is a valid page with one sum.
 
 use std::borrow::Cow;
 use std::iter::Peekable;

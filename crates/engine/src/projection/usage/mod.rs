@@ -1,16 +1,17 @@
-//! Usage over time: of each account the last, the highest and the average amount taken (used and held
-//! together) in each minute, hour and day.
+//! Usage over time: the last, peak and average amount taken (used plus held) per account and minute, hour and day.
 //!
-//! Only periods in which something happened are kept; what was taken in those between follows from
-//! them. The last ones lie with what was last taken, so that one record is written when an account is
-//! settled (`backlog`). Those that are over stay as they are, and lie in segments: all of one time together, so that what is
-//! too old goes in one piece.
+//! Only periods with a change are stored; the amount is constant in between. An account's head record holds its current
+//! amount and its latest period of each length, so settling the account (`backlog`) usually writes one record. Earlier
+//! periods are immutable and grouped by time into segments, so retention drops them with one range delete.
 //!
 //! | key | value |
 //! |---|---|
-//! | 0; scope, 4 bytes; resource, 4 bytes | `UsageHead`: what was last taken, and the last periods; not before something was taken |
-//! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; place in the segment, 1 | `UsagePeriod`, with the later ones of the segment that were written with it |
-//! | 0xFE; period, 1 byte | how many segments are kept, and the oldest that is whole; not while the retention has always been the default |
+//! | 0; scope, 4 bytes; resource, 4 bytes | `UsageHead`; absent until an amount is first taken |
+//! | period, 1 byte; segment, 8 bytes; scope, 4; resource, 4; position in the segment, 1 | `UsagePeriod` |
+//! | 0xFE; period, 1 byte | the number of segments kept, and the oldest complete one |
+//!
+//! A `UsagePeriod` includes the later periods of its segment that were written with it. The 0xFE record is absent as
+//! long as the retention has always been the default.
 
 mod retention;
 pub mod series;

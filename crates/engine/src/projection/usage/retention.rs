@@ -1,7 +1,7 @@
 //! How long periods are kept.
 //!
-//! The retention is stored with the records. A missing period reads as one without changes, so a reader must know what
-//! was dropped under an earlier setting, or by the node that sent a snapshot.
+//! The retention is stored with the records. A reader takes a missing period for one without changes, so it must know
+//! which periods were dropped instead, whether under an earlier setting or by the node that sent a snapshot.
 
 use quorate_codec::fields::Fields;
 use quorate_codec::local;

@@ -1,6 +1,8 @@
-//! Changes of an account that come at one time and go the same way are as good as their sum: no time passes between
-//! them, and the peak is at one of their ends. The top of a tree changes with each of the thousands of events of a log
-//! entry, and then needs one note.
+//! Delta coalescing: merges consecutive changes of an account that have the same log time and the same sign.
+//!
+//! The result is the same as without merging. No time passes between the changes, so the average is unaffected, and the
+//! amount moves in one direction, so its peak is at the start or the end. A root scope, which changes with each of the
+//! thousands of events in a log entry, then needs one backlog note.
 
 use rust_decimal::Decimal;
 
