@@ -84,9 +84,19 @@ async fn whatever_goes_wrong_no_answer_is_lost_and_all_nodes_agree() {
 }
 
 #[tokio::test]
+async fn every_fourth_scenario_that_is_kept_passes() {
+    pass_scenarios(|position| position % 4 == 0).await;
+}
+
+#[tokio::test]
 #[ignore = "slow"]
-async fn the_scenarios_that_are_kept_pass() {
-    for Scenario { name, about, .. } in scenarios::ALL {
+async fn the_other_scenarios_that_are_kept_pass() {
+    pass_scenarios(|position| position % 4 != 0).await;
+}
+
+async fn pass_scenarios(is_chosen: impl Fn(usize) -> bool) {
+    let chosen = scenarios::ALL.iter().enumerate().filter(|(position, _)| is_chosen(*position));
+    for (_, Scenario { name, about, .. }) in chosen {
         let summary = sweep::scenario(name).await;
         let summary =
             summary.unwrap_or_else(|problem| panic!("{name}: {problem}\nit is about this: {about}"));
