@@ -4,7 +4,7 @@
 The gate compiles it against today's crate. In a checkout of the release, with a target directory of its own:
 
     RUSTC_BOOTSTRAP=quorate cargo rustdoc --lib -- -Z unstable-options --output-format json --document-hidden-items
-    scripts/released_api.py target/doc/quorate.json >tests/compat/api/COMMIT.rs
+    scripts/released_api.py target/doc/quorate.json >tests/compat/api_COMMIT.rs
 
 It permits what docs/upgrades.md announces: new variants, and new fields in messages and in `NewPolicy`.
 """
@@ -12,6 +12,7 @@ It permits what docs/upgrades.md announces: new variants, and new fields in mess
 import json
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 Node = dict[str, Any]
@@ -33,6 +34,7 @@ FOREIGN_MODULES = {
     "alloc::collections": "std::collections",
     "std::io": "std::io",
     "std::sync": "std::sync",
+    "serde_core::de": "serde::de",
     "serde_core": "serde",
     "futures_core": "futures_util",
     "clap_builder": "clap",
@@ -45,10 +47,37 @@ FOREIGN_MODULES = {
     "tonic::codec": "tonic::codec",
     "openraft::storage": "openraft::storage",
     "openraft::network": "openraft::network",
+    "openraft::raft::message": "openraft::raft",
+    "openraft::raft::stream_append": "openraft::raft",
+    "openraft::type_config::alias": "openraft::alias",
+    "openraft_rt": "openraft",
+    "prost::encoding": "prost::encoding",
+    "rand::rngs": "rand::rngs",
+    "rand_core": "rand",
+    "http::": "tonic::codegen::http",
+    "tower_service": "tonic::codegen",
+    "tokio::task": "tokio::task",
+    "tokio::sync": "tokio::sync",
+    "http_body": "tonic::codegen",
+    "tonic::client": "tonic::client",
+    "tonic::codegen": "tonic::codegen",
+    "tonic::body": "tonic::body",
+    "tonic::service::interceptor": "tonic::service::interceptor",
+    "tonic::service": "tonic::service",
+    "tracing_subscriber::filter": "tracing_subscriber::filter",
 }
 
 # Implemented by the compiler, and no part of the promise.
-IGNORED_TRAITS = {"StructuralPartialEq", "Freeze", "Unpin", "UnsafeUnpin", "UnwindSafe", "RefUnwindSafe", "Drop"}
+IGNORED_TRAITS = {
+    "StructuralPartialEq",
+    "TrivialClone",
+    "Freeze",
+    "Unpin",
+    "UnsafeUnpin",
+    "UnwindSafe",
+    "RefUnwindSafe",
+    "Drop",
+}
 
 
 class UnnameableError(Exception):
@@ -123,11 +152,17 @@ class Writer:
                 return f"[{self.type(member)}]"
             case "array", array if array["len"].isdigit():
                 return f"[{self.type(array['type'])}; {array['len']}]"
+            case "qualified_path", of if not (of["trait"] and of["trait"]["path"]):
+                return f"{self.type(of['self_type'])}::{of['name']}"
+            case "qualified_path", of:
+                return f"<{self.type(of['self_type'])} as {self.path(of['trait'])}>::{of['name']}"
             case "impl_trait", bounds:
                 return f"impl {self.bounds(bounds)}"
             case "dyn_trait", of:
                 traits = [self.path(one["trait"]) for one in of["traits"]]
-                return "dyn " + " + ".join(filter(None, [*traits, of["lifetime"] and (self.lifetime or of["lifetime"])]))
+                return "dyn " + " + ".join(
+                    filter(None, [*traits, of["lifetime"] and (self.lifetime or of["lifetime"])])
+                )
         raise UnnameableError
 
     def path(self, path: Node) -> str:
@@ -182,6 +217,10 @@ class Writer:
         return f"<{parameters}>" * bool(parameters), f" where {', '.join(predicates)}" * bool(predicates)
 
 
+def identifier(name: str) -> str:
+    return f"r#{name}" if name in ("final", "type", "override") else name
+
+
 def type_parameters(generics: Node) -> list[str]:
     kinds = ((parameter["name"], parameter["kind"].get("type")) for parameter in generics["params"])
     return [name for name, of in kinds if of and not of["is_synthetic"]]
@@ -195,7 +234,9 @@ def call(writer: Writer, path: str, function: Node, *outer: Node) -> str:
     named = type_parameters(function["generics"])
     body = f"{path}{('::<' + ', '.join(named) + '>') * bool(named)}({', '.join(f'a{at}' for at in range(len(inputs)))})"
     if function["header"]["is_async"]:
-        body = f"{body}.await" if named or "impl " in declared else f"send({body}).await"
+        # rustdoc does not say whether a future is Send. All are, but that of the command line.
+        is_send = not named and "impl " not in declared and path != "quorate::cli::run"
+        body = f"send({body}).await" if is_send else f"{body}.await"
     returned = writer.output(function["sig"]).removeprefix(" -> ") or "()"
     # `impl Trait` cannot be the type of a variable.
     checked = f"let _ = {body};" if "impl " in returned else f"let _: {returned} = {body};"
@@ -209,13 +250,11 @@ def pattern(api: Api, path: str, kind: Node | str, may_grow: bool) -> str:
     numbers = of if shape == "tuple" else of["fields"] if of else []
     fields = [api.item(number) for number in numbers if number is not None]
     is_open = may_grow or len(fields) < len(numbers) or (isinstance(of, dict) and of["has_stripped_fields"])
-    names = "".join(f"{'r#' * (not field['name'].isdigit())}{field['name']}: a{at}, " for at, field in enumerate(fields))
-    checks = []
+    names = "".join(f"{identifier(field['name'])}: a{at}, " for at, field in enumerate(fields))
+    writer, checks = Writer(api, lifetime="'_"), []
     for at, field in enumerate(fields):
-        try:
-            checks.append(f"let _: &{Writer(api, lifetime=chr(39) + '_').type(field['inner']['struct_field'])} = a{at};")
-        except UnnameableError:
-            continue
+        with suppress(UnnameableError):
+            checks.append(f"let _: &{writer.type(field['inner']['struct_field'])} = a{at};")
     return f"{path} {{ {names}{'..' * is_open} }} => {{ {' '.join(checks)} }}"
 
 
@@ -226,6 +265,12 @@ def is_non_exhaustive(item: Node) -> bool:
 def implement(api: Api, path: str, trait: Node) -> str:
     """An implementation of a trait with only its required methods."""
     writer, methods = Writer(api), []
+    if any(
+        bound["trait_bound"]["trait"]["path"].split("::")[-1] not in ("Send", "Sync", "Debug")
+        for bound in trait["bounds"]
+        if "trait_bound" in bound
+    ):
+        raise UnnameableError
     for item in map(api.item, trait["items"]):
         function = item["inner"].get("function")
         if not function:
@@ -234,7 +279,9 @@ def implement(api: Api, path: str, trait: Node) -> str:
             parameters, where = writer.generics(function["generics"])
             inputs = function["sig"]["inputs"]
             declared = ", ".join(f"{name if name == 'self' else '_'}: {writer.type(node)}" for name, node in inputs)
-            methods.append(f"fn {item['name']}{parameters}({declared}){writer.output(function['sig'])}{where} {{ loop {{}} }}")
+            methods.append(
+                f"fn {item['name']}{parameters}({declared}){writer.output(function['sig'])}{where} {{ loop {{}} }}"
+            )
     return f"fn NAME() {{ #[derive(Debug)] struct Own; impl {path} for Own {{ {' '.join(methods)} }} }}"
 
 
@@ -272,7 +319,9 @@ class Program:
     def add_shape(self, path: str, item: Node, data: Node) -> None:
         if "variants" in data:
             variants = map(self.api.item, data["variants"])
-            shapes = [(f"{path}::{it['name']}", it["inner"]["variant"]["kind"], is_non_exhaustive(it)) for it in variants]
+            shapes = [
+                (f"{path}::{it['name']}", it["inner"]["variant"]["kind"], is_non_exhaustive(it)) for it in variants
+            ]
         else:
             is_message = item["span"]["filename"].endswith(".v1.rs")
             shapes = [(path, data["kind"], is_message or item["name"] == "NewPolicy" or is_non_exhaustive(item))]
@@ -283,14 +332,13 @@ class Program:
         fixed = Writer(self.api, lifetime="'static")
         bounds: dict[str, list[str]] = {}
         for one in implementations:
-            trait = one["trait"]
+            trait, is_generic = one["trait"], one["blanket_impl"] or type_parameters(one["generics"])
             try:
                 if not trait:
                     self.add_members(one)
-                elif not (one["blanket_impl"] or one["is_negative"] or type_parameters(one["generics"])):
-                    if trait["path"] not in IGNORED_TRAITS:
-                        written = fixed.path(trait)
-                        bounds.setdefault(fixed.type(one["for"]), []).append(written)
+                elif not (is_generic or one["is_negative"] or trait["path"] in IGNORED_TRAITS):
+                    written = fixed.path(trait)
+                    bounds.setdefault(fixed.type(one["for"]), []).append(written)
             except UnnameableError:
                 self.skipped += 1
         # A bound without parameters must hold where it is declared.
@@ -300,9 +348,10 @@ class Program:
     def add_members(self, implementation: Node) -> None:
         writer = Writer(self.api, Writer(self.api).type(implementation["for"]))
         for item in map(self.api.item, implementation["items"]):
-            path = f"<{writer.owner}>::{item['name']}"
+            path = f"<{writer.owner}>::{identifier(item['name'])}"
             match kind_of(item["inner"]):
-                case "function", function:
+                # rustdoc loses the trait of an associated type in the bounds of tonic's `with_interceptor`.
+                case "function", function if item["name"] != "with_interceptor":
                     self.add(call, writer, path, function, implementation["generics"])
                 case "assoc_const", constant if not implementation["generics"]["params"]:
                     self.add_constant(writer, path, constant["type"])

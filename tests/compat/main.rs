@@ -1,15 +1,21 @@
 //! Everything that the released commits 57ea054 (format 12) and f3a006c (format 13) stored and promised still holds.
-//! `client/` is a program written against the first, and `tests/cluster/upgrade.rs` runs nodes of both beside ours.
+//! `client/` is a program written against the first, `api_f3a006c` uses the whole Rust API of the second, and
+//! `tests/cluster/upgrade.rs` runs nodes of both beside ours.
 
+#[rustfmt::skip]
+mod api_f3a006c;
 mod data;
 #[path = "../cluster/free_port.rs"]
 mod free_port;
 mod nodes;
-mod paths;
 mod protos;
 mod stuck;
 
 use std::path::{Path, PathBuf};
+
+/// Commit 57ea054 derived these.
+const _: fn(quorate::client::v1::NodeStatus) -> bool =
+    |status| std::collections::HashSet::new().insert(status);
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(name)

@@ -95,6 +95,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .extern_path(FIELD_MASK, "crate::FieldMask")
         // Sorted: equal messages have equal bytes, on every node.
         .btree_map(".")
+        // prost derives these only without repeated messages, and the first release had none there.
+        .type_attribute(".quorate.v1.NodeStatus", "#[derive(Eq, Hash)]")
         // Large and rare in what comes by the thousand.
         .boxed(".quorate.v1.BatchCommand.command.set_quota")
         .boxed(".quorate.v1.BatchCommand.command.put_rule")
