@@ -206,8 +206,9 @@ pub(super) fn check_policy(
     resource: ResourceId,
     new: &Policy,
 ) -> Result<(), Rejection> {
-    let peak = |policy| peak_limit(state, scope, resource, policy, 1);
-    let stays = || scope.quota(resource).is_some_and(|quota| peak(&quota.policy) == peak(new));
+    let peak = |policy: &Policy| peak_limit(state, scope, resource, policy, 1);
+    let figures = |policy: &Policy| (peak(policy), policy.limit, policy.terms().overcommit);
+    let stays = || scope.quota(resource).is_some_and(|quota| figures(&quota.policy) == figures(new));
     if state.width() == Width::Wide && peak(new) > MAX_UNITS && !stays() {
         return Err(uncountable(state, (scope.id, resource)));
     }

@@ -56,7 +56,9 @@ impl World {
     /// Before the policy is set.
     pub fn check_policy_bounds(&self, place: &Place, policy: &Policy) -> Result<(), Rejection> {
         let peak = self.peak_limit(place, policy);
-        let stays = self.quotas.get(place).is_some_and(|quota| self.peak_limit(place, &quota.policy) == peak);
+        let stays = self.quotas.get(place).is_some_and(|quota| {
+            (quota.policy.cap, quota.policy.overcommit) == (policy.cap, policy.overcommit)
+        });
         if self.is_wide() && peak >= UNCOUNTABLE && !stays { Err(uncountable(place)) } else { Ok(()) }
     }
 }
