@@ -108,6 +108,7 @@ impl Failure {
                  repeat the command to apply the rest\n",
                 cause.explain(invocation, now_ms)
             ),
+            Self::Backup(BackupError::Refused(lines)) => format!("error: {lines}\n"),
             Self::Located { place, failure } => {
                 failure.explain(invocation, now_ms).replacen(": ", &format!(": {}: ", one_line(place)), 1)
             }

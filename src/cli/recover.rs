@@ -111,7 +111,7 @@ fn plan_text(config: &Config, survivor: &Survivor, plan: &Plan) -> String {
     };
     let mut text = format!(
         "node {} of cluster {:?} has the log up to {}, of {}\n\
-         {kept} is kept: revision {}, and what {} entries that are not applied yet add to that\n{}",
+         {kept} is kept: revision {}, and the unapplied entries after it ({})\n{}",
         config.node_id,
         config.cluster,
         entry(own.last_log),

@@ -59,7 +59,9 @@ async fn entries_that_are_left_out_are_shown_and_recorded_for_the_auditor() {
     let recover = format!("recover --config {} --before-entry", text(&cluster.nodes[0].config));
     shell.failure(&format!("{recover} 1 --yes"), 1, &["already applied"]).await;
     shell.failure(&format!("{recover} 99999 --yes"), 1, &["beyond the end"]).await;
-    shell.failure(&format!("{recover} {index} --yes"), 1, &["nothing needs to be left out", "--force"]).await;
+    shell
+        .failure(&format!("{recover} {index} --yes"), 1, &["nothing needs to be left out\nentry", "--force"])
+        .await;
     let asked = ["left out: entry", "Reserve by \"alice\"", "nothing needs to be left out", "--yes"];
     shell.failure(&format!("{recover} {index} --force"), 2, &asked).await;
 
