@@ -17,10 +17,10 @@ fi
 scripts/tools.sh --deny
 deny=$QUORATE_TOOLS/cargo-deny
 
-"$deny" --locked check licenses bans sources
+"$deny" --locked --workspace check licenses bans sources
 # A firewall may drop the packets instead of refusing them.
 if [[ ${CARGO_NET_OFFLINE:-} != true ]] && timeout 120 "$deny" fetch db; then
-    "$deny" --locked check advisories
+    "$deny" --locked --workspace check advisories
 else
     echo "advisories SKIPPED: the RustSec database was not fetched"
 fi

@@ -4,36 +4,53 @@
 use std::fs;
 use std::path::Path;
 
-/// A folder under `crates/`, the text that its code must not contain, and why.
-const BANS: [(&str, &[&str], &str); 11] = [
-    ("ledger/src", &["HashMap", "HashSet"], "hash order differs from run to run"),
-    ("ledger/src", &["f32", "f64"], "amounts are exact"),
-    ("ledger/src", &["async ", "std::thread"], "rules do not wait"),
+/// A folder, the text that its code must not contain, and why. A module is banned however its path begins.
+const BANS: [(&str, &[&str], &str); 12] = [
+    (LEDGER, &["HashMap", "HashSet"], "hash order differs from run to run"),
+    (LEDGER, &["f32", "f64"], "amounts are exact"),
+    (LEDGER, &["async ", "std::thread"], "rules do not wait"),
     (
-        "ledger/src",
-        &["std::time", "std::fs", "std::io", "std::net", "std::env", "std::process", "std::{"],
+        LEDGER,
+        &[
+            "core::",
+            "std::time",
+            "std::fs",
+            "std::io",
+            "std::net",
+            "std::env",
+            "std::process",
+            "quorate_base",
+        ],
         "rules see only the state, the command and log time",
     ),
+    ("crates/engine/src/replica", &["::raft", "::projection", "::backup", "openraft"], "it is below them"),
+    ("crates/engine/src/raft", &["::projection", "::backup"], "it is below them"),
+    ("crates/engine/src/projection", &["::raft", "::replica", "::backup"], "it sees only a journal"),
     (
-        "ledger/src",
-        &["quorate_base::clock", "quorate_base::rng", "quorate_base::net", "quorate_base::{"],
-        "rules see only the state, the command and log time",
+        "crates/server/src/api",
+        &["crate::server", "quorate_engine", "quorate_store"],
+        "it goes through the service",
+    ),
+    ("crates/server/src/service", &["::api", "::server", "tonic::", "axum"], "it knows no transport"),
+    ("crates/server/src/service", &["::raft", "::replica"], "it goes through the node"),
+    (
+        "crates/server/src/notify",
+        &["::api", "::server", "::service", "quorate_engine", "quorate_store"],
+        "it knows only the node",
     ),
     (
-        "engine/src/replica",
-        &["crate::raft", "crate::projection", "crate::backup", "openraft"],
-        "it is below them",
+        "src/cli",
+        &["quorate_node", "quorate_server", "::raft", "::replica"],
+        "it is a client, or works offline",
     ),
-    ("engine/src/raft", &["crate::projection", "crate::backup"], "it is below them"),
-    ("engine/src/projection", &["crate::raft", "crate::replica", "crate::backup"], "it sees only a journal"),
-    ("server/src/api", &["crate::server", "quorate_engine", "quorate_store"], "it goes through the service"),
-    (
-        "server/src/service",
-        &["crate::api", "crate::server", "tonic::{", "tonic::Status", "tonic::Request", "axum"],
-        "it knows no transport",
-    ),
-    ("server/src/notify", &["crate::api", "crate::server", "crate::service"], "it is below them"),
 ];
+
+const LEDGER: &str = "crates/ledger/src";
+
+/// The beginnings of grouped imports, whose members are checked one by one.
+const GROUPS: [&str; 3] = ["std::{", "crate::{", "quorate_engine::{"];
+
+const EXCEPTIONS: [&str; 2] = ["quorate_base::planted", "tonic::Code"];
 
 /// Everything that the rules may link to.
 const LEDGER_DEPENDENCIES: [&str; 8] =
@@ -54,21 +71,32 @@ fn violations(path: &Path, banned: &[&str]) -> Vec<String> {
         return entries.flat_map(|path| violations(&path, banned)).collect();
     }
     let source = fs::read_to_string(path).expect("a source file");
-    let lines = code(&source).filter(|(_, line)| banned.iter().any(|text| line.contains(text)));
+    let is_banned = |line: &str| {
+        let line = EXCEPTIONS.iter().fold(line.to_owned(), |line, allowed| line.replace(allowed, ""));
+        let group =
+            GROUPS.iter().find_map(|group| Some((group.trim_end_matches('{'), line.split_once(group)?.1)));
+        let members = group
+            .into_iter()
+            .flat_map(|(prefix, names)| names.split(", ").map(move |name| format!("{prefix}{name}")));
+        members.chain([line.clone()]).any(|path| banned.iter().any(|text| path.contains(text)))
+    };
+    let lines = code(&source).filter(|(_, line)| is_banned(line));
     lines.map(|(number, line)| format!("{}:{number}: {}", path.display(), line.trim())).collect()
 }
 
 #[test]
 fn no_module_uses_what_its_layer_bans() {
     for (folder, banned, reason) in BANS {
-        let found = violations(&Path::new("crates").join(folder), banned);
+        let found = violations(Path::new(folder), banned);
         assert!(found.is_empty(), "{reason}: {found:#?}");
     }
 }
 
 #[test]
 fn a_ban_finds_code_and_spares_comments_and_tests() {
-    assert!(!violations(Path::new("crates/ledger/src"), &["BTreeMap"]).is_empty());
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    fs::write(&file, "use std::time::Instant;\nuse std::{fmt, time};\nuse std::fmt;\n").expect("written");
+    assert_eq!(violations(file.path(), &["std::time"]).len(), 2);
     let source = "use a; // b\n#[cfg(test)]\nmod tests {\n    use c;\n}\n";
     assert_eq!(Vec::from_iter(code(source)), [(1, "use a; ")]);
 }

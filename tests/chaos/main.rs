@@ -54,7 +54,9 @@ const INSIDE: &str = "on_demand_inside";
 #[tokio::test]
 #[ignore = "slow"]
 async fn nothing_is_lost_or_done_twice_while_each_kind_of_fault_happens() {
-    run_apart(&Options::of(60, std::process::id().into()), INSIDE).await;
+    let seed = std::env::var(options::SEED)
+        .map_or(std::process::id().into(), |seed| seed.parse().expect("a number"));
+    run_apart(&Options::of(60, seed), INSIDE).await;
 }
 
 /// What `scripts/chaos.sh` runs.

@@ -42,6 +42,7 @@
 
 #![forbid(unsafe_code)]
 #![warn(unreachable_pub, clippy::unwrap_used)]
+#![cfg_attr(not(test), deny(clippy::float_arithmetic))]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 pub mod access;

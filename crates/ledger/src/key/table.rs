@@ -333,7 +333,7 @@ mod tests {
         assert_eq!(Entry::pack(outcome(256)).unpack(), outcome(256));
     }
 
-    /// `cargo test --lib bytes_per_key -- --nocapture` prints the figure.
+    /// `cargo test -p quorate-ledger --lib bytes_per_key -- --nocapture` prints the figure.
     #[test]
     fn bytes_per_key_are_few() {
         const KEYS: u64 = 100_000;
