@@ -91,6 +91,7 @@ async fn a_capped_cost_and_a_counter_of_over_28_digits_reach_the_reports_and_the
     let shell = Shell::new(&cluster);
     accept(&shell, &["scope create t", "quota set t api_calls unlimited", "reserve t:api_calls=100 --key h"])
         .await;
+    accept(&shell, &["quota set t cost_usd unlimited"]).await;
     accept(&shell, &["price set api_calls 1e18", "cluster upgrade", "price set api_calls 9e17"]).await;
     accept(&shell, &["release --hold-key h", "consume t:api_calls=80", "consume t:api_calls=80"]).await;
     accept(&shell, &["price set api_calls 0.000000001", "consume t:api_calls=1"]).await;
