@@ -110,13 +110,10 @@ pub(super) fn decode(
     resource: ResourceId,
     decimals: Decimals<'_>,
 ) -> Result<Policy, Corrupt> {
-    let said = decode_new("policy", Some(message)).map_err(Corrupt::from_malformed(WHAT))?;
+    let said = decode_new_terms("policy", message).map_err(Corrupt::from_malformed(WHAT))?;
     let amount = |number| amount_at_scale(WHAT, number, resource, decimals);
-    let limit = match said.limit {
-        NewLimit::Amount(number) => Limit::Amount(amount(number)?),
-        NewLimit::Unlimited => Limit::Unlimited,
-        NewLimit::Inherit => Limit::Inherit,
-    };
+    // Not bounded like the limit of a command: a rule clamps `unlimited` to an overcommitted limit above.
+    let limit = decode_limit(required(message.limit.as_ref(), WHAT, "the limit")?, resource, decimals)?;
     let terms = Terms {
         soft: said.soft.map(amount).transpose()?,
         grace_ms: said.grace_ms,
@@ -285,4 +282,21 @@ fn decode_on_reduce(on_reduce: i32) -> Option<OnReduce> {
         v1::OnReduce::Freeze => OnReduce::Freeze,
         v1::OnReduce::Drain => OnReduce::Drain,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_ledger::Amount;
+    use quorate_ledger::amount::MAX_AMOUNT;
+
+    use super::*;
+
+    #[test]
+    fn a_limit_over_the_bound_of_commands_is_read_from_storage_and_refused_from_a_client() {
+        let limit = Amount::new(MAX_AMOUNT + MAX_AMOUNT, 0).unwrap();
+        let policy = Policy::new(Limit::Amount(limit), Terms::default());
+        let message = encode(&policy);
+        assert_eq!(decode(&message, ResourceId(0), &|_| Some(0)), Ok(policy));
+        assert!(decode_new("policy", Some(&message)).is_err());
+    }
 }
