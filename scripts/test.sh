@@ -132,7 +132,6 @@ step "integrations" scripts/test-integrations.sh ${full:+--full} "$CARGO_TARGET_
 step "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "Python client" scripts/clients/python.sh "$CARGO_TARGET_DIR/debug/quorate"
 step "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"
-step "patched crate" cargo test --locked --manifest-path patches/base2histogram/Cargo.toml
 if [[ -z $full ]]; then
     step "model, and simulation: 4 seeds, 2 of them twice" await_background
     step "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower

@@ -24,7 +24,6 @@ pub mod service;
 mod slow_link;
 pub mod snapshot;
 pub mod state_machine;
-mod turns;
 pub mod types;
 pub mod wire;
 
@@ -85,7 +84,7 @@ pub async fn start(
         snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(settings.snapshot_after_entries),
         // See `purge`.
         max_in_snapshot_log_to_keep: u64::MAX,
-        backoff: "20ms 40ms 80ms ...400ms".to_owned(),
+        backoff: Some("20ms 40ms 80ms ...400ms".to_owned()),
         enable_pre_vote: Some(true),
         // The node says when it may stand: others go first.
         enable_elect: planted(Bug::StandsAtOnce),

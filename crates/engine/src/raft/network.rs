@@ -10,8 +10,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use quorate_codec::sha256::Sha256;
@@ -29,7 +29,6 @@ use super::peers::{MAX_MESSAGE_BYTES, PeerChannel, Peers, Purpose};
 use super::purge::{KeptFrom, SentLog, Snapshots};
 use super::slow_link::Heartbeats;
 use super::snapshot::SnapshotData;
-use super::turns::Turns;
 use super::types::{Member, NodeId, SnapshotMeta, TypeConfig, Vote};
 use super::wire;
 
@@ -150,9 +149,8 @@ impl RaftNetworkV2<TypeConfig> for Network {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+    ) -> RpcResult<AppendResult<TypeConfig>> {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let mut message = tonic::Request::new(wire::encode_append(&request));
         self.acknowledged.tell(self.target, &request.vote, &mut message);
         // Entries go by stream: only heartbeats come here.
@@ -162,17 +160,14 @@ impl RaftNetworkV2<TypeConfig> for Network {
         if let Ok(accepted) = &result {
             self.acknowledged.note(self.target, &request.vote, *accepted);
         }
-        Ok(match result {
-            Ok(accepted) if accepted != last => AppendEntriesResponse::PartialSuccess(accepted),
-            result => result.into(),
-        })
+        Ok(result.map_err(Into::into))
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, RpcResult<BoxStream<'s, RpcResult<StreamAppendResult<TypeConfig>>>>>
+    ) -> BoxFuture<'s, RpcResult<BoxStream<'s, RpcResult<AppendResult<TypeConfig>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -181,10 +176,8 @@ impl RaftNetworkV2<TypeConfig> for Network {
             return stream_append_sequential(self, input, option);
         }
         let opened = async move {
-            let turns = Turns::default();
-            let (mut input, wanted) = turns.requests(Box::pin(with_next_entry(input, self.log_end.clone())));
-            // The engine waits before a retry when its requests are pulled: connecting first
-            // would spin against a node that is down.
+            let mut input = Box::pin(with_next_entry(input, self.log_end.clone()));
+            // The call's metadata depends on the vote of the first request.
             let Some(first) = input.next().await else {
                 let nothing: BoxStream<'s, _> = Box::pin(stream::empty());
                 return Ok(nothing);
@@ -203,12 +196,11 @@ impl RaftNetworkV2<TypeConfig> for Network {
                     if let Ok(Ok(accepted)) = &result {
                         acknowledged.note(target, &vote, *accepted);
                     }
-                    result.map_err(|error| unreachable(&nonsense(error)).into())
+                    Ok(result.map_err(|error| unreachable(&nonsense(error)))?.map_err(Into::into))
                 }
                 Err(status) => Err(unreachable(&status).into()),
             });
-            let results = Box::pin(sent.while_kept(results, self.kept_from.clone()));
-            let results: BoxStream<'s, _> = Box::pin(turns.answers(results, wanted));
+            let results: BoxStream<'s, _> = Box::pin(sent.while_kept(results, self.kept_from.clone()));
             Ok(results)
         };
         opened.boxed()

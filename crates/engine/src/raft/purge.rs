@@ -20,7 +20,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{RPCError, Unreachable};
-use openraft::raft::StreamAppendResult;
+use openraft::raft::AppendResult;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -43,7 +43,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 type Metrics = openraft::RaftMetrics<TypeConfig>;
 
-type Answer = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type Answer = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Whom this node sends snapshots, and who has just taken one. While a follower installs it, it answers no heartbeat.
 /// Clones share what they know.
@@ -112,13 +112,15 @@ impl SentLog {
         Self { to, has: behind, late: None, snapshots }
     }
 
-    /// The answers of the follower, as long as what it needs next is kept.
+    /// The answers of the follower, as long as its next entry is kept. An error ends the stream: openraft drains the
+    /// stream of a stopped replication, and would spin on a repeated error.
     pub(super) fn while_kept(
         self,
         answers: impl Stream<Item = Answer> + Send + Unpin,
         kept_from: KeptFrom,
     ) -> impl Stream<Item = Answer> + Send {
-        unfold((self, answers, kept_from), async |(mut sent, mut answers, mut kept_from)| {
+        unfold(Some((self, answers, kept_from)), async |state| {
+            let (mut sent, mut answers, mut kept_from) = state?;
             let answer = tokio::select! {
                 biased;
                 answer = answers.next() => answer,
@@ -131,7 +133,8 @@ impl SentLog {
                 sent.has = sent.has.max(*accepted);
                 sent.late = sent.late.filter(|_| sent.next() < *kept_from.borrow());
             }
-            Some((answer, (sent, answers, kept_from)))
+            let state = answer.is_ok().then_some((sent, answers, kept_from));
+            Some((answer, state))
         })
     }
 
@@ -338,6 +341,7 @@ mod tests {
         let late = Instant::now();
         assert!(answers.next().await.is_some_and(|answer| answer.is_err()));
         assert_eq!(late.elapsed(), PATIENCE);
+        assert!(answers.next().await.is_none(), "an error ends the stream");
     }
 
     #[test]

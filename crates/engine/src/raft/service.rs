@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft::Snapshot;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_base::long_work::aside;
 use quorate_codec::Corrupt;
 use quorate_codec::sha256::Sha256;
@@ -94,10 +95,8 @@ impl raft_server::Raft for RaftService {
                 }
             }
         });
-        // The stream of the engine borrows nothing, but the handle has to live as long as it.
-        let raft = self.raft.clone();
-        let replies = raft.stream_append(requests).map(|result| match result {
-            Ok(result) => Ok(wire::encode_append_result(&result)),
+        let replies = self.raft.stream_append(requests).map(|result| match result {
+            Ok(result) => Ok(wire::encode_append_result(&result.map_err(Into::into))),
             Err(fatal) => Err(stopped(fatal)),
         });
         Ok(Response::new(Box::pin(replies)))
@@ -109,14 +108,16 @@ impl raft_server::Raft for RaftService {
     ) -> Result<Response<peer::AppendReply>, Status> {
         self.check_log(request.metadata())?;
         let request = wire::decode_append(request.into_inner()).map_err(bad)?;
-        let previous = request.prev_log_id;
-        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let reply = self.raft.append_entries(request).await.map_err(stopped)?;
-        Ok(Response::new(wire::encode_append_result(&reply.into_stream_result(previous, last))))
+        Ok(Response::new(wire::encode_append_result(&reply.map_err(Into::into))))
     }
 
     async fn vote(&self, request: Request<peer::VoteRequest>) -> Result<Response<peer::VoteReply>, Status> {
-        let request = wire::decode_vote_request(request.into_inner()).map_err(bad)?;
+        let mut request = wire::decode_vote_request(request.into_inner()).map_err(bad)?;
+        if let Some(leader) = &mut request.leadership_transfer_from {
+            // A transfer overrides the lease of any leader. That is safe because no read relies on a lease.
+            *leader = self.raft.server_metrics().borrow_watched().vote;
+        }
         let reply = self.raft.vote(request).await.map_err(stopped)?;
         Ok(Response::new(wire::encode_vote_reply(&reply)))
     }

@@ -1,7 +1,7 @@
 //! Heartbeats, and the warning about a link that is too slow for them.
 //!
-//! The consensus engine gives a heartbeat up after `heartbeat_ms`. Linearizable reads wait for a quorum of
-//! heartbeats, so over a longer round trip they stall although every node is up.
+//! A heartbeat times out after `heartbeat_ms`, because openraft sends no other while one is in flight. Linearizable
+//! reads wait for a quorum of heartbeats, so over a longer round trip they stall although every node is up.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard};

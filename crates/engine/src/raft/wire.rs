@@ -188,16 +188,18 @@ pub fn encode_vote_request(request: &VoteRequest<TypeConfig>) -> peer::VoteReque
     peer::VoteRequest {
         vote: Some(encode_vote(&request.vote)),
         last_log_id: request.last_log_id.map(encode_log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
-/// A vote request from its message.
+/// A vote request from its message. The message does not name the leader that authorized a transfer, so the
+/// candidate's vote stands in for it.
 pub fn decode_vote_request(message: peer::VoteRequest) -> Result<VoteRequest<TypeConfig>, Corrupt> {
+    let vote = decode_vote(message.vote)?;
     Ok(VoteRequest {
-        vote: decode_vote(message.vote)?,
+        vote,
         last_log_id: decode_log_id(message.last_log_id)?,
-        leadership_transfer: message.leadership_transfer,
+        leadership_transfer_from: message.leadership_transfer.then_some(vote),
     })
 }
 
