@@ -18,7 +18,7 @@ use smallvec::SmallVec;
 use super::command::Logged;
 use super::familiar::Familiar;
 use super::fields::{Fields, Writer};
-use super::sha256::{sha256, sha256_of_each};
+use super::sha256::sha256;
 use super::{Corrupt, array, command, packed, required};
 
 const WHAT: &str = "a batch of the log";
@@ -48,11 +48,7 @@ pub(super) fn fingerprint_of_encoded(command: &[u8]) -> Fingerprint {
 }
 
 fn digest(request: &[u8]) -> Fingerprint {
-    start_of(sha256(&[request]))
-}
-
-fn start_of(hash: [u8; 32]) -> Fingerprint {
-    *hash.first_chunk().expect("a fingerprint is shorter")
+    *sha256(&[request]).first_chunk().expect("a fingerprint is shorter")
 }
 
 /// The commands of requests as they stand in a log entry: see [`Decoded::commands`].
@@ -87,7 +83,13 @@ pub struct Prepared {
 impl Prepared {
     /// A command under an id. It is encoded once for its fingerprint and for the log.
     pub fn new(id: RequestId, actor: Arc<str>, reason: Arc<str>, command: Command) -> Self {
-        Unhashed::new(id, actor, reason, command).hash()
+        let mut request = Request { id, fingerprint: Fingerprint::default(), actor, reason, command };
+        let (mut bytes, fingerprint) = begin(&request);
+        let command = bytes.len();
+        write_command(&mut bytes, &request.command);
+        request.fingerprint = digest(&bytes[command..]);
+        bytes[fingerprint].copy_from_slice(&request.fingerprint);
+        Self { request, bytes }
     }
 
     /// Requests from their bytes, which were made by another node.
@@ -98,48 +100,6 @@ impl Prepared {
             Ok(Self { request, bytes })
         };
         requests.into_iter().map(decode).collect()
-    }
-}
-
-/// A request that lacks nothing but its fingerprint: many of those are made sooner together.
-pub(super) struct Unhashed {
-    prepared: Prepared,
-    /// Where the fingerprint will stand in its bytes, and where its command begins.
-    fingerprint: Range<usize>,
-    command: usize,
-}
-
-impl Unhashed {
-    #[inline]
-    pub(super) fn new(id: RequestId, actor: Arc<str>, reason: Arc<str>, command: Command) -> Self {
-        let request = Request { id, fingerprint: Fingerprint::default(), actor, reason, command };
-        let (mut bytes, fingerprint) = begin(&request);
-        let command = bytes.len();
-        write_command(&mut bytes, &request.command);
-        Self { prepared: Prepared { request, bytes }, fingerprint, command }
-    }
-
-    fn command(&self) -> &[u8] {
-        &self.prepared.bytes[self.command..]
-    }
-
-    #[inline]
-    fn with(self, fingerprint: Fingerprint) -> Prepared {
-        let mut prepared = self.prepared;
-        prepared.request.fingerprint = fingerprint;
-        prepared.bytes[self.fingerprint].copy_from_slice(&fingerprint);
-        prepared
-    }
-
-    pub(super) fn hash(self) -> Prepared {
-        let fingerprint = digest(self.command());
-        self.with(fingerprint)
-    }
-
-    /// Takes all of them out, in order.
-    pub(super) fn hash_all(all: &mut Vec<Self>) -> impl Iterator<Item = Prepared> {
-        let hashes = sha256_of_each(&[], &all.iter().map(Self::command).collect::<Vec<_>>());
-        all.drain(..).zip(hashes).map(|(request, hash)| request.with(start_of(hash)))
     }
 }
 

@@ -5,12 +5,11 @@ use std::sync::{Arc, Mutex};
 
 use prost::{DecodeError, Message as _};
 use quorate_ledger::command::MAX_BATCH;
-use quorate_ledger::warm::TOGETHER;
 use quorate_ledger::{Command, Name, RequestId};
 use quorate_proto::v1;
 
 use super::plain::{RESERVE, read_reserve_request};
-use crate::batch::{Prepared, Unhashed};
+use crate::batch::Prepared;
 use crate::familiar::{Canonical, Familiar};
 use crate::fields::Fields;
 
@@ -58,55 +57,29 @@ impl Reader {
     /// Decodes one command.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Sent, DecodeError> {
         Ok(match self.plain(bytes) {
-            Some((tag, request)) => Sent::Plain { tag, request: request.hash() },
+            Some((tag, request)) => Sent::Plain { tag, request },
             None => Sent::Message(Box::decode(bytes)?),
         })
     }
 
-    /// Decodes many commands in order, faster than calling `read` on each: reservations are hashed together.
+    /// Decodes many commands in order.
     pub fn read_all<'a>(
         &mut self,
         commands: impl Iterator<Item = &'a [u8]>,
         mut take: impl FnMut(Sent),
     ) -> Result<(), DecodeError> {
-        let mut pending = Pending::default();
         for bytes in commands {
-            if let Some((tag, request)) = self.plain(bytes) {
-                pending.tags.push(tag);
-                pending.requests.push(request);
-                if pending.tags.len() == TOGETHER {
-                    pending.flush(&mut take);
-                }
-            } else {
-                pending.flush(&mut take);
-                take(Sent::Message(Box::decode(bytes)?));
-            }
+            take(self.read(bytes)?);
         }
-        pending.flush(&mut take);
         Ok(())
     }
 
     /// The fast path: a usual reservation, with its tag.
     #[inline]
-    fn plain(&mut self, bytes: &[u8]) -> Option<(u64, Unhashed)> {
+    fn plain(&mut self, bytes: &[u8]) -> Option<(u64, Prepared)> {
         let (tag, id, asked) = parts_of_plain(bytes)?;
         let command = read_reserve_request(asked, &mut self.resource).filter(is_ascii)?;
-        Some((tag, Unhashed::new(id, Arc::clone(&self.actor), Arc::clone(&self.reason), command)))
-    }
-}
-
-/// Consecutive reservations that are not hashed yet.
-#[derive(Default)]
-struct Pending {
-    tags: Vec<u64>,
-    requests: Vec<Unhashed>,
-}
-
-impl Pending {
-    fn flush(&mut self, take: &mut impl FnMut(Sent)) {
-        for (request, tag) in Unhashed::hash_all(&mut self.requests).zip(self.tags.drain(..)) {
-            take(Sent::Plain { tag, request });
-        }
+        Some((tag, Prepared::new(id, Arc::clone(&self.actor), Arc::clone(&self.reason), command)))
     }
 }
 

@@ -12,7 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 use ct_merkle::{ConsistencyProof, InclusionProof, RootHash};
 use sha2::Sha256;
 
-use crate::sha256::{sha256, sha256_of_each};
+use crate::sha256::sha256;
 
 /// A SHA-256 hash; in Base64 when it is shown, as in checkpoints.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Hash, PartialOrd, Ord)]
@@ -35,18 +35,16 @@ pub fn leaf(event: &[u8]) -> Hash {
     Hash(sha256(&[&[0], event]))
 }
 
-/// The hash of each of many leaves, which takes less than one after the other.
+/// The hash of each leaf.
 pub fn leaves(events: &[&[u8]]) -> Vec<Hash> {
-    sha256_of_each(&[0], events).into_iter().map(Hash).collect()
+    events.iter().copied().map(leaf).collect()
 }
 
 /// The node above all complete nodes of one level that stand beside each other: as many as a power of two.
 pub fn above(mut nodes: Vec<Hash>) -> Hash {
     assert!(nodes.len().is_power_of_two(), "there is one node above them");
     while nodes.len() > 1 {
-        let pairs: Vec<_> = nodes.chunks_exact(2).map(|pair| [pair[0].0, pair[1].0]).collect();
-        let pairs: Vec<_> = pairs.iter().map(|pair| pair.as_flattened()).collect();
-        nodes = sha256_of_each(&[1], &pairs).into_iter().map(Hash).collect();
+        nodes = nodes.chunks_exact(2).map(|pair| parent(&pair[0], &pair[1])).collect();
     }
     nodes[0]
 }

@@ -58,60 +58,15 @@ struct Growing {
     changed: bool,
 }
 
-/// So many events, or bytes of them, are hashed together.
-const TOGETHER: usize = 64;
-const TOGETHER_BYTES: usize = 64 << 10;
-
-/// Events that are not hashed yet: copies, since they come in blocks that may have few of them, and do not stay.
-#[derive(Debug, Default)]
-struct Unhashed {
-    bytes: Vec<u8>,
-    /// Where each ends.
-    ends: Vec<usize>,
-}
-
-impl Unhashed {
-    fn push(&mut self, event: &[u8]) {
-        self.bytes.extend_from_slice(event);
-        self.ends.push(self.bytes.len());
-    }
-
-    fn are_many(&self) -> bool {
-        self.ends.len() >= TOGETHER || self.bytes.len() >= TOGETHER_BYTES
-    }
-
-    /// Their hashes; then there are none.
-    fn take(&mut self) -> Vec<Hash> {
-        let mut begin = 0;
-        let event = |end: &usize| &self.bytes[std::mem::replace(&mut begin, *end)..*end];
-        let events: Vec<&[u8]> = self.ends.iter().map(event).collect();
-        let hashes = merkle::leaves(&events);
-        self.ends.clear();
-        // The room that a large event took is given back.
-        if self.bytes.capacity() > 2 * TOGETHER_BYTES {
-            self.bytes = Vec::new();
-        }
-        self.bytes.clear();
-        hashes
-    }
-}
-
 /// The fold: only the last tile of each level is in memory.
 #[derive(Debug, Default)]
 pub struct Proofs {
-    unhashed: Unhashed,
     levels: Vec<Growing>,
     /// Full tiles that are not written yet.
     full: Vec<(u8, u64, Vec<u8>)>,
 }
 
 impl Proofs {
-    fn hash(&mut self) {
-        for leaf in self.unhashed.take() {
-            self.push(0, &leaf);
-        }
-    }
-
     fn push(&mut self, level: u8, hash: &Hash) {
         if self.levels.len() == usize::from(level) {
             self.levels.push(Growing::default());
@@ -165,15 +120,11 @@ impl Projection for Proofs {
     }
 
     fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
-        self.unhashed.push(event.bytes);
-        if self.unhashed.are_many() {
-            self.hash();
-        }
+        self.push(0, &merkle::leaf(event.bytes));
         Ok(())
     }
 
     fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
-        self.hash();
         for (level, number, hashes) in self.full.drain(..) {
             batch.put(&key(level, number), hashes);
         }
