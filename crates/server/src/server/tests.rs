@@ -116,6 +116,7 @@ async fn a_read_that_panics_fails_alone_and_is_not_retried() {
             ("ListQuotas", "/api/v1/quotas", 500),
             ("a scrape", "/metrics", 500),
             ("a watch", "/api/v1/quotas/live", 200),
+            ("a streamed response", "/api/v1/events/watch", 200),
             ("live updates", "/api/v1/quotas/live", 200),
         ] {
             plant(activity);

@@ -8,6 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use prost::{Message, Name};
+use quorate_base::panics::isolate_stream;
 use quorate_proto::v1;
 
 use super::Problem;
@@ -57,9 +58,10 @@ async fn create_backup(call: Call) -> Answer {
 
 /// A line of JSON for each message. A failure is the last line, as `{"error": PROBLEM}`.
 fn lines<M: Name>(messages: impl Stream<Item = Result<M, Failure>> + Send + 'static) -> Response {
-    let lines = messages.map(|message| {
-        Ok::<_, Infallible>(match message {
-            Ok(message) => write::text(&message) + "\n",
+    let texts = Box::pin(messages.map_ok(|message| write::text(&message)));
+    let lines = isolate_stream("a streamed response", texts).map(|text| {
+        Ok::<_, Infallible>(match text {
+            Ok(text) => text + "\n",
             Err(failure) => format!("{{\"error\":{}}}\n", Problem::from(failure).into_json()),
         })
     });

@@ -16,6 +16,7 @@ use quorate_proto::v1::watch_response::Item;
 use tokio::time::{Instant, timeout_at};
 
 use super::{alerts, messages};
+use crate::api::http::json::write;
 use crate::service::{Caller, Failure, Service, Watched, normalize_names};
 
 const MAX_COALESCE_MS: u64 = 10_000;
@@ -27,9 +28,21 @@ const MAX_PENDING: usize = 4_096;
 const SILENCE: Duration = Duration::from_secs(5);
 
 pub(super) enum Update {
-    Messages(Vec<rest::LiveMessage>),
+    /// The cursor and the JSON of each message.
+    Messages(Vec<(String, String)>),
     /// A cursor, for a reader that wants no bookmarks.
     Position(String),
+}
+
+impl Update {
+    /// Serialises here, within the feed's panic boundary.
+    fn of(messages: Vec<rest::LiveMessage>) -> Self {
+        let serialise = |message: rest::LiveMessage| {
+            let json = write::text(&message);
+            (message.cursor, json)
+        };
+        Self::Messages(messages.into_iter().map(serialise).collect())
+    }
 }
 
 /// A failure is the last.
@@ -183,7 +196,7 @@ impl Feed {
         self.bookmark_at = Instant::now() + SILENCE;
         let mut messages: Vec<_> = pending.messages.into_values().collect();
         messages.iter_mut().for_each(|message| messages::add_limit(&self.service, message));
-        Ok(Some(Update::Messages(messages)))
+        Ok(Some(Update::of(messages)))
     }
 
     fn add(&self, event: &v1::Event, pending: &mut Pending) {
@@ -211,6 +224,6 @@ impl Feed {
             return Update::Position(cursor);
         }
         let (r#type, data) = (LiveType::Bookmark.into(), Some(Default::default()));
-        Update::Messages(vec![rest::LiveMessage { r#type, revision, cursor, data }])
+        Update::of(vec![rest::LiveMessage { r#type, revision, cursor, data }])
     }
 }

@@ -27,7 +27,6 @@ use quorate_proto::rest::v1 as rest;
 use self::feed::{Update, Updates};
 use super::Problem;
 use super::call::{Answer, Call};
-use super::json::write;
 
 /// A reader has nothing to say but pings.
 const MAX_INCOMING_BYTES: usize = 1 << 10;
@@ -67,10 +66,9 @@ pub(super) async fn serve(mut call: Call) -> Answer {
 /// Messages have no event name, so that `onmessage` gets them all.
 fn server_sent(update: Result<Update, Problem>) -> String {
     match update {
-        Ok(Update::Messages(messages)) => messages
-            .iter()
-            .map(|message| format!("id: {}\ndata: {}\n\n", message.cursor, write::text(message)))
-            .collect(),
+        Ok(Update::Messages(messages)) => {
+            messages.iter().map(|(cursor, json)| format!("id: {cursor}\ndata: {json}\n\n")).collect()
+        }
         Ok(Update::Position(cursor)) => format!("id: {cursor}\n\n"),
         Err(problem) => format!("event: problem\ndata: {}\n\n", problem.into_json()),
     }
@@ -88,8 +86,8 @@ async fn send_all(mut socket: WebSocket, mut updates: Updates) -> Result<(), axu
         };
         match update {
             Some(Ok(Update::Messages(messages))) => {
-                for message in &messages {
-                    socket.feed(Message::text(write::text(message))).await?;
+                for (_, json) in messages {
+                    socket.feed(Message::text(json)).await?;
                 }
                 socket.flush().await?;
             }
