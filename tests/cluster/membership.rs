@@ -1,11 +1,18 @@
 //! Who belongs to the cluster, and who leads it.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use quorate::client::{Client, ClientError, ClientOptions};
+use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
+use openraft::{EntryPayload, Membership};
+use quorate::client::{Client, ClientError};
+use quorate::raft::Log;
+use quorate::raft::types::{Entry, LogId, Vote};
+use quorate::raft::wire::decode_member;
+use quorate::store::Store as _;
+use quorate::store::rocks::RocksStore;
 use tonic::Code;
 
-use crate::harness::{Cluster, Settings, eventually};
+use crate::harness::{Cluster, Node, Settings, eventually};
 use crate::history::{History, create_scope};
 use crate::load;
 use crate::load::Load;
@@ -220,35 +227,30 @@ async fn a_change_of_members_whose_leader_dies_in_the_middle_can_be_finished() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_members_that_nobody_waits_for_is_finished() {
+async fn a_joint_consensus_that_an_older_release_abandoned_is_left() {
     let mut cluster = Cluster::of_three().await;
     let client = cluster.client(0);
-    let mut fourth = cluster.node(4);
-    fourth.write_config(&cluster.name, &[], &cluster.settings);
-    fourth.start();
-    let member = fourth.member();
-    cluster.nodes.push(fourth);
-    eventually("the fourth node is added", async || client.add_node(member.clone()).await.ok()).await;
-    eventually("the fourth node is promoted", async || client.promote_node(4).await.ok()).await;
-    client.transfer_leadership(1).await.expect("transfer");
-
-    // Two of the four old voters are none of their majorities: the change begins and cannot go on.
-    let paused = [1, 3];
-    paused.iter().for_each(|node| cluster.nodes[*node].signal("STOP"));
-    let options = ClientOptions { timeout: Duration::from_millis(500), ..ClientOptions::default() };
-    let hasty = Client::new(&[cluster.nodes[0].client_address()], options).expect("a client");
-    eventually("the change begins", async || {
-        let answer = hasty.remove_node(4).await.expect_err("it cannot be made").to_string();
-        answer.contains("undergoing").then_some(())
-    })
-    .await;
-    paused.iter().for_each(|node| cluster.nodes[*node].signal("CONT"));
-    eventually("the fourth node is gone", async || {
+    eventually("node 1 leads", async || client.transfer_leadership(1).await.ok()).await;
+    let members = client.status(false, false).await.unwrap().nodes.into_iter();
+    let members: BTreeMap<_, _> = members.map(|node| decode_member(node.member.unwrap())).collect();
+    cluster.converge().await;
+    cluster.nodes.iter_mut().rev().for_each(Node::kill);
+    {
+        // The first step of removing node 3, by the leader of the next term.
+        let mut log =
+            Log::open(RocksStore::new(cluster.nodes[0].data_dir.clone()).open().unwrap().log).unwrap();
+        let vote = Vote::new(log.read_vote().await.unwrap().unwrap().leader_id.term + 1, 1);
+        let log_id = LogId::new(vote.leader_id, log.last_index().unwrap() + 1);
+        let joint = Membership::new(vec![[1, 2, 3].into(), [1, 2].into()], members).unwrap();
+        log.save_vote(&vote).await.unwrap();
+        log.blocking_append([Entry { log_id, payload: EntryPayload::Membership(joint) }]).await.unwrap();
+    }
+    (0..2).for_each(|node| cluster.start_node(node));
+    eventually("the third node is gone", async || {
         let nodes = client.status(false, false).await.ok()?.nodes;
-        (nodes.len() == 3).then_some(())
+        (nodes.len() == 2).then_some(())
     })
     .await;
-    cluster.nodes[3].kill();
     cluster.converge().await;
 }
 

@@ -100,8 +100,7 @@ impl Context {
 
     /// The leader this node knows of.
     pub(super) fn leader(&self) -> Option<(NodeId, Member)> {
-        // Whoever is woken by another leader finds it here: these come before those that change with every
-        // entry.
+        // The server metrics, which wake the retries, are published before the others.
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let leader = metrics.current_leader?;

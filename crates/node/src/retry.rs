@@ -88,7 +88,6 @@ fn leader_vote(raft: &Raft) -> Option<VoteOf<TypeConfig>> {
 
 /// Completes when there is a leader, and not under that vote.
 async fn another(raft: &Raft, known: &Option<VoteOf<TypeConfig>>) -> VoteOf<TypeConfig> {
-    // Not those that change with every entry.
     let mut metrics = raft.server_metrics();
     loop {
         if let Some(vote) = leader_vote(raft).filter(|vote| Some(*vote) != *known) {

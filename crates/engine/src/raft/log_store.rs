@@ -93,6 +93,10 @@ impl Log {
         self.shared().last.map(|last| last.index)
     }
 
+    pub(super) fn committed_index(&self) -> Option<u64> {
+        self.shared().committed.map(|committed| committed.index)
+    }
+
     /// The term and the index of its last entry.
     pub(crate) fn last_position(&self) -> (u64, u64) {
         self.shared().last.map_or((0, 0), |last| (last.leader_id.term, last.index))

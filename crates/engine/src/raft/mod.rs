@@ -9,6 +9,7 @@
 
 mod acknowledged;
 pub mod address_book;
+mod apply_backlog;
 pub mod bootstrap;
 pub mod fault;
 pub mod fence;
@@ -88,7 +89,7 @@ pub async fn start(
         enable_pre_vote: Some(true),
         // The node says when it may stand: others go first.
         enable_elect: planted(Bug::StandsAtOnce),
-        // The state is flushed lazily: a restarted leader has to be elected again.
+        // A restarted leader would otherwise campaign at once, ahead of the election delay.
         enable_leader_restore: Some(false),
         // A leader that can send but not receive must fall silent, or nobody replaces it.
         quorum_loss_probe_interval: Some(settings.election_timeout_max_ms * 2),

@@ -10,8 +10,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use quorate_codec::sha256::Sha256;
@@ -19,6 +19,7 @@ use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::raft_client::RaftClient;
 use quorate_store as store;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
@@ -29,7 +30,7 @@ use super::peers::{MAX_MESSAGE_BYTES, PeerChannel, Peers, Purpose};
 use super::purge::{KeptFrom, SentLog, Snapshots};
 use super::slow_link::Heartbeats;
 use super::snapshot::SnapshotData;
-use super::types::{Member, NodeId, SnapshotMeta, TypeConfig, Vote};
+use super::types::{LogId, Member, NodeId, SnapshotMeta, TypeConfig, Vote};
 use super::wire;
 
 /// How long opening an append stream may take. What comes after is guarded by keepalive.
@@ -75,6 +76,7 @@ impl Factory {
             member: node.clone(),
             purpose,
             heartbeats: Heartbeats::default(),
+            transfer: None,
         }
     }
 }
@@ -107,6 +109,18 @@ pub struct Network {
     member: Member,
     purpose: Purpose,
     heartbeats: Heartbeats,
+    transfer: Option<Transfer>,
+}
+
+/// A snapshot in transit; dropping it aborts the transfer.
+///
+/// openraft drops `full_snapshot` whenever the leader's lease lapses, and calls it again. If the quorum needs the
+/// receiver and the transfer delays its heartbeats, a transfer that started over each time would never finish.
+struct Transfer {
+    /// The sender's vote and the snapshot's last log id.
+    id: (Vote, Option<LogId>),
+    /// One task, which returns the receiver's vote; none once the snapshot is installed.
+    task: JoinSet<RpcResult<Vote>>,
 }
 
 /// Whatever went wrong, the peer could not be reached: the engine then waits before it tries
@@ -125,6 +139,49 @@ impl Network {
         Ok(RaftClient::new(channel)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    fn start_transfer(
+        &self,
+        vote: Vote,
+        snapshot: openraft::alias::SnapshotOf<TypeConfig, SnapshotData>,
+        timeout: Duration,
+    ) -> RpcResult<Transfer> {
+        let SnapshotData::Made(files) = snapshot.snapshot else {
+            let status = Status::internal("a received snapshot is installed, not sent on");
+            return Err(unreachable(&status).into());
+        };
+        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let (meta, faults) = (snapshot.meta, self.faults.clone());
+        let sending = self.snapshots.sending(self.target);
+        let mut transfer = Transfer { id: (vote, meta.last_log_id), task: JoinSet::new() };
+        transfer.task.spawn(async move {
+            // Local corruption must not spread to another node.
+            if let Err(error) = files.verify().await {
+                let status = Status::internal(format!("the snapshot is damaged: {error}"));
+                faults.report(error);
+                return Err(unreachable(&status).into());
+            }
+            let (took, taken) = watch::channel(Instant::now());
+            let chunks = chunks(&vote, &meta, files, faults).inspect(move |_| {
+                took.send_replace(Instant::now());
+            });
+            let reply = while_taken(taken, timeout, client.install_snapshot(chunks)).await?;
+            let vote = wire::decode_vote(reply.vote).map_err(|error| unreachable(&nonsense(error)))?;
+            sending.taken();
+            Ok(vote)
+        });
+        Ok(transfer)
+    }
+
+    /// The target's vote after a heartbeat with `vote`.
+    async fn current_vote(&mut self, vote: Vote) -> RpcResult<Vote> {
+        let heartbeat =
+            AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+        Ok(match self.append_entries(heartbeat, RPCOption::new(OPEN_TIMEOUT)).await? {
+            Err(AppendError::HigherVote(higher)) => higher,
+            Ok(_) | Err(AppendError::Conflict { .. }) => vote,
+        })
     }
 
     /// Bounds a call by the time the engine allows.
@@ -234,34 +291,25 @@ impl RaftNetworkV2<TypeConfig> for Network {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let SnapshotData::Made(files) = snapshot.snapshot else {
-            let status = Status::internal("a received snapshot is installed, not sent on");
-            return Err(unreachable(&status).into());
+        let id = (vote, snapshot.meta.last_log_id);
+        let resumed = self.transfer.take().filter(|transfer| transfer.id == id);
+        let is_resumed = resumed.is_some();
+        let transfer = resumed.map_or_else(|| self.start_transfer(vote, snapshot, option.soft_ttl()), Ok)?;
+        let task = &mut self.transfer.insert(transfer).task;
+        let joined = tokio::select! {
+            closed = cancel => return Err(closed.into()),
+            joined = task.join_next() => joined,
         };
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let faults = self.faults.clone();
-        let sending = self.snapshots.sending(self.target);
-        let call = async {
-            // What is damaged here must not become the trouble of another node.
-            if let Err(error) = files.verify().await {
-                let status = Status::internal(format!("the snapshot is damaged: {error}"));
-                faults.report(error);
-                return Err(unreachable(&status).into());
-            }
-            let (took, taken) = watch::channel(Instant::now());
-            let chunks = chunks(&vote, &snapshot.meta, files, faults).inspect(move |_| {
-                took.send_replace(Instant::now());
-            });
-            while_taken(taken, option.soft_ttl(), client.install_snapshot(chunks)).await
+        let reply = match joined
+            .map(|joined| joined.unwrap_or_else(|error| Err(Unreachable::from_string(error).into())))
+        {
+            Some(Ok(theirs)) if theirs > vote || !is_resumed => Ok(theirs),
+            Some(Err(error)) => Err(error),
+            // openraft dates the response from this call, so an older response could confirm a stale read.
+            Some(Ok(_)) | None => Ok(self.current_vote(vote).await?),
         };
-        tokio::select! {
-            closed = cancel => Err(closed.into()),
-            reply = call => {
-                let vote = wire::decode_vote(reply?.vote).map_err(|error| unreachable(&nonsense(error)))?;
-                sending.taken();
-                Ok(SnapshotResponse::new(vote))
-            }
-        }
+        self.transfer = None;
+        Ok(SnapshotResponse::new(reply?))
     }
 
     async fn transfer_leader(

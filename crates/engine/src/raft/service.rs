@@ -14,6 +14,7 @@ use quorate_store::{Received, SnapshotFile, SnapshotReceiver, StoreError, WITHOU
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::apply_backlog::ApplyBacklog;
 use super::fault::Faults;
 use super::snapshot::SnapshotData;
 use super::types::{SnapshotMeta, Vote};
@@ -80,15 +81,23 @@ impl raft_server::Raft for RaftService {
         request: Request<Streaming<peer::AppendRequest>>,
     ) -> Result<Response<AppendReplies>, Status> {
         self.check_log(request.metadata())?;
+        let state =
+            (request.into_inner(), ApplyBacklog::default(), self.log.clone(), self.applied.progress());
         // A broken message or connection ends the requests; the sender sees the stream end and
         // starts another.
-        let requests = stream::unfold(request.into_inner(), |mut messages| async move {
+        let requests = stream::unfold(state, |(mut messages, mut backlog, log, mut progress)| async move {
             let decoded = match messages.message().await {
                 Ok(message) => wire::decode_append(message?).map_err(bad),
                 Err(status) => Err(status),
             };
             match decoded {
-                Ok(request) => Some((request, messages)),
+                Ok(request) => {
+                    if let Some(index) = backlog.receive(&request.entries, log.committed_index()) {
+                        // An error means that the node is stopping.
+                        progress.wait_for(|progress| progress.index >= Some(index)).await.ok()?;
+                    }
+                    Some((request, (messages, backlog, log, progress)))
+                }
                 Err(status) => {
                     tracing::debug!(%status, "an append stream ended");
                     None

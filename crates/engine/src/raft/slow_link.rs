@@ -13,9 +13,6 @@ use tonic::Status;
 
 use super::types::NodeId;
 
-/// How long before the engine a heartbeat is given up: two ticks of the timer, so that this comes first.
-const MARGIN: Duration = Duration::from_millis(2);
-
 /// How much longer its answer is awaited, only to tell a slow node from one that is down.
 const PATIENCE: Duration = Duration::from_secs(1);
 
@@ -37,7 +34,7 @@ struct Lateness {
 }
 
 impl Heartbeats {
-    /// Waits for the answer as long as the engine does, and not the three quarters that it recommends.
+    /// Waits for the whole interval, not the three quarters that openraft recommends.
     pub(super) async fn send<T: 'static>(
         &self,
         target: NodeId,
@@ -45,9 +42,8 @@ impl Heartbeats {
         call: impl Future<Output = Result<T, Status>> + Send + 'static,
     ) -> Result<T, Status> {
         let (sent, interval) = (Instant::now(), option.hard_ttl());
-        let limit = interval.saturating_sub(MARGIN).max(option.soft_ttl());
         let mut call = Box::pin(call);
-        if let Ok(answer) = timeout(limit, &mut call).await {
+        if let Ok(answer) = timeout(interval, &mut call).await {
             self.lock().since = None;
             return answer;
         }

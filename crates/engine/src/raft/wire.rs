@@ -89,6 +89,9 @@ fn encode_membership(membership: &Membership) -> storage::Membership {
 }
 
 fn decode_membership(message: storage::Membership) -> Result<Membership, Corrupt> {
+    if message.configs.iter().any(|voters| voters.node_ids.is_empty()) {
+        return Err(Corrupt::new(WHAT, "a voter set is empty"));
+    }
     let configs = message.configs.into_iter().map(|set| set.node_ids.into_iter().collect()).collect();
     let nodes = message.nodes.into_iter().map(decode_member).collect::<std::collections::BTreeMap<_, _>>();
     Membership::new(configs, nodes).map_err(|error| Corrupt::new(WHAT, error))

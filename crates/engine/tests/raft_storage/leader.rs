@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _, stream};
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{EntryPayload, ReadPolicy};
 use quorate_base::net::{Connection, Listener, Net};
 use quorate_engine::raft;
@@ -32,6 +33,11 @@ struct Call {
 }
 
 impl Call {
+    /// A snapshot shows as an append without a vote.
+    fn is_snapshot(&self) -> bool {
+        self.request.vote.is_none()
+    }
+
     fn accept(self) {
         let last = self.request.entries.last().and_then(|entry| entry.log_id);
         let log_id = last.or(self.request.prev_log_id);
@@ -109,9 +115,12 @@ impl raft_server::Raft for Other {
 
     async fn install_snapshot(
         &self,
-        _: Request<Streaming<peer::SnapshotChunk>>,
+        chunks: Request<Streaming<peer::SnapshotChunk>>,
     ) -> Result<Response<peer::SnapshotReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
+        let first = chunks.into_inner().message().await?.and_then(|chunk| chunk.part);
+        let Some(peer::snapshot_chunk::Part::Header(header)) = first else { panic!("no header") };
+        Self::ask(self.id, self.calls.clone(), peer::AppendRequest::default(), false).await?;
+        Ok(Response::new(peer::SnapshotReply { vote: header.vote }))
     }
 }
 
@@ -221,14 +230,52 @@ async fn a_read_is_not_confirmed_by_an_answer_that_is_older() {
 
     // With the answer of one of them it is committed, which both are told at once.
     take(&mut with_entry, 3).accept();
-    let mut newer = asked(&mut calls).await;
+    let newer = asked(&mut calls).await;
+    assert!(newer.iter().any(|call| call.from == 2));
     // The other one had answered long ago, and nobody knows what it has done since.
     take(&mut with_entry, 2).accept();
     assert_eq!(asked(&mut calls).await.len(), 0);
     assert!(!read.is_finished(), "what was asked after the read began is not answered");
-    take(&mut newer, 2).accept();
+    beats.into_iter().for_each(Call::accept);
     drop(read.await.expect("no panic").expect("now it is known that it leads"));
     written.await.expect("no panic");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_outlasts_a_lapse_of_the_lease_and_its_old_response_confirms_nothing() {
+    let (leader, mut calls) = lead().await;
+    let written = write(&leader, 2);
+    let compact = async {
+        written.await.unwrap();
+        leader.trigger().snapshot().await.unwrap();
+        leader.wait(None).metrics(|metrics| metrics.snapshot.is_some(), "a snapshot").await.unwrap();
+        leader.trigger().purge_log(2).await.unwrap();
+    };
+    // Node 3 fails every append, so it needs the snapshot.
+    let until_snapshot = async {
+        loop {
+            match calls.recv().await.unwrap() {
+                call if call.is_snapshot() => break call,
+                call if call.from == 2 => call.accept(),
+                _ => {}
+            }
+        }
+    };
+    let ((), snapshot) = tokio::join!(compact, until_snapshot);
+
+    // The lease lapses after 40 s without heartbeats, and the leader is then quiet for 80 s.
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    snapshot.accept();
+    tokio::time::sleep(Duration::from_secs(70)).await;
+    assert!(!asked(&mut calls).await.iter().any(Call::is_snapshot), "the transfer started over");
+    let matched = || leader.metrics().borrow_watched().replication.as_ref().unwrap()[&3].unwrap().index;
+    assert_eq!(matched(), 1, "the old response was passed on");
+    while matched() < 2 {
+        for call in asked(&mut calls).await {
+            assert!(!call.is_snapshot());
+            call.accept();
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

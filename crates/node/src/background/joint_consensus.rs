@@ -1,9 +1,7 @@
-//! Finishes changes of the members that were left in the middle.
+//! Leaves a joint consensus that an older release has abandoned.
 //!
-//! One that gives or takes a vote is two log entries: with the first the old and the new voters decide together,
-//! with the second the new ones alone. The second is sent by whoever asked for the change. When he has gone, or the
-//! leader with him, the cluster would need a majority of both for ever, also of nodes that were taken out since they
-//! are dead.
+//! The version 12 and 13 releases change a voter in two log entries, and the caller proposes the second. If it or the
+//! leader fails in between, the cluster would need a quorum of both the old and the new voters for ever.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -21,7 +19,6 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
 pub(crate) async fn run(joint: Weak<JointConsensus>) {
-    // It does not change with every entry.
     let Some(mut metrics) = joint.upgrade().map(|joint| joint.context.raft.server_metrics()) else {
         return;
     };

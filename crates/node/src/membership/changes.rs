@@ -185,7 +185,6 @@ impl MemberChanges {
             }
             Ok(())
         };
-        // What has begun by then is finished by `joint_consensus`.
         timeout_at(deadline, shown).await.unwrap_or_else(|_| {
             let problem = "the members were not changed in time, and may be yet; see `cluster status`";
             Err(Error::unavailable(problem))
@@ -231,8 +230,12 @@ type ChangeError = openraft::errors::RaftError<
 >;
 
 fn change_error(error: ChangeError) -> Error {
-    use openraft::errors::{ClientWriteError, RaftError};
+    use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
     match error {
+        // Transient: a new leader has to commit an entry of its own term first.
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(
+            ChangeMembershipError::UncommittedLeaderLog(error),
+        )) => Error::unavailable(error.to_string()),
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => Error::refused(error),
         error @ RaftError::APIError(_) => {
             Error::not_leading(error.forward_to_leader().and_then(|forward| forward.leader_id))

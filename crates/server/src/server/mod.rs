@@ -423,7 +423,7 @@ fn serve_clients(
 
 /// Completes when the consensus engine has met a fault.
 async fn broken(raft: &Raft) -> String {
-    // Not those that change with every entry: this one is woken by what changes seldom, and by the end.
+    // The server metrics change least often, and close when the engine ends.
     let mut metrics = raft.server_metrics();
     loop {
         if let Some(fatal) = fatal(raft) {
