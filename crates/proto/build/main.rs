@@ -4,7 +4,7 @@ mod codegen;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use prost_types::{DescriptorProto, FileDescriptorSet};
 
@@ -81,7 +81,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         .preserve_proto_field_names()
         .extern_path(FIELD_MASK, "crate::FieldMask")
         .build(&reachable(&descriptors, ".quorate.v1.ExportRecord").into_iter().collect::<Vec<_>>())?;
-    read_numbers_at_once(&out.join("quorate.v1.serde.rs"))?;
 
     let mut messages = tonic_prost_build::Config::new();
     messages.enable_type_names();
@@ -111,17 +110,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".quorate.v1.BackupChunk.data")
         .compile_fds_with_config(descriptors, messages)?;
     codegen::restore_stream_types(&out)
-}
-
-/// What pbjson reads numbers with tries one form after the other, and makes up an error, with its text, for
-/// each that it is not: of an event that takes longer than all else.
-fn read_numbers_at_once(generated: &Path) -> Result<(), Box<dyn Error>> {
-    let text = std::fs::read_to_string(generated)?;
-    let (theirs, ours) = ("::pbjson::private::NumberDeserialize<", "crate::Number<");
-    if !text.contains(theirs) {
-        return Err(format!("{} reads numbers in another way", generated.display()).into());
-    }
-    Ok(std::fs::write(generated, text.replace(theirs, ours))?)
 }
 
 /// A message, and all messages and enums that it has fields of, and they in turn.

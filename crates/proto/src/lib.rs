@@ -127,7 +127,7 @@ impl<'de> serde::Deserialize<'de> for FieldMask {
     }
 }
 
-/// A number in JSON: as it is, or as text, which those of 64 bits have to be.
+/// A number in JSON: as it is, or as text, which those of 64 bits have to be. Kept for the released API.
 pub struct Number<T>(pub T);
 
 impl<'de, T> serde::Deserialize<'de> for Number<T>
