@@ -121,6 +121,20 @@ async fn a_leader_that_is_told_to_stop_hands_over_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_voter_that_the_quorum_needs_is_not_removed() {
+    let mut cluster = Cluster::of_three().await;
+    let client = cluster.client(0);
+    eventually("node 1 leads", async || client.transfer_leadership(1).await.ok()).await;
+    cluster.nodes[2].kill();
+    for live in [1, 2] {
+        let message = refusal(client.remove_node(live).await);
+        assert!(message.contains("no quorum") && message.contains("node 3"), "{message}");
+    }
+    eventually("the dead node is removed", async || client.remove_node(3).await.ok()).await;
+    cluster.converge().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_does_not_answer_gets_no_vote() {
     let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
     let client = cluster.client(0);

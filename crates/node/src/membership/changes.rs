@@ -163,11 +163,29 @@ impl MemberChanges {
         }
         let set = BTreeSet::from([id]);
         let change = if voters.contains(&id) {
+            self.check_quorum_without(id).await?;
             ChangeMembers::RemoveVoters(set)
         } else {
             ChangeMembers::RemoveNodes(set)
         };
         self.changed(self.context.raft.change_membership(change, false), deadline).await
+    }
+
+    /// A removal takes effect when it is appended. Without a quorum of the remaining voters, nothing could undo it.
+    async fn check_quorum_without(&self, id: NodeId) -> Result<(), Error> {
+        let others = self.status.of_other_voters().await;
+        let is_up =
+            |voter: &NodeId| *voter == self.context.id || others.iter().any(|(other, _)| other == voter);
+        let (up, down): (Vec<_>, Vec<_>) =
+            self.context.voters().into_iter().filter(|voter| *voter != id).partition(is_up);
+        if up.len() > down.len() {
+            return Ok(());
+        }
+        let down: Vec<_> = down.iter().map(|voter| format!("node {voter}")).collect();
+        Err(Error::refused(format!(
+            "without node {id} there is no quorum; first start or remove the voters that do not answer: {}",
+            down.join(", ")
+        )))
     }
 
     /// Waits until a change of the members is made and shows in the metrics, which are a step behind: whoever
