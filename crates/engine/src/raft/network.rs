@@ -10,7 +10,7 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
@@ -119,8 +119,9 @@ pub struct Network {
 struct Transfer {
     /// The sender's vote and the snapshot's last log id.
     id: (Vote, Option<LogId>),
-    /// One task, which returns the receiver's vote; none once the snapshot is installed.
+    /// One task, which returns the receiver's vote.
     task: JoinSet<RpcResult<Vote>>,
+    is_installed: bool,
 }
 
 /// Whatever went wrong, the peer could not be reached: the engine then waits before it tries
@@ -154,7 +155,8 @@ impl Network {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
         let (meta, faults) = (snapshot.meta, self.faults.clone());
         let sending = self.snapshots.sending(self.target);
-        let mut transfer = Transfer { id: (vote, meta.last_log_id), task: JoinSet::new() };
+        let mut transfer =
+            Transfer { id: (vote, meta.last_log_id), task: JoinSet::new(), is_installed: false };
         transfer.task.spawn(async move {
             // Local corruption must not spread to another node.
             if let Err(error) = files.verify().await {
@@ -175,12 +177,14 @@ impl Network {
     }
 
     /// The target's vote after a heartbeat with `vote`.
-    async fn current_vote(&mut self, vote: Vote) -> RpcResult<Vote> {
+    async fn current_vote(&self, vote: Vote) -> RpcResult<Vote> {
         let heartbeat =
             AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        Ok(match self.append_entries(heartbeat, RPCOption::new(OPEN_TIMEOUT)).await? {
-            Err(AppendError::HigherVote(higher)) => higher,
-            Ok(_) | Err(AppendError::Conflict { .. }) => vote,
+        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let reply = Self::within(OPEN_TIMEOUT, client.append(wire::encode_append(&heartbeat))).await?;
+        Ok(match wire::decode_append_result(reply).map_err(|error| unreachable(&nonsense(error)))? {
+            Err(StreamAppendError::HigherVote(higher)) => higher,
+            Ok(_) | Err(StreamAppendError::Conflict(_)) => vote,
         })
     }
 
@@ -295,21 +299,22 @@ impl RaftNetworkV2<TypeConfig> for Network {
         let resumed = self.transfer.take().filter(|transfer| transfer.id == id);
         let is_resumed = resumed.is_some();
         let transfer = resumed.map_or_else(|| self.start_transfer(vote, snapshot, option.soft_ttl()), Ok)?;
-        let task = &mut self.transfer.insert(transfer).task;
-        let joined = tokio::select! {
-            closed = cancel => return Err(closed.into()),
-            joined = task.join_next() => joined,
-        };
-        let reply = match joined
-            .map(|joined| joined.unwrap_or_else(|error| Err(Unreachable::from_string(error).into())))
-        {
-            Some(Ok(theirs)) if theirs > vote || !is_resumed => Ok(theirs),
-            Some(Err(error)) => Err(error),
-            // openraft dates the response from this call, so an older response could confirm a stale read.
-            Some(Ok(_)) | None => Ok(self.current_vote(vote).await?),
-        };
-        self.transfer = None;
-        Ok(SnapshotResponse::new(reply?))
+        let transfer = self.transfer.insert(transfer);
+        if !transfer.is_installed {
+            let joined = tokio::select! {
+                closed = cancel => return Err(closed.into()),
+                Some(joined) = transfer.task.join_next() => joined,
+            };
+            match joined.unwrap_or_else(|error| Err(Unreachable::from_string(error).into())) {
+                Ok(theirs) if is_resumed && theirs <= vote => transfer.is_installed = true,
+                reply => {
+                    self.transfer = None;
+                    return Ok(SnapshotResponse::new(reply?));
+                }
+            }
+        }
+        // openraft dates the response from this call, so an older response could confirm a stale read.
+        Ok(SnapshotResponse::new(self.current_vote(vote).await?))
     }
 
     async fn transfer_leader(

@@ -270,12 +270,13 @@ async fn a_snapshot_outlasts_a_lapse_of_the_lease_and_its_old_response_confirms_
     assert!(!asked(&mut calls).await.iter().any(Call::is_snapshot), "the transfer started over");
     let matched = || leader.metrics().borrow_watched().replication.as_ref().unwrap()[&3].unwrap().index;
     assert_eq!(matched(), 1, "the old response was passed on");
-    while matched() < 2 {
+    for _ in 0..50 {
         for call in asked(&mut calls).await {
             assert!(!call.is_snapshot());
             call.accept();
         }
     }
+    assert_eq!(matched(), 2);
 }
 
 #[tokio::test(start_paused = true)]

@@ -368,7 +368,10 @@ fn serve_peers<I: Stream<Item = io::Result<Connection>>>(
         std::future::ready(Ok(status.into_http::<tonic::body::Body>()))
     });
     let routes = routes.into_axum_router().fallback_service(to_clients);
-    let router = listen::server(listen::SILENT_PEER).add_routes(routes.into());
+    // An append stream under backpressure must leave flow-control credit for the votes on its connection.
+    let router = listen::server(listen::SILENT_PEER)
+        .initial_connection_window_size(2 * raft::peers::WINDOW_BYTES)
+        .add_routes(routes.into());
     async move {
         if let Err(error) = router.serve_with_incoming(incoming).await {
             tracing::error!(%error, "the peer server ended");
