@@ -148,13 +148,19 @@ fn unreadable(form: Form, number: u64, problem: impl ToString) -> AuditError {
     AuditError::Unreadable { what, number, problem: problem.to_string() }
 }
 
+/// pbjson reports a bad number by the name of a private type.
+fn json_problem(error: &impl ToString) -> String {
+    let private = "data did not match any variant of untagged enum Content";
+    error.to_string().replace(private, "expected a whole number within its field's range")
+}
+
 fn parse(form: Form, number: u64, bytes: &[u8]) -> Result<Parsed, AuditError> {
     let bad = |problem: String| unreadable(form, number, problem);
     match form {
         Form::Json => match json::record(bytes) {
             Some(encoded) => parse_encoded(&encoded).map_err(bad),
             None => {
-                let message = json::any_record(bytes).map_err(|error| bad(error.to_string()))?;
+                let message = json::any_record(bytes).map_err(|error| bad(json_problem(&error)))?;
                 parse_message(message).map_err(bad)
             }
         },

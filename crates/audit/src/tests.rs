@@ -512,6 +512,9 @@ fn what_cannot_be_read_is_told_with_its_line_after_all_before_it() {
     lines[5] = b"{\"event\":{\"revision\":\"5\",\"nonsense\":1}}\n".to_vec();
     let told = verify(lines.concat().as_slice(), &[], &[], false).expect_err("it cannot be read").to_string();
     assert!(told.starts_with("line 6: unknown field `nonsense`"), "{told}");
+    lines[5] = b"{\"event\":{\"revision\":5.5}}\n".to_vec();
+    let told = verify(lines.concat().as_slice(), &[], &[], false).expect_err("it cannot be read").to_string();
+    assert!(told.starts_with("line 6: expected a whole number"), "{told}");
     // Something is wrong before.
     lines.remove(2);
     let told = verify(lines.concat().as_slice(), &[], &[], false).expect_err("it cannot be read").to_string();
