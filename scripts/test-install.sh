@@ -9,7 +9,7 @@
 #   git                cargo install --git file://CHECKOUT --locked; this installs the last commit
 #   --binary PROGRAM   package this program instead of building the release one
 #
-# Without a step it runs all four. `path` and `git` always make release builds.
+# Without a step it runs all four. `path` makes a release build, `git` an unoptimised one.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -79,7 +79,7 @@ start_node() { # TEXT-BEFORE-THE-ADDRESS ARGUMENT…
         sleep 0.1
     done
     address=${BASH_REMATCH[1]}
-    if [[ -r /proc/$node/status ]]; then
+    if [[ $step != git && -r /proc/$node/status ]]; then
         local resident
         resident=$(awk '$1 == "VmRSS:" { print $2 }' "/proc/$node/status")
         ((resident < EMPTY_NODE_KB)) || die "an empty node has $resident kB resident"
@@ -179,14 +179,12 @@ cargo_install() { # PREFIX SOURCE…
 
 step_path() { cargo_install "$work/path" --path "$QUORATE_ROOT"; }
 
-# Cargo takes an earlier commit's build in the shared directory for fresh: it never looks at the files of a git checkout,
-# and names the build after neither URL nor revision. Those are the builds without the flags of .cargo/config.toml.
+# Without the flags of .cargo/config.toml every dependency is compiled again, so this build is unoptimised; the other
+# steps check the release profile and its memory.
 step_git() {
-    local fingerprint
-    for fingerprint in "${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}"/release/.fingerprint/quorate-*/*.json; do
-        if [[ -f $fingerprint ]] && ! grep -q tokio_unstable "$fingerprint"; then rm -r "${fingerprint%/*}"; fi
-    done
-    cargo_install "$work/git" --git "file://$QUORATE_ROOT"
+    # Cargo would take an earlier commit's build for fresh: its fingerprint has neither the files nor the revision.
+    rm -rf "${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}"/unoptimised/.fingerprint/quorate-*
+    cargo_install "$work/git" --git "file://$QUORATE_ROOT" --profile unoptimised
 }
 
 for step in "${steps[@]}"; do
