@@ -92,13 +92,13 @@ trap finish EXIT
 build() {
     local said
     set_up
-    said=$(cargo test --features "$FEATURE" --test "$SIMULATION" --no-run 2>&1) || die "$said"
+    said=$(cargo test --workspace --features "$FEATURE" --test "$SIMULATION" --no-run 2>&1) || die "$said"
     local path
     path=$(sed -nE 's/^ *Executable .*\((.*)\)$/\1/p' <<<"$said")
     cp "$path" "$folder/sim"
     cp "$CARGO_TARGET_DIR/debug/quorate" "$folder/planted"
     # The ordinary program takes its place again: as it is built for tests, so that nothing else is compiled anew.
-    said=$(cargo build --bin quorate --test "$SIMULATION" 2>&1) || die "$said"
+    said=$(cargo build --workspace --bin quorate --test "$SIMULATION" 2>&1) || die "$said"
     cp "$CARGO_TARGET_DIR/debug/quorate" "$folder/ordinary"
 }
 
