@@ -141,10 +141,12 @@ impl World {
         };
         let before = self.counters();
         let was = self.effective(&place);
+        let within_bounds = self.check_policy_bounds(&place, policy);
         let quota = self.quotas.entry(place.clone()).or_default();
         let old = std::mem::replace(&mut quota.policy, policy.clone());
         self.check_keeps(&place, &old)?;
         let drains = self.reduce(&place, was, false)?;
+        within_bounds?;
         let version = self.raise(&place);
         work.first.get_or_insert(self.log.len());
         self.happen(Happened { drains, ..Happened::new("QuotaSet") }, std::slice::from_ref(&place), &before);
