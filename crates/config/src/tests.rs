@@ -74,7 +74,7 @@ fn a_file_with_only_the_needed_keys_gets_the_defaults() {
 
 #[test]
 fn the_files_of_the_local_cluster_are_valid_and_agree() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/local");
+    let folder = Path::new("../../deploy/local");
     let configs = [1_u64, 2, 3].map(|node| {
         let config = folder.join(format!("node{node}.toml"));
         load(&StartArgs { config, ..StartArgs::default() }).unwrap_or_else(|error| panic!("{error}"))

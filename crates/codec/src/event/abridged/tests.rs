@@ -121,7 +121,7 @@ fn varied() -> (Vec<u8>, Vec<u8>) {
 
 #[test]
 fn a_block_that_was_stored_once_gives_the_same_events_for_ever() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fuzz/corpus/event_block");
+    let folder = std::path::Path::new("../../tests/fuzz/corpus/event_block");
     let kept = |name| std::fs::read(folder.join(name)).expect("a kept block");
     // Both are kept: what writes numbers is shared with whatever they could be compared with today.
     assert_eq!(block::in_full(&kept("abridged")).expect("a block"), kept("abridged-in-full"));
