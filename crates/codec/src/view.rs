@@ -122,8 +122,8 @@ fn loans(state: &State, scope: &Scope, resource: ResourceId) -> Vec<v1::Loan> {
 
 /// A live hold.
 pub fn hold(state: &State, live: &Hold) -> v1::Hold {
-    let lines = live.lines.iter().map(|line| v1::HoldLine {
-        scope: state.scope(line.scope).path.to_string(),
+    let lines = state.lines_of(live).map(|(line, path)| v1::HoldLine {
+        scope: path.to_string(),
         resource: state.resource(line.resource).name.to_string(),
         held: line.held.to_string(),
         used: line.used.to_string(),

@@ -1,6 +1,4 @@
 //! Who takes most: an answer to "why is there no room".
-//!
-//! Nothing of it is part of a decision.
 
 use std::cmp::Reverse;
 

@@ -235,11 +235,12 @@ impl State {
         let billed = billings.values().flat_map(|billing| &billing.lines).map(|line| line.key.scope);
         let booked = bookings.values().flat_map(|booking| &booking.lines).map(|line| line.scope);
         let priced = self.prices.keys().filter_map(|key| key.scope);
-        let mut scopes: Vec<ScopeId> = billed.chain(booked).chain(priced).collect();
-        if !bookings.is_empty() {
-            scopes.extend(self.holds_from(0).flat_map(|hold| &hold.lines).map(|line| line.scope));
-        }
-        scopes.into_iter().try_for_each(|scope| self.loaded_scope(scope).map(drop))?;
+        billed
+            .chain(booked)
+            .chain(priced)
+            .collect::<Vec<_>>()
+            .into_iter()
+            .try_for_each(|scope| self.loaded_scope(scope).map(drop))?;
         let mut holds = billings.keys().chain(bookings.values().flat_map(|booking| &booking.holds));
         if let Some(hold) = holds.find(|hold| self.hold(**hold).is_none()) {
             return Err(BadRows(format!("hold {hold} is billed or draws on a booking, and is not live")));

@@ -98,7 +98,7 @@ impl Tariff<'_> {
     pub(super) fn path_up(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
         std::iter::successors(Some(scope), |scope| match self.moved {
             Some((moved, parent)) if moved == *scope => Some(parent),
-            _ => self.state.scope(*scope).parent,
+            _ => self.state.find_scope(*scope)?.parent,
         })
     }
 

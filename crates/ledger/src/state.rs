@@ -15,7 +15,7 @@ use super::booking::{Booking, BookingId};
 use super::changed::Changed;
 use super::epoch::Epoch;
 use super::floors::Floors;
-use super::hold::{ClosedHolds, Closing, Hold, HoldId};
+use super::hold::{ClosedHolds, Closing, Hold, HoldId, HoldLine};
 use super::hold_index::HoldIndex;
 use super::index::PathIndex;
 use super::key::{HoldKeys, KeyTable};
@@ -301,8 +301,16 @@ impl State {
 
     /// A scope and its ancestors, from itself up to the root.
     #[inline]
+    /// Empty for a deleted scope: see [`Self::lines_of`].
     pub fn path_up(&self, id: ScopeId) -> impl Iterator<Item = &Scope> {
-        std::iter::successors(Some(self.scope(id)), |scope| scope.parent.map(|parent| self.scope(parent)))
+        std::iter::successors(self.find_scope(id), |scope| scope.parent.map(|parent| self.scope(parent)))
+    }
+
+    /// The lines of a hold with their paths, except orphans: version 13 could delete the scope of a line that was
+    /// committed and refunded in full. An orphan counts nowhere.
+    #[doc(hidden)]
+    pub fn lines_of<'a>(&'a self, hold: &'a Hold) -> impl Iterator<Item = (&'a HoldLine, &'a Path)> {
+        hold.lines.iter().filter_map(|line| Some((line, &self.find_scope(line.scope)?.path)))
     }
 
     /// Whether a scope is another one or lies below it.

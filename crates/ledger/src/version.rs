@@ -18,6 +18,9 @@ pub const OLDEST: Version = 12;
 /// The newest version that this release supports.
 pub const NEWEST: Version = 14;
 
+/// The first version with the corrected rules that docs/upgrades.md lists.
+pub(super) const EXACT_SINCE: Version = 14;
+
 /// Raises the cluster version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UpgradeCluster {
@@ -81,6 +84,11 @@ impl State {
     /// The cluster version.
     pub fn version(&self) -> Version {
         self.globals.version
+    }
+
+    #[inline]
+    pub(super) fn is_exact(&self) -> bool {
+        self.version() >= EXACT_SINCE
     }
 }
 

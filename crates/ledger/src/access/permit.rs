@@ -119,8 +119,8 @@ impl<'a> Permit<'a> {
         if !self.rights.sees_hold(self.state, id) {
             return Err(Rejection::UnknownHold(id));
         }
-        let scopes = self.state.hold(id).into_iter().flat_map(|hold| &hold.lines).map(|line| line.scope);
-        self.whole(permission, "hold", scopes.map(|scope| &self.state.scope(scope).path))?;
+        let lines = self.state.hold(id).into_iter().flat_map(|hold| self.state.lines_of(hold));
+        self.whole(permission, "hold", lines.map(|(_, path)| path))?;
         self.sees(named.iter().map(|line| &line.scope))
     }
 

@@ -296,6 +296,7 @@ impl State {
 
     /// None once it is deleted.
     #[doc(hidden)]
+    #[inline]
     pub fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
         self.scopes.get(id.0 as usize)?.as_deref()
     }

@@ -393,7 +393,7 @@ fn hold_after(state: &State, hold: &Hold, parts: &[Part]) -> HoldAfter {
         .lines
         .iter()
         .zip(parts)
-        .filter(|(_, part)| part.held + part.used > 0)
+        .filter(|(line, part)| part.held + part.used > 0 && state.find_scope(line.scope).is_some())
         .map(|(line, part)| {
             let amount = |units| line.held.total(units);
             let QuotaName { scope: path, resource: name } =

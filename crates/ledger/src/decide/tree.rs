@@ -20,7 +20,7 @@ use crate::resource::{Resource, ResourceId, ResourceKind};
 use crate::scope::{Account, Scope, ScopeId};
 use crate::transfer::MAX_LOANS;
 use crate::tree::{Level, Schema, TreeRules};
-use crate::{Revision, timing};
+use crate::{Amount, Revision, timing};
 
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";
@@ -255,17 +255,16 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
         let children = scope.children.len() as u64;
         return Err(Rejection::HasChildren { path: command.path.clone(), children });
     }
-    // What is taken below is counted here as well.
-    let taken: Vec<Taken> = scope
-        .accounts()
-        .iter()
-        .filter(|account| is_in_use(state, scope, account))
-        .map(|account| Taken {
-            quota: quota_name(state, scope, account.resource),
-            used: account.used.number(),
-            held: account.held.number(),
-        })
-        .collect();
+    let taken = |resource| {
+        let account = scope.account(resource);
+        let zero = Amount::zero(state.resource(resource).decimals);
+        Taken {
+            quota: quota_name(state, scope, resource),
+            used: account.map_or(zero, |account| account.used).number(),
+            held: account.map_or(zero, |account| account.held).number(),
+        }
+    };
+    let taken: Vec<Taken> = resources_in_use(state, scope).into_iter().map(taken).collect();
     if !taken.is_empty() {
         return Err(Rejection::InUse(taken));
     }
@@ -287,11 +286,18 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
 }
 
 /// What was spent stays with the ancestors, unless a live hold could still correct it.
-fn is_in_use(state: &State, scope: &Scope, account: &Account) -> bool {
-    if state.version() < timing::SINCE || state.resource(account.resource).kind == ResourceKind::Capacity {
-        return !account.taken().is_zero();
+fn resources_in_use(state: &State, scope: &Scope) -> BTreeSet<ResourceId> {
+    let keeps_spend = state.version() >= timing::SINCE;
+    let mut in_use = if keeps_spend { state.resources_held_within(scope.id) } else { BTreeSet::new() };
+    in_use.retain(|resource| state.is_exact() || scope.account(*resource).is_some());
+    for account in scope.accounts() {
+        let is_budget = state.resource(account.resource).kind == ResourceKind::Budget;
+        let blocking = if keeps_spend && is_budget { account.held } else { account.taken() };
+        if !blocking.is_zero() {
+            in_use.insert(account.resource);
+        }
     }
-    !account.held.is_zero() || !state.largest_holders(&[(scope.id, account.resource)], 1)[0].is_empty()
+    in_use
 }
 
 fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {

@@ -46,7 +46,7 @@ impl State {
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
-        let within = self.has_auth().then(|| self.common_scope(id));
+        let within = self.has_auth().then(|| self.common_scope(id)).flatten();
         self.end_draw(id);
         self.mark(RowKey::Hold(id));
         if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
@@ -62,10 +62,11 @@ impl State {
     }
 
     /// The lowest scope that all lines of a live hold are within; they are in one tree.
-    fn common_scope(&self, id: HoldId) -> ScopeId {
-        let lines = &self.hold(id).expect("a closed hold was live").lines;
-        let is_common = |above: &ScopeId| lines[1..].iter().all(|line| self.is_within(line.scope, *above));
-        self.path_up(lines[0].scope).map(|scope| scope.id).find(is_common).expect("a tree has a root")
+    fn common_scope(&self, id: HoldId) -> Option<ScopeId> {
+        let hold = self.hold(id)?;
+        let scopes = || self.lines_of(hold).map(|(line, _)| line.scope);
+        let is_common = |above: &ScopeId| scopes().skip(1).all(|scope| self.is_within(scope, *above));
+        self.path_up(scopes().next()?).map(|scope| scope.id).find(is_common)
     }
 
     pub(super) fn change_hold(&mut self, id: HoldId, revision: u64, change: impl FnOnce(&mut Hold)) {

@@ -103,6 +103,7 @@ impl State {
     }
 
     pub(crate) fn drop_scope(&mut self, id: ScopeId) {
+        self.hold_index.scope_deleted(id);
         self.directory.invalidate();
         self.promise_all(id, self.scope(id).parent, -1);
         let scope = self.scopes[id.0 as usize].take().expect("a deleted scope is there");

@@ -101,6 +101,14 @@ impl BySize {
         self.open(resource, scope).map(|Reverse((rank, ..))| rank).min()
     }
 
+    /// The resources of the holds at or below a scope. Its accounts do not tell: a refunded line moves without one.
+    pub(super) fn resources_within(&self, scope: ScopeId) -> Vec<ResourceId> {
+        let first_from =
+            |id| Some(self.entries.range((ResourceId(id), ScopeId(0), Rank::BEFORE_ALL)..).next()?.0);
+        let resources = std::iter::successors(first_from(0), |last| first_from(last.0.checked_add(1)?));
+        resources.filter(|resource| self.best(*resource, scope).is_some()).collect()
+    }
+
     fn set_entry(&mut self, scopes: &Scopes, entry: (ResourceId, ScopeId, Rank), is_live: bool) {
         let (resource, scope, rank) = entry;
         let before = self.best(resource, scope);
@@ -113,8 +121,7 @@ impl BySize {
 
     /// Follows a scope from one parent to another. False if that takes a rebuild.
     pub(super) fn rehang(&mut self, scopes: &Scopes, scope: ScopeId, from: ScopeId, to: ScopeId) -> bool {
-        let accounts = scopes[scope.0 as usize].as_ref().expect("a moved scope is there").accounts();
-        for resource in accounts.iter().map(|account| account.resource) {
+        for resource in self.resources_within(scope) {
             let Some(best) = self.best(resource, scope) else { continue };
             if self.spanning > 0 {
                 return false;
@@ -196,6 +203,6 @@ pub(super) fn are_equal(before: &Hold, after: &Hold) -> bool {
 }
 
 fn path_up(scopes: &Scopes, from: ScopeId) -> impl Iterator<Item = ScopeId> {
-    let parent = |id: &ScopeId| scopes[id.0 as usize].as_ref().expect("the scope of a hold is there").parent;
+    let parent = |id: &ScopeId| scopes[id.0 as usize].as_ref()?.parent;
     std::iter::successors(Some(from), parent)
 }

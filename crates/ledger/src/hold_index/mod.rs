@@ -2,12 +2,14 @@
 //!
 //! They are built lazily, oldest hold first, so that deciding a reservation does not pay for them and a short-lived
 //! hold never enters them. A lookup reads the index and then scans the holds after it, so its answer never depends on
-//! how far indexing has come. No rule reads them.
+//! how far indexing has come. So rules may read them.
 
 mod by_size;
 mod by_tag;
 #[cfg(test)]
 mod tests;
+
+use std::collections::BTreeSet;
 
 use self::by_size::BySize;
 use self::by_tag::ByTag;
@@ -84,6 +86,13 @@ impl HoldIndex {
         }
     }
 
+    /// A deletion that leaves orphans ([`State::lines_of`]) takes a rebuild.
+    pub(super) fn scope_deleted(&mut self, scope: ScopeId) {
+        if !self.by_size.index.resources_within(scope).is_empty() {
+            self.by_size = Partial::default();
+        }
+    }
+
     /// To be called when a scope has got another parent.
     pub(super) fn scope_moved(&mut self, scopes: &Scopes, scope: ScopeId, from: ScopeId, to: ScopeId) {
         if !self.by_size.index.rehang(scopes, scope, from, to) {
@@ -128,6 +137,16 @@ impl State {
         let Partial { index, end, .. } = &self.hold_index.by_size;
         let largest = index.largest(scope, resource, count);
         largest.into_iter().map(|id| self.indexed(id)).chain(self.holds_from(*end))
+    }
+
+    /// The resources of the live holds at or below a scope.
+    pub(super) fn resources_held_within(&self, scope: ScopeId) -> BTreeSet<ResourceId> {
+        let Partial { index, end, .. } = &self.hold_index.by_size;
+        let later = self
+            .holds_from(*end)
+            .flat_map(|hold| &hold.lines)
+            .filter(|line| self.is_within(line.scope, scope));
+        later.map(|line| line.resource).chain(index.resources_within(scope)).collect()
     }
 
     fn indexed(&self, id: HoldId) -> &Hold {

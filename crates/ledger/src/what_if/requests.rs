@@ -249,8 +249,8 @@ fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaName> {
 }
 
 fn lines_of_hold(state: &State, hold: HoldId) -> impl Iterator<Item = QuotaName> {
-    let lines = state.hold(hold).into_iter().flat_map(|hold| &hold.lines);
-    lines.map(move |line| named(&state.scope(line.scope).path, &state.resource(line.resource).name))
+    let lines = state.hold(hold).into_iter().flat_map(|hold| state.lines_of(hold));
+    lines.map(move |(line, path)| named(path, &state.resource(line.resource).name))
 }
 
 fn named(scope: &Path, resource: &Name) -> QuotaName {

@@ -292,3 +292,41 @@ fn a_template_recalls_a_chain_of_loans_that_is_longer_than_the_stack_is_deep() {
     ledger.grant("apply_template acme/s0 none");
     assert_eq!(ledger.state.next_deadline(), None);
 }
+
+/// A live hold below `acme/new`, which has no account.
+fn refund_and_move(ledger: &mut Ledger, indexed: usize) -> HoldId {
+    for line in ["scope acme/old", "scope acme/new", "scope acme/other", "quota acme api_calls 100"] {
+        ledger.grant(line);
+    }
+    let hold = ledger.grant("reserve acme/old@api_calls=5 commit");
+    ledger.state.index_holds(indexed);
+    ledger.grant("refund acme/old@api_calls=5");
+    ledger.grant("move_scope acme/old acme/new/old");
+    hold
+}
+
+#[test]
+fn a_refunded_hold_keeps_its_scope_wherever_it_moves() {
+    for indexed in [0, 1] {
+        let mut ledger = Ledger::new();
+        ledger.grant("upgrade 14");
+        let hold = refund_and_move(&mut ledger, indexed);
+        ledger.grant("move_scope acme/new acme/other/new");
+        let rejection = *ledger.ask("delete_scope acme/other recursive").verdict.expect_err("it has a hold");
+        assert!(matches!(rejection, Rejection::InUse(_)), "{rejection:?}");
+        ledger.grant(&format!("release {hold}"));
+        ledger.grant("delete_scope acme/other recursive");
+    }
+}
+
+#[test]
+fn a_hold_whose_scope_version_13_deleted_can_be_released() {
+    for indexed in [0, 1] {
+        let mut ledger = Ledger::new();
+        let hold = refund_and_move(&mut ledger, indexed);
+        ledger.grant("delete_scope acme/new recursive");
+        ledger.grant("delete_scope acme recursive");
+        ledger.grant(&format!("release {hold}"));
+        assert!(ledger.state.hold(hold).is_none());
+    }
+}

@@ -146,8 +146,8 @@ impl InitialSnapshot {
                         break;
                     }
                     part.looked_at += 1;
-                    let is_wanted = hold.lines.iter().any(|line| {
-                        filter.wants_scope(&state.scope(line.scope).path)
+                    let is_wanted = state.lines_of(hold).any(|(line, path)| {
+                        filter.wants_scope(path)
                             && filter.wants_resource(state.resource(line.resource).name.as_str())
                     });
                     if is_wanted {

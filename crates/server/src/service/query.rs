@@ -62,10 +62,8 @@ impl Filter {
     }
 
     fn passes(&self, state: &State, hold: &Hold) -> bool {
-        let within = self
-            .within
-            .as_ref()
-            .is_none_or(|path| hold.lines.iter().any(|line| state.scope(line.scope).path.is_within(path)));
+        let within =
+            self.within.as_ref().is_none_or(|top| state.lines_of(hold).any(|(_, path)| path.is_within(top)));
         let is = |wanted: &Option<_>, actual: Option<&_>| wanted.is_none() || wanted.as_ref() == actual;
         let tags = hold.tags.as_deref();
         within

@@ -244,9 +244,8 @@ impl Draw<'_> {
         let Some(hold) = self.any(state.holds_from(0)).filter(|_| self.chance(97)) else {
             return (self.pick(&[1, u64::MAX]), self.lines(ResourceKind::Capacity));
         };
-        let lines = hold.lines.iter().filter_map(|line| {
-            let (scope, resource) =
-                (state.scope(line.scope).path.clone(), state.resource(line.resource).name.clone());
+        let lines = state.lines_of(hold).filter_map(|(line, path)| {
+            let (scope, resource) = (path.clone(), state.resource(line.resource).name.clone());
             self.maybe(60, |draw| HoldAmount { scope, amount: draw.amount(&resource), resource })
         });
         (hold.id, lines.collect())

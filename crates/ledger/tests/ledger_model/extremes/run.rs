@@ -1,6 +1,6 @@
 //! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
 
-use quorate_codec::batch;
+use quorate_codec::{batch, idempotency};
 use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster};
@@ -88,5 +88,43 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
             if_version: None,
         })));
     }
+    if draw.chance(15) {
+        commands.extend(refunded_and_moved(draw).expect("well-formed commands"));
+    }
     commands
+}
+
+/// A hold below a scope that has no account of its resource, which random commands all but never reach.
+fn refunded_and_moved(draw: &mut Draw<'_>) -> Option<Vec<Command>> {
+    let path = |text| Path::parse(text).ok();
+    let create = |text| command::CreateScope::new(path(text)?, None, Default::default(), None, None).ok();
+    let line = |text, resource| {
+        Some(command::Line {
+            scope: path(text)?,
+            resource,
+            amount: 5.into(),
+            minimum: None,
+            if_sequence: None,
+        })
+    };
+    let mut lines = vec![line("t/old", draw.resource())?];
+    let spent = vec![command::HoldAmount {
+        scope: path("t/old")?,
+        resource: lines[0].resource.clone(),
+        amount: 5.into(),
+    }];
+    lines.extend(line("t", draw.resource()).filter(|_| draw.chance(70)));
+    let reserve =
+        command::Reserve::with(lines, command::Mode::Strict, false, draw.maybe(50, Draw::duration), None)
+            .ok()?;
+    let commit = Command::Commit(command::Commit::new(0, spent.clone(), false).ok()?);
+    Some(vec![
+        Command::CreateScope(create("t/old")?),
+        Command::CreateScope(create("t/new")?),
+        idempotency::keyed("0", Command::Reserve(reserve)).ok()?,
+        Command::ByHoldKey(command::ByHoldKey::new(idempotency::key("key", "0").ok()?, commit).ok()?.into()),
+        Command::Refund(command::Refund::new(spent, Default::default(), None).ok()?),
+        Command::MoveScope(command::MoveScope::new(path("t/old")?, path("t/new/old")?, false).ok()?),
+        Command::DeleteScope(command::DeleteScope { path: path("t/new")?, recursive: true }),
+    ])
 }

@@ -43,7 +43,7 @@ impl Groups {
     }
 
     fn add(&mut self, state: &State, survey: &Survey, hold: &Hold) {
-        for line in &hold.lines {
+        for (line, path) in state.lines_of(hold) {
             let is_capacity = state.resource(line.resource).kind == ResourceKind::Capacity;
             let (kind, amount) = if hold.expires_at.is_none() && !line.held.is_zero() {
                 (Kind::LeakedHold, line.held)
@@ -52,7 +52,7 @@ impl Groups {
             } else {
                 continue;
             };
-            let (path, key) = (&state.scope(line.scope).path, (line.scope, line.resource, kind));
+            let key = (line.scope, line.resource, kind);
             // One more than is shown tells that there are more.
             let has_room = self.0.len() <= MOST_FINDINGS || self.0.contains_key(&key);
             if has_room && survey.within.as_ref().is_none_or(|top| path.is_within(top)) {

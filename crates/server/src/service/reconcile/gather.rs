@@ -147,8 +147,8 @@ impl Table<'_> {
 
     fn add_hold(&mut self, state: &State, hold: &Hold) {
         let root = self.root;
-        let is_inside = |line: &HoldLine| state.scope(line.scope).path.is_within(root);
-        if !hold.lines.iter().any(is_inside) {
+        let is_inside = |(_, path): (&HoldLine, &Path)| path.is_within(root);
+        if !state.lines_of(hold).any(is_inside) {
             return;
         }
         let Some(full_key) = state.hold_key(hold.id).map(|named| named.key.as_str()) else {
@@ -161,7 +161,7 @@ impl Table<'_> {
             return;
         }
         let entry = self.entries.entry(key.to_owned()).or_default();
-        if !hold.lines.iter().all(is_inside) {
+        if !state.lines_of(hold).all(is_inside) {
             // Its amounts stay out of the totals, which a tenant is told.
             entry.skip = Some(Skip::PartlyOutside);
             return;
@@ -172,11 +172,11 @@ impl Table<'_> {
             entry.skip = Some(Skip::Expiring);
         }
         let mut live = LiveHold { id: hold.id, ..LiveHold::default() };
-        for line in &hold.lines {
+        for (line, path) in state.lines_of(hold) {
             let resource = state.resource(line.resource);
             let side =
                 if resource.kind == ResourceKind::Budget { &mut live.budgets } else { &mut live.capacity };
-            side.add(&(state.scope(line.scope).path.clone(), resource.name.clone()), line.live().number());
+            side.add(&(path.clone(), resource.name.clone()), line.live().number());
         }
         // The newest hold under the listed key is the one that its owner knows.
         let position = if entry.listed_key == full_key { 0 } else { entry.holds.len() };
