@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::claim::Claim;
 use super::document::Commands;
 use super::failure::{rejected_code, worst};
-use super::output::{name_warnings, one_line, replayed};
+use super::output::{name_warnings, notes, one_line, replayed};
 use super::preview::changes;
 use super::reserve::granted;
 use super::{Context, Failure, document};
@@ -328,17 +328,16 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
         }
         _ if result.code == Code::Ok as i32 => {
             let warnings = match &result.result {
-                Some(Answer::Scope(response)) => &response.name_warnings[..],
-                Some(Answer::Resource(response)) => &response.name_warnings,
-                Some(Answer::ApplyPlan(response)) => &response.name_warnings,
-                _ => &[],
+                Some(Answer::Scope(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
+                Some(Answer::ApplyPlan(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
+                Some(Answer::Resource(done)) => name_warnings(&done.name_warnings),
+                Some(Answer::Change(done)) => notes(&done.notes),
+                Some(Answer::Resize(done)) => notes(&done.notes),
+                Some(Answer::Quota(done)) => notes(&done.notes),
+                Some(Answer::ApplyTemplate(done)) => notes(&done.notes),
+                _ => String::new(),
             };
-            format!(
-                "done at revision {}{}{}",
-                result.revision,
-                replayed(result.replayed),
-                name_warnings(warnings)
-            )
+            format!("done at revision {}{}{warnings}", result.revision, replayed(result.replayed))
         }
         _ if result.reason == NOT_APPLIED => "not done, because of another".to_owned(),
         _ => {

@@ -210,6 +210,11 @@ pub(super) fn name_warnings(warnings: &[String]) -> String {
     warnings.iter().map(|warning| format!("\n  warning: {}", one_line(warning))).collect()
 }
 
+/// The notes of a response, each begun by a line break.
+pub(super) fn notes(notes: &[String]) -> String {
+    notes.iter().map(|note| format!("\n  note: {}", one_line(note))).collect()
+}
+
 /// A value, or a dash where there is none.
 pub(super) fn or_dash(value: Option<impl Display>) -> String {
     match value {

@@ -11,7 +11,7 @@ use super::automation::text::is_bookkeeping;
 use super::claim::Claim;
 use super::document::{LoadedPlan, PlanFiles};
 use super::failure::DIFFERS;
-use super::output::{name_warnings, replayed};
+use super::output::{name_warnings, notes, replayed};
 use super::preview::changes;
 use super::read::ReadArgs;
 use super::{Context, Failure, arguments, document, rollout};
@@ -109,7 +109,7 @@ impl ApplyArgs {
                 (many, 0 | 1) => format!("{many} changes"),
                 (many, parts) => format!("{many} changes in {parts} parts, the last"),
             };
-            let warnings = name_warnings(&response.name_warnings);
+            let warnings = name_warnings(&response.name_warnings) + &notes(&response.notes);
             format!("applied: {what} at revision {revision}{}{warnings}", replayed(*again))
         })?;
         Ok(())
@@ -208,7 +208,9 @@ fn difference(response: &v1::ApplyPlanResponse) -> String {
         ..=rollout::MOST_LISTED => changes(would_write, *would_write_omitted),
         _ => rollout::summary(would_write),
     };
-    lines.push_str(name_warnings(&response.name_warnings).trim_start_matches('\n'));
+    lines.push_str(
+        (name_warnings(&response.name_warnings) + &notes(&response.notes)).trim_start_matches('\n'),
+    );
     match changed {
         0 => format!("no difference, at revision {revision}"),
         many => format!("{many} to change, at revision {revision}:\n{lines}"),

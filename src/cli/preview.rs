@@ -8,7 +8,7 @@ use quorate_client::v1::event::Body;
 
 use super::automation::text::is_bookkeeping;
 use super::event_text::happened;
-use super::output::{one_line, replayed};
+use super::output::{notes, one_line, replayed};
 use super::{Context, Failure};
 
 #[derive(Debug, Default, Clone, Copy, Args)]
@@ -31,16 +31,18 @@ impl Preview {
 
     /// What was done in one sentence, or what would be done line by line.
     pub(super) fn sentence(self, done: &str, told: &Told<'_>) -> String {
-        let Told { revision, replayed: again, unchanged, would_write, omitted } = *told;
+        let Told { revision, replayed: again, unchanged, would_write, omitted, .. } = *told;
+        let notes = notes(told.notes);
         if unchanged {
             // What would be said to have been done, without the word for it.
             let what = done.split_once(": ").map_or(done, |(_, what)| what);
             return format!("nothing to change: {what} at revision {revision}{}", replayed(again));
         }
         if !self.preview {
-            return format!("{done} at revision {revision}{}", replayed(again));
+            return format!("{done} at revision {revision}{}{notes}", replayed(again));
         }
-        let changes = changes(would_write, omitted);
+        let mut changes = changes(would_write, omitted);
+        changes.extend(notes.lines().skip(1).map(|line| format!("{line}\n")));
         format!("nothing was changed; at revision {revision} this would be done:\n{changes}")
     }
 }
@@ -54,11 +56,12 @@ pub(super) struct Told<'a> {
     /// Of a preview: what would be done, and how much more.
     pub(super) would_write: &'a [v1::Event],
     pub(super) omitted: u32,
+    pub(super) notes: &'a [String],
 }
 
 /// Answers to changes say the same of them; whether it was so already is asked for by itself.
 macro_rules! told {
-    ($($response:ident)*) => {
+    ($($response:ident $(.$notes:ident)?)*) => {
         $(
             impl<'a> From<&'a v1::$response> for Told<'a> {
                 fn from(response: &'a v1::$response) -> Self {
@@ -68,6 +71,7 @@ macro_rules! told {
                         unchanged: false,
                         would_write: &response.would_write,
                         omitted: response.would_write_omitted,
+                        notes: [$(&response.$notes[..],)? &[]][0],
                     }
                 }
             }
@@ -76,9 +80,10 @@ macro_rules! told {
 }
 
 told! {
-    CommitResponse ReleaseResponse RenewResponse ResizeResponse ScopeChangeResponse
-    RegisterResourceResponse QuotaChangeResponse TemplateChangeResponse ApplyTemplateResponse
-    CompactEventsResponse ChangeResponse ConsumeResponse SetPriceResponse CreateBookingResponse ApiKeyResponse
+    CommitResponse ReleaseResponse RenewResponse RegisterResourceResponse TemplateChangeResponse
+    CompactEventsResponse ConsumeResponse SetPriceResponse CreateBookingResponse ApiKeyResponse
+    ChangeResponse.notes ResizeResponse.notes ScopeChangeResponse.notes QuotaChangeResponse.notes
+    ApplyTemplateResponse.notes
 }
 
 /// Whether the event at a revision says that what was asked for was so already.
@@ -142,7 +147,8 @@ mod tests {
 
     #[test]
     fn what_was_so_already_is_not_told_as_a_change() {
-        let told = Told { revision: 8, replayed: false, unchanged: true, would_write: &[], omitted: 0 };
+        let told =
+            Told { revision: 8, replayed: false, unchanged: true, would_write: &[], omitted: 0, notes: &[] };
         assert_eq!(
             Preview::default().sentence("locked: acme gpu, now version 3,", &told),
             "nothing to change: acme gpu, now version 3, at revision 8"

@@ -91,7 +91,7 @@ pub struct SetArgs {
     /// When it takes effect: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: at once]
     #[arg(long, value_name = "TIME")]
     at: Option<Moment>,
-    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    /// Lower the limit even below bookings and children's limits, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -105,7 +105,7 @@ pub struct AdjustArgs {
     /// Such as 5 or -2.5
     #[arg(value_parser = arguments::delta, allow_hyphen_values = true)]
     delta: String,
-    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    /// Lower the limit even below bookings and children's limits, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -278,6 +278,7 @@ async fn a_tenant_manages_its_own_rules_and_alerts_and_sees_no_others() {
         "scope create acme/ml",
         "scope create acme/ml/ada",
         "scope create acme/secret",
+        "template apply acme/ml free",
         "rule put secret --scope acme --path */* --template free",
         "alert put full --scope acme/secret",
         "quota set acme/secret vcpus 1",

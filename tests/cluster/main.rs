@@ -49,6 +49,7 @@ mod membership;
 mod messages;
 mod misuse;
 mod names;
+mod notes;
 mod over_time;
 mod overflow;
 mod overload;

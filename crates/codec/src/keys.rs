@@ -134,6 +134,10 @@ pub fn record(key: RowKey) -> Vec<u8> {
             (6, &[&[0xFF, 5], &at.map_or(0, |scope| u64::from(scope.0) + 1).to_be_bytes()])
         }
         RowKey::Automation(key) => (6, &[&[0xFF, 6], &automation(*key)]),
+        RowKey::Lots(scope, resource) => {
+            (6, &[&[0xFF, 7], &scope.0.to_be_bytes(), &resource.0.to_be_bytes()])
+        }
+        RowKey::Receipt(id) => (6, &[&[0xFF, 8], &id.to_be_bytes()]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),

@@ -76,13 +76,16 @@ pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
 
 pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
     let Bucket { deficit, at } = meter.bucket;
+    let period = |period: PeriodUse| storage::PeriodRow {
+        start_ms: period.start,
+        end_ms: period.end,
+        used: period.used.to_string(),
+        rolled_over: period.rolled_over.to_string(),
+    };
     storage::MeterRow {
-        period: meter.period.map(|period| storage::PeriodRow {
-            start_ms: period.start,
-            end_ms: period.end,
-            used: period.used.to_string(),
-            rolled_over: period.rolled_over.to_string(),
-        }),
+        period: meter.period.map(period),
+        suspended: meter.suspended.map(period),
+        first_spend_revision: meter.first_spend,
         deficit: if deficit == 0 { String::new() } else { deficit.to_string() },
         deficit_at_ms: at,
         denials: meter.denials,
@@ -110,6 +113,8 @@ pub(super) fn decode_meter(
     let deficit = deficit.ok_or_else(|| Corrupt::new(WHAT, "no bucket lacks so much"))?;
     let mut meter = Meter::default();
     meter.period = row.period.map(period).transpose()?;
+    meter.suspended = row.suspended.map(period).transpose()?;
+    meter.first_spend = row.first_spend_revision;
     meter.bucket = Bucket { deficit, at: row.deficit_at_ms };
     (meter.denials, meter.exhausted) = (row.denials, row.exhausted);
     Ok(meter)

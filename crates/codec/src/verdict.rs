@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU64;
 
+use quorate_ledger::notes::Note;
 use quorate_ledger::outcome::{Details, Verdict};
 use quorate_ledger::{Grant, Granted};
 use quorate_proto::storage::v1 as storage;
@@ -58,12 +59,15 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
     };
     let Details { granted, warnings, parts } = grant.details();
+    let note =
+        |note: &Note| storage::verdict::Note { scope: note.scope.to_string(), text: note.text.clone() };
     storage::Verdict {
         verdict: Some(what),
         expires_at_ms,
         granted: granted.iter().flatten().map(|amount| number::write(*amount)).collect(),
         warnings: warnings.iter().map(rejection::encode_blocking).collect(),
         parts: parts.iter().map(encode_grant).collect(),
+        notes: grant.notes().iter().map(note).collect(),
     }
 }
 
@@ -80,5 +84,9 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
         warnings: message.warnings.iter().map(rejection::decode_blocking).collect::<Result<_, _>>()?,
         parts: message.parts.into_iter().map(decode_grant).collect::<Result<_, _>>()?,
     };
-    Ok(Grant::new(what, details))
+    let note = |note: storage::verdict::Note| {
+        Ok(Note { scope: rejection::decode_path(&note.scope)?, text: note.text })
+    };
+    Ok(Grant::new(what, details)
+        .with_notes(message.notes.into_iter().map(note).collect::<Result<_, Corrupt>>()?))
 }

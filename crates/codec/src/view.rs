@@ -83,7 +83,7 @@ pub fn quota_at(state: &State, scope: &Scope, resource: ResourceId, now: LogTime
 
 /// The ceiling that readers are shown. A period turns without an event; the end of a clock has one.
 pub fn ceiling(state: &State, quota: &Quota, now: LogTime) -> Option<Ceiling> {
-    quota.ceiling(if quota.meter().period.is_some() { now } else { state.time() })
+    quota.ceiling_in(state, if quota.meter().period.is_some() { now } else { state.time() })
 }
 
 /// The limit of a policy once the loans of its quota have returned; `None` when it is the same.

@@ -1,5 +1,7 @@
 //! The one way in: log entries become outcomes and events.
 
+use std::collections::BTreeSet;
+
 use quorate_base::planted::{Bug, planted};
 
 use super::access::{Asker, IdSpaces, Remembered};
@@ -8,7 +10,7 @@ use super::command::Command;
 use super::decide::{Context, Decision};
 use super::event::{Body, Cause, Event, Part};
 use super::evolve::combined;
-use super::hold::HoldId;
+use super::hold::{Hold, HoldId};
 use super::key::KeyedCause;
 use super::outcome::{Grant, Outcome, Verdict};
 use super::rejection::{Malformed, Rejection};
@@ -128,10 +130,14 @@ impl<'a> Applying<'a> {
                 outcomes.push(Outcome { revision: before, replayed: false, verdict });
                 continue;
             }
+            let kept = match &verdict {
+                Ok(grant) if !state.notes.is_empty() => Ok(grant.without_notes()),
+                verdict => verdict.clone(),
+            };
             if let Command::Keyed(keyed) = &request.command {
-                state.remember_key(&keyed.key, keyed.fingerprint, verdict.clone());
+                state.remember_key(&keyed.key, keyed.fingerprint, kept.clone());
             }
-            state.remember(remembered, verdict.clone());
+            state.remember(remembered, kept);
             outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
             reactor.follow(state, *now, events, first);
         }
@@ -198,10 +204,21 @@ pub(super) fn carry_out(
         }
         _ => Cause::Request { id, fingerprint, actor },
     };
+    state.notes.clear();
+    let before = state.revision();
+    settle_moving(state, now, &request.command, events);
     let decision = match bulk::parts(state, now, request, &cause) {
         Some(Ok(parts)) => {
-            let grants: Vec<Grant> =
-                parts.iter().map(|event| event.verdict().expect("a part was carried out")).collect();
+            let grants: Vec<Grant> = parts
+                .iter()
+                .map(|event| {
+                    state.with_notes(
+                        event.verdict().expect("a part was carried out"),
+                        &request.command,
+                        event,
+                    )
+                })
+                .collect();
             events.extend(parts);
             return Ok(combined(grants));
         }
@@ -214,7 +231,7 @@ pub(super) fn carry_out(
                     &request.command,
                 )
             };
-            let (before, mut decided) = (state.revision(), decide(state));
+            let mut decided = decide(state);
             if let Err(Rejection::UnknownScopes(missing)) = &decided {
                 match auto_create(state, now, &request.command, missing, events) {
                     Ok(true) => decided = decide(state),
@@ -238,7 +255,37 @@ pub(super) fn carry_out(
         }
     };
     // From here on nothing can fail.
-    happened(state, now, cause, decision, events).verdict()
+    let event = happened(state, now, cause, decision, events);
+    event.verdict().map(|grant| state.with_notes(grant, &request.command, event))
+}
+
+/// Charges the accruals below the scopes that a command moves, while their periods are still the old ones.
+#[inline]
+pub(super) fn settle_moving(state: &mut State, now: LogTime, command: &Command, events: &mut Vec<Event>) {
+    let commands = match command.unkeyed() {
+        _ if state.billings.is_empty() || !state.is_exact() => return,
+        // With its renames, since a later part can move a scope by its new name.
+        Command::Batch(batch) => batch.commands(),
+        command @ Command::MoveScope(moved) if moved.from.parent() != moved.to.parent() => {
+            std::slice::from_ref(command)
+        }
+        _ => return,
+    };
+    let moved = |command: &Command| match command.unkeyed() {
+        Command::MoveScope(moved) => Some(state.scope_at(&moved.from)?.id),
+        _ => None,
+    };
+    for scope in commands.iter().filter_map(moved).collect::<BTreeSet<_>>() {
+        let is_unsettled = |hold: &&Hold| {
+            !hold.is_expired(now)
+                && state.billing(hold.id).is_some_and(|billing| {
+                    billing.since < now && billing.lines.iter().any(|line| !line.hourly.is_zero())
+                })
+        };
+        for hold in state.holds_within(scope).filter(is_unsettled).cloned().collect::<Vec<_>>() {
+            by_time(state, now, &Default::default(), events, |cx| decide::bill::accrue(cx, &hold, now));
+        }
+    }
 }
 
 /// Makes a decision the next event, and folds it into the state.
@@ -291,7 +338,7 @@ pub(super) fn sweep(
     let nobody = std::sync::Arc::from("");
     // All of it: commands of this entry must not be decided under limits that have ended. Each was
     // scheduled by a command of its own.
-    while let Some((_, due)) = state.policy_deadlines.first().copied().filter(|(time, _)| *time <= now) {
+    while let Some(due) = state.next_due(now) {
         by_time(state, now, &nobody, events, |cx| decide::due(cx, due));
     }
     for expired in 0..SWEEP {
@@ -391,7 +438,6 @@ fn admit(state: &State, now: LogTime, request: &Request, asker: Option<&Asker>) 
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
 
     use super::super::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
     use super::super::hold::CLOSED_HOLDS_KEPT;

@@ -184,7 +184,7 @@ impl State {
         let quota =
             account.quota.as_ref().filter(|quota| quota.policy.terms().enforcement != Enforcement::Off)?;
         let used = quota.period_at(time).map_or(account.used, |period| period.used);
-        Some(quota.ceiling_in(self.width(), time)?.amount.units() - used.units() - account.held.units())
+        Some(quota.ceiling_in(self, time)?.amount.units() - used.units() - account.held.units())
     }
 
     /// It follows from rows alone, so that a restart finds the same. Two periods are enough: an accrual touches the

@@ -128,6 +128,10 @@ impl Changed {
             RowKey::Account(scope, resource) => {
                 self.recent.note(&mut self.others, scope, resource, key);
             }
+            // Another slot than its account's, which changes with it.
+            RowKey::Lots(scope, resource) => {
+                self.recent.note(&mut self.others, scope, ResourceId(!resource.0), key);
+            }
             // Each eviction from a full table of requests changes it.
             RowKey::Globals if self.others.last() == Some(&key) => {}
             key => self.others.push(key),

@@ -31,7 +31,10 @@
 //! | `cost` | how much work a command is |
 //! | `warm` | memory is slow |
 //! | `calendar`, `timing`, `meter` | periods and rates: their boundaries, their policy, what they count |
+//! | `deadlines` | the order and the time in which overdue deadlines take effect |
 //! | `price`, `billing` | prices; what live holds cost |
+//! | `lots/` | the price and the periods of past spends, for refunds and corrections |
+//! | `notes` | side effects that a caller is told of |
 //! | `booking/` | capacity that is promised |
 //! | `automation/` | rules that assign quotas, autoscaling and alerts |
 //! | `evolve/` | the one place that changes state |
@@ -57,6 +60,7 @@ pub mod calendar;
 mod changed;
 pub mod command;
 mod cost;
+mod deadlines;
 mod decide;
 pub mod drift;
 mod dry_run;
@@ -72,9 +76,13 @@ mod index;
 pub mod key;
 pub mod labels;
 pub mod loading;
+#[doc(hidden)]
+pub mod lots;
 pub mod meter;
 pub mod name;
 mod non_growing;
+#[doc(hidden)]
+pub mod notes;
 pub mod outcome;
 mod path_history;
 pub mod price;
@@ -98,6 +106,8 @@ pub mod transfer;
 pub mod tree;
 mod verdict;
 pub mod version;
+#[cfg(test)]
+mod visits;
 pub mod warm;
 pub mod what_if;
 

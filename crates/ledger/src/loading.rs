@@ -139,6 +139,8 @@ impl State {
             Row::Transfer(transfer) => self.put_transfer(transfer),
             Row::Price(key, steps) => drop(self.prices.insert(key, steps)),
             Row::Billing(hold, billing) => drop(self.billings.insert(hold, billing)),
+            Row::Lots(scope, resource, lots) => drop(self.lots.insert((scope, resource), lots)),
+            Row::Receipt(hold, receipt) => drop(self.receipts.insert(hold, receipt)),
             Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
             Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
                 self.holds.insert(hold.id, Box::new(hold));

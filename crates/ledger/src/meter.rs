@@ -3,7 +3,6 @@
 //! A meter is stored as of its last change, and computed for the present when it is used or read. So time does no work
 //! per quota. The counters of accounts and events stay lifetime totals.
 
-use super::LogTime;
 use super::amount::Amount;
 use super::bounds::{MAX_DEFICIT, Width};
 use super::hold::Hold;
@@ -11,6 +10,8 @@ use super::quota::{Clocks, Policy, Quota};
 use super::scope::{Account, ScopeId};
 use super::state::State;
 use super::timing::Rate;
+use super::version::{EXACT_SINCE, Version};
+use super::{LogTime, Revision};
 
 /// What a quota counts over time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -24,6 +25,12 @@ pub struct Meter {
     pub denials: u64,
     /// Whether an event has said that the budget is dry, and it has been so since.
     pub exhausted: bool,
+    /// The first recorded spend that the period counts; 0 for none. Earlier lots cannot free it.
+    #[doc(hidden)]
+    pub first_spend: Revision,
+    /// A period that was taken off the policy. It counts on until its end, in case it is put back.
+    #[doc(hidden)]
+    pub suspended: Option<PeriodUse>,
 }
 
 /// What is used in one period.
@@ -119,9 +126,9 @@ impl Metering {
         Self { at: now, spent_at: Some(now), takes_tokens: true, held_since: now }
     }
 
-    /// A correction must not free a period in which its hold spent nothing.
-    pub(super) fn of_hold(self, created_at: LogTime) -> Self {
-        Self { held_since: created_at, ..self }
+    /// Without lots, a correction frees only a period in which its hold was made.
+    pub(super) fn of_hold(self, state: &State, hold: &Hold) -> Self {
+        if state.is_exact() { self } else { Self { held_since: hold.created_at, ..self } }
     }
 
     /// Of what happens without a client asking for more.
@@ -134,13 +141,19 @@ impl Metering {
         Self::passive(through.saturating_sub(1))
     }
 
-    /// What a hold accrued last does not count in a period that began after its deadline.
-    pub(super) fn expired(now: LogTime, hold: &Hold) -> Self {
-        Self::refund(now, hold.expires_at.map_or(now, |end| end.get() - 1))
+    /// A hold's last accrual belongs to the period of its deadline, which must not turn first.
+    pub(super) fn expired(state: &State, now: LogTime, hold: &Hold) -> Self {
+        let boundary = state
+            .billing(hold.id)
+            .and_then(|billing| billing.due)
+            .filter(|due| state.is_exact() && *due <= now);
+        let spent_at = Some(hold.expires_at.map_or(now, |end| end.get() - 1));
+        Self { spent_at, ..boundary.map_or(Self::passive(now), Self::accrued) }
     }
 
-    pub(super) fn refund(now: LogTime, spent_at: LogTime) -> Self {
-        Self { spent_at: Some(spent_at), ..Self::passive(now) }
+    /// Without lots, a refund frees every period that had begun by `spent_at`.
+    pub(super) fn refund(state: &State, now: LogTime, spent_at: LogTime) -> Self {
+        Self { spent_at: Some(if state.is_exact() { now } else { spent_at }), ..Self::passive(now) }
     }
 
     pub(super) fn moving(now: LogTime) -> Self {
@@ -169,6 +182,15 @@ impl Quota {
     pub fn period_at(&self, now: LogTime) -> Option<PeriodUse> {
         let period = self.meter().period?;
         Some(if now < period.end { period } else { self.turned(period, now) })
+    }
+
+    pub(super) fn suspended_at(&self, now: LogTime) -> Option<PeriodUse> {
+        self.meter().suspended.filter(|period| now < period.end)
+    }
+
+    /// The stored period in which spends count, whether or not it limits them.
+    pub(super) fn counting(&self, now: LogTime) -> Option<PeriodUse> {
+        self.meter().period.or_else(|| self.suspended_at(now))
     }
 
     #[inline]
@@ -207,6 +229,7 @@ impl Quota {
     pub(super) fn is_metered(&self) -> bool {
         self.policy.has_terms() && self.policy.timing().rate.is_some()
             || self.meter().period.is_some()
+            || self.meter().suspended.is_some()
             || self.meter().exhausted
     }
 
@@ -216,7 +239,7 @@ impl Quota {
         if self.has_turned(now) {
             let period = self.period_at(now);
             let meter = self.meter_mut();
-            (meter.period, meter.exhausted) = (period, false);
+            (meter.period, meter.exhausted, meter.first_spend) = (period, false, 0);
             self.live_mut().clocks = Clocks::default();
         }
     }
@@ -225,9 +248,13 @@ impl Quota {
     #[inline]
     pub(super) fn count(&mut self, metering: Metering, used_change: i128, growth: i128, width: Width) {
         self.turn(metering.at);
-        if let Some(period) = self.meter().period {
-            self.meter_mut().period =
-                Some(PeriodUse { used: metering.used(&period, used_change, width), ..period });
+        if self.meter().period.is_some() || self.meter().suspended.is_some() {
+            let meter = self.meter_mut();
+            for period in
+                meter.period.iter_mut().chain(meter.suspended.iter_mut().filter(|it| metering.at < it.end))
+            {
+                period.used = metering.used(period, used_change, width);
+            }
         }
         if metering.takes_tokens
             && growth > 0
@@ -240,7 +267,7 @@ impl Quota {
     }
 
     /// Replaces the policy, and carries the meter over. `zero` is at the scale of the resource.
-    pub(super) fn set_policy(&mut self, policy: Policy, now: LogTime, zero: Amount) {
+    pub(super) fn set_policy(&mut self, policy: Policy, now: LogTime, zero: Amount, version: Version) {
         self.turn(now);
         let tokens = self.tokens_at(now);
         let before = std::mem::replace(&mut self.policy, policy);
@@ -251,7 +278,8 @@ impl Quota {
         let mut meter = *self.meter();
         if let Some(calendar) = new.calendar() {
             let window = calendar.period_at(now);
-            let kept = meter.period.filter(|_| old.period.is_some());
+            let kept = meter.period.filter(|_| old.period.is_some()).or(self.suspended_at(now));
+            (meter.suspended, meter.first_spend) = (None, kept.map_or(0, |_| meter.first_spend));
             meter.period = Some(PeriodUse {
                 start: window.start,
                 end: window.end,
@@ -259,7 +287,7 @@ impl Quota {
                 rolled_over: kept.map_or(zero, |period| period.rolled_over.min(new.rollover.unwrap_or(zero))),
             });
         } else if old.period.is_some() {
-            meter.period = None;
+            meter.suspended = meter.period.take().filter(|_| version >= EXACT_SINCE);
         }
         if old.bucket() != new.bucket() {
             let carried = tokens.zip(new.bucket()).filter(|(tokens, _)| tokens.deficit > 0);
@@ -278,7 +306,9 @@ impl Quota {
         self.turn(now);
         let endless = PeriodUse { start: now, end: LogTime::MAX, used: zero, rolled_over: zero };
         let running = self.meter().period.filter(|_| self.policy.timing().period.is_some());
-        self.meter_mut().period = Some(PeriodUse { used: zero, ..running.unwrap_or(endless) });
+        let meter = self.meter_mut();
+        (meter.period, meter.first_spend) = (Some(PeriodUse { used: zero, ..running.unwrap_or(endless) }), 0);
+        meter.suspended.iter_mut().for_each(|period| period.used = zero);
     }
 }
 
@@ -328,7 +358,11 @@ impl State {
     pub fn standing(&self, scope: ScopeId, account: &Account, now: LogTime) -> Standing {
         let period = account.quota.as_ref().and_then(|quota| quota.period_at(now));
         let width = self.width();
-        let raised = |limit: Amount| period.map_or(limit, |period| width.sum(limit, period.rolled_over));
+        let is_overridden =
+            || self.is_exact() && account.quota.as_ref().and_then(Quota::active_override).is_some();
+        let raised = |limit: Amount| {
+            period.filter(|_| !is_overridden()).map_or(limit, |period| width.sum(limit, period.rolled_over))
+        };
         Standing {
             used: period.map_or(account.used, |period| period.used),
             held: account.held,

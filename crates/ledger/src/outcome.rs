@@ -7,6 +7,7 @@ use rust_decimal::Decimal;
 
 use super::Revision;
 use super::hold::HoldId;
+use super::notes::Note;
 use super::rejection::{Blocking, Rejection};
 
 /// What was done, or why nothing was.
@@ -25,12 +26,19 @@ pub struct Outcome {
 }
 
 /// What a command did.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Eq)]
 pub struct Grant {
     /// The short answer.
     pub what: Granted,
     /// What most answers have nothing of.
-    details: Option<Arc<Details>>,
+    details: Option<Arc<(Details, Vec<Note>)>>,
+}
+
+/// Ignores notes, which are no part of the decision.
+impl PartialEq for Grant {
+    fn eq(&self, other: &Self) -> bool {
+        self.what == other.what && self.details() == other.details()
+    }
 }
 
 /// The short answer.
@@ -67,7 +75,7 @@ const NO_DETAILS: &Details = &Details { granted: None, warnings: Vec::new(), par
 impl Grant {
     /// An answer.
     pub fn new(what: Granted, details: Details) -> Self {
-        Self { what, details: (details != *NO_DETAILS).then(|| Arc::new(details)) }
+        Self { what, details: (details != *NO_DETAILS).then(|| Arc::new((details, Vec::new()))) }
     }
 
     /// An answer without details.
@@ -83,12 +91,34 @@ impl Grant {
 
     /// What there is to say besides the short answer.
     pub fn details(&self) -> &Details {
-        self.details.as_deref().unwrap_or(NO_DETAILS)
+        self.details.as_deref().map_or(NO_DETAILS, |(details, _)| details)
+    }
+
+    /// Without those of its parts.
+    #[doc(hidden)]
+    pub fn notes(&self) -> &[Note] {
+        self.details.as_deref().map_or(&[], |(_, notes)| notes)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_notes(self, notes: Vec<Note>) -> Self {
+        if notes.is_empty() {
+            return self;
+        }
+        Self { details: Some(Arc::new((self.details().clone(), notes))), ..self }
+    }
+
+    /// As it is remembered for retries.
+    pub(super) fn without_notes(&self) -> Self {
+        let mut details = self.details().clone();
+        details.parts.iter_mut().for_each(|part| *part = part.without_notes());
+        Self::new(self.what, details)
     }
 
     /// How many things it names, beyond one.
     pub(super) fn items(&self) -> usize {
-        self.details.as_deref().map_or(0, |details| {
+        self.details.as_deref().map_or(0, |(details, _)| {
             let parts: usize = details.parts.iter().map(|part| 1 + part.items()).sum();
             details.granted.as_ref().map_or(0, |granted| granted.len()) + details.warnings.len() + parts
         })

@@ -77,6 +77,38 @@ impl State {
         self.prices.range(key.unwrap_or(first)..).map(|(key, steps)| (*key, &steps[..]))
     }
 
+    /// The keys of a scope's own prices.
+    pub(super) fn prices_at(&self, scope: ScopeId) -> impl Iterator<Item = PriceKey> {
+        let key = |resource, scope, budget| PriceKey {
+            resource: ResourceId(resource),
+            scope,
+            budget: ResourceId(budget),
+        };
+        let first_from = move |id| Some(self.prices.range(key(id, None, 0)..).next()?.0.resource.0);
+        let priced = std::iter::successors(first_from(0), move |last| first_from(last.checked_add(1)?));
+        priced
+            .flat_map(move |id| self.prices.range(key(id, Some(scope), 0)..=key(id, Some(scope), u32::MAX)))
+            .map(|(key, _)| *key)
+    }
+
+    /// Whether a price neither holds nor is scheduled.
+    pub(super) fn has_ended(&self, key: PriceKey, now: LogTime) -> bool {
+        let steps = &self.prices[&key];
+        let current = steps.partition_point(|step| step.from <= now).saturating_sub(1);
+        steps[current..].iter().all(|step| step.amount.is_none())
+    }
+
+    /// The cost of so many units in units of the budget, rounded up.
+    pub(super) fn cost_of(
+        &self,
+        priced: ResourceId,
+        units: i128,
+        price: Decimal,
+        budget: ResourceId,
+    ) -> i128 {
+        product(units, self.resource(priced).decimals, price, self.resource(budget).decimals, self.width())
+    }
+
     #[inline]
     pub(super) fn tariff(&self) -> Tariff<'_> {
         Tariff { state: self, set: None, moved: None }
@@ -118,6 +150,19 @@ impl Tariff<'_> {
         })
     }
 
+    /// The nearest price at a time.
+    pub(super) fn price(
+        &self,
+        scope: ScopeId,
+        priced: ResourceId,
+        budget: ResourceId,
+        time: LogTime,
+    ) -> Option<Decimal> {
+        self.prices_on(scope, priced)
+            .filter(|(into, _)| *into == budget)
+            .find_map(|(_, steps)| step_at(steps, time)?.amount)
+    }
+
     /// What an amount costs at a scope: directly, and through the budgets that it accrues.
     pub(super) fn flows(
         &self,
@@ -141,13 +186,7 @@ impl Tariff<'_> {
             if let Some(price) = step_at(steps, time).and_then(|step| step.amount)
                 && flows.iter().all(|nearer| nearer.budget != budget)
             {
-                let units = product(
-                    units,
-                    self.state.resource(priced).decimals,
-                    price,
-                    self.state.resource(budget).decimals,
-                    self.state.width(),
-                );
+                let units = self.state.cost_of(priced, units, price, budget);
                 flows.push(Flow { priced, budget, units });
             }
         }

@@ -6,9 +6,9 @@ use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
 use super::amount::Amount;
-use super::bounds::Width;
 pub use super::bounds::{MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
 use super::meter::{Bucket, Meter};
+use super::state::State;
 use super::timing::Timing;
 use super::{LogTime, Revision};
 
@@ -352,8 +352,14 @@ struct Running {
     meter: Meter,
 }
 
-const NO_METER: &Meter =
-    &Meter { period: None, bucket: Bucket { deficit: 0, at: 0 }, denials: 0, exhausted: false };
+const NO_METER: &Meter = &Meter {
+    period: None,
+    bucket: Bucket { deficit: 0, at: 0 },
+    denials: 0,
+    exhausted: false,
+    first_spend: 0,
+    suspended: None,
+};
 
 /// The ceiling at one time, and the rule it comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -477,14 +483,23 @@ impl Quota {
         let Some(period) = self.period_at(now) else { return Some(ceiling) };
         let turns = ceiling.rule == Rule::HardLimit && self.policy.timing().period.is_some();
         let rule = if turns { Rule::PeriodLimit } else { ceiling.rule };
-        Some(Ceiling { amount: ceiling.amount.plus(period.rolled_over), rule })
+        let amount = if self.active_override().is_some() {
+            ceiling.amount
+        } else {
+            ceiling.amount.plus(period.rolled_over)
+        };
+        Some(Ceiling { amount, rule })
     }
 
-    /// As [`Quota::ceiling`], in the arithmetic of a cluster version.
+    /// As [`Quota::ceiling`], at the cluster version of a state: before 14, rollover also raises an override.
     #[inline]
-    pub(super) fn ceiling_in(&self, width: Width, now: LogTime) -> Option<Ceiling> {
-        self.ceiling(now)
-            .map(|Ceiling { amount, rule }| Ceiling { amount: width.total(amount, amount.units()), rule })
+    #[doc(hidden)]
+    pub fn ceiling_in(&self, state: &State, now: LogTime) -> Option<Ceiling> {
+        let Ceiling { amount, rule } = self.ceiling(now)?;
+        let overridden =
+            self.active_override().filter(|_| !state.is_exact()).and_then(|_| self.period_at(now));
+        let more = overridden.map_or(0, |period| period.rolled_over.units());
+        Some(Ceiling { amount: state.width().total(amount, amount.units() + more), rule })
     }
 
     #[inline]

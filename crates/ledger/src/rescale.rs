@@ -26,6 +26,7 @@ impl State {
             self.mark(RowKey::Booking(booking.id));
             self.set_booking(booking.id, None);
         }
+        self.rescale_lots(resource, factor);
         self.mark(RowKey::Resource(resource));
         self.resources[resource.0 as usize].decimals = decimals;
 
@@ -40,7 +41,7 @@ impl State {
         let scopes = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in scopes.map(|scope| scope.id).collect::<Vec<_>>() {
             // As a change of policy, so that the sums of limits above follow.
-            self.change_policy(scope, resource, |account| to.account(account, factor));
+            self.change_policy(scope, resource, self.time, |account| to.account(account, factor));
         }
 
         let loans = self.transfers.values().filter(|loan| loan.resource == resource);
@@ -120,7 +121,7 @@ impl Scale {
         quota.policy = self.policy(&quota.policy);
         let meter = quota.meter_mut();
         meter.bucket.deficit = meter.bucket.deficit.saturating_mul(factor).min(MAX_DEFICIT);
-        if let Some(period) = &mut meter.period {
+        for period in meter.period.iter_mut().chain(&mut meter.suspended) {
             (period.used, period.rolled_over) = (self.nearest(period.used), self.nearest(period.rolled_over));
         }
         for item in &mut quota.live_mut().schedule {

@@ -18,6 +18,7 @@ use super::hold::{Closing, Hold, HoldId};
 use super::key::{HoldKey, KeyOutcome, KeySlot};
 use super::labels::Labels;
 use super::loading::Loading;
+use super::lots::{Lot, Receipt};
 use super::name::{Name, Path};
 pub use super::path_history::PathHistory;
 use super::price::{PriceKey, PriceStep};
@@ -63,6 +64,12 @@ pub enum RowKey {
     PathHistory(Option<ScopeId>),
     /// Of rules, autoscaling and alerts.
     Automation(EntryKey),
+    /// The past spends of a budget by a scope.
+    #[doc(hidden)]
+    Lots(ScopeId, ResourceId),
+    /// The committed budget of a live hold.
+    #[doc(hidden)]
+    Receipt(HoldId),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -140,6 +147,11 @@ pub enum Row {
     PathHistory(Option<ScopeId>, PathHistory),
     /// Of rules, autoscaling and alerts.
     Automation(Box<Entry>),
+    /// Oldest first.
+    #[doc(hidden)]
+    Lots(ScopeId, ResourceId, Vec<Lot>),
+    #[doc(hidden)]
+    Receipt(HoldId, Receipt),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -168,6 +180,8 @@ impl Row {
             Self::Price(key, _) => RowKey::Price(*key),
             Self::Billing(hold, _) => RowKey::Billing(*hold),
             Self::Booking(booking) => RowKey::Booking(booking.id),
+            Self::Lots(scope, resource, _) => RowKey::Lots(*scope, *resource),
+            Self::Receipt(hold, _) => RowKey::Receipt(*hold),
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Principal(principal) => RowKey::Principal(principal.id),
             Self::PathHistory(at, _) => RowKey::PathHistory(*at),
@@ -225,6 +239,10 @@ impl State {
             RowKey::Price(key) => self.prices.get(&key).map(|steps| Row::Price(key, steps.clone())),
             RowKey::Billing(id) => self.billing(id).map(|billing| Row::Billing(id, billing.clone())),
             RowKey::Booking(id) => self.bookings.get(&id).cloned().map(Row::Booking),
+            RowKey::Lots(scope, resource) => {
+                self.lots.get(&(scope, resource)).map(|lots| Row::Lots(scope, resource, lots.clone()))
+            }
+            RowKey::Receipt(id) => self.receipts.get(&id).map(|receipt| Row::Receipt(id, receipt.clone())),
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
@@ -258,6 +276,8 @@ impl State {
             .chain(self.directory.iter().cloned().map(Row::Principal))
             .chain(self.path_histories.iter().map(|(at, history)| Row::PathHistory(*at, *history)))
             .chain(self.automation.entries().map(Box::new).map(Row::Automation))
+            .chain(self.lots.iter().map(|(place, lots)| Row::Lots(place.0, place.1, lots.clone())))
+            .chain(self.receipts.iter().map(|(id, receipt)| Row::Receipt(*id, receipt.clone())))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
@@ -328,6 +348,10 @@ impl State {
             (RowKey::Price(key), Some(Row::Price(_, steps))) => drop(self.prices.insert(key, steps)),
             (RowKey::Billing(id), None) => self.set_billing(id, None),
             (RowKey::Billing(id), Some(Row::Billing(_, billing))) => self.set_billing(id, Some(billing)),
+            (RowKey::Lots(scope, resource), None) => drop(self.lots.remove(&(scope, resource))),
+            (_, Some(Row::Lots(scope, resource, lots))) => drop(self.lots.insert((scope, resource), lots)),
+            (RowKey::Receipt(id), None) => drop(self.receipts.remove(&id)),
+            (_, Some(Row::Receipt(id, receipt))) => drop(self.receipts.insert(id, receipt)),
             (RowKey::Booking(id), None) => self.set_booking(id, None),
             (RowKey::Booking(id), Some(Row::Booking(booking))) => self.set_booking(id, Some(booking)),
             (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),

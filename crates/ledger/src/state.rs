@@ -19,7 +19,9 @@ use super::hold::{ClosedHolds, Closing, Hold, HoldId, HoldLine};
 use super::hold_index::HoldIndex;
 use super::index::PathIndex;
 use super::key::{HoldKeys, KeyTable};
+use super::lots::{Lot, Receipt};
 use super::name::{Name, Path};
+use super::notes::Note;
 use super::outcome::Grant;
 use super::path_history::PathHistory;
 use super::price::{PriceKey, PriceStep};
@@ -73,6 +75,12 @@ pub struct State {
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
     pub(super) burns: BTreeMap<Place, Burn>,
+    pub(super) lots: BTreeMap<Place, Vec<Lot>>,
+    pub(super) receipts: BTreeMap<HoldId, Receipt>,
+    /// The quotas among the deadlines.
+    pub(super) quota_deadlines: BTreeSet<(ResourceId, ScopeId)>,
+    /// Of the last request, by event.
+    pub(super) notes: Vec<(Revision, Note)>,
     pub(super) bookings: BTreeMap<BookingId, Booking>,
     /// Both follow from the bookings and the holds.
     pub(super) draws: BTreeMap<HoldId, BookingId>,
@@ -197,6 +205,10 @@ impl State {
             prices: BTreeMap::new(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),
+            lots: BTreeMap::new(),
+            receipts: BTreeMap::new(),
+            quota_deadlines: BTreeSet::new(),
+            notes: Vec::new(),
             bookings: BTreeMap::new(),
             draws: BTreeMap::new(),
             timelines: BTreeMap::new(),
@@ -277,7 +289,7 @@ impl State {
     /// A scope by its number, which must be of a scope that is there.
     #[inline]
     pub fn scope(&self, id: ScopeId) -> &Scope {
-        self.scopes.get(id.0 as usize).and_then(Option::as_deref).expect("a scope number names a scope")
+        self.find_scope(id).expect("a scope number names a scope")
     }
 
     #[inline]
@@ -300,8 +312,8 @@ impl State {
     }
 
     /// A scope and its ancestors, from itself up to the root.
-    #[inline]
     /// Empty for a deleted scope: see [`Self::lines_of`].
+    #[inline]
     pub fn path_up(&self, id: ScopeId) -> impl Iterator<Item = &Scope> {
         std::iter::successors(self.find_scope(id), |scope| scope.parent.map(|parent| self.scope(parent)))
     }

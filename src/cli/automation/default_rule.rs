@@ -47,8 +47,9 @@ impl DefaultRuleArgs {
         let change = self.send(context, scope, update, preview.is_wanted()).await?;
         let unchanged = is_alone && was_unchanged(context, preview, change.revision).await;
         // Scripts get the same JSON from `scope update`, whatever its flags.
-        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted } = change;
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes } = change;
         let response = v1::ScopeChangeResponse {
+            notes,
             revision,
             replayed,
             would_write,
@@ -96,9 +97,16 @@ impl DefaultRuleArgs {
 /// An atomic batch as one command: it fails as the part that failed.
 fn outcome(response: v1::BatchResponse) -> Result<v1::ChangeResponse, ClientError> {
     let v1::BatchResponse { results, revision, replayed, would_write, would_write_omitted } = response;
+    let notes = results
+        .iter()
+        .flat_map(|result| match &result.result {
+            Some(v1::batch_result::Result::Scope(done)) => done.notes.clone(),
+            _ => Vec::new(),
+        })
+        .collect();
     let failures = results.into_iter().filter(|result| result.code != Code::Ok as i32);
     let Some(failed) = failures.min_by_key(|result| result.reason == "NOT_APPLIED") else {
-        return Ok(v1::ChangeResponse { revision, replayed, would_write, would_write_omitted });
+        return Ok(v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes });
     };
     let rejection = match failed.result {
         Some(Answer::Rejection(rejection)) => Some(rejection),

@@ -164,7 +164,7 @@ fn overrun(state: &State, scope: ScopeId, account: &Account, time: LogTime) -> O
     if standing.taken() <= standing.limit? {
         return None;
     }
-    let is_allowed = standing.taken() <= account.quota.as_ref()?.ceiling(time)?.amount;
+    let is_allowed = standing.taken() <= account.quota.as_ref()?.ceiling_in(state, time)?.amount;
     Some(if is_allowed { Condition::Burst(account.resource) } else { Condition::OverLimit(account.resource) })
 }
 

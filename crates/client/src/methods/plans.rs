@@ -147,6 +147,8 @@ impl Client {
             rollout.done.revision = applied.revision;
             rollout.done.name_warnings.extend(applied.name_warnings);
             rollout.done.name_warnings.truncate(MAX_WARNINGS);
+            rollout.done.notes.extend(applied.notes);
+            rollout.done.notes.truncate(MAX_WARNINGS);
             progress(rollout);
         }
         Ok(rollout.done.clone())

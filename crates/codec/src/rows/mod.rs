@@ -3,6 +3,7 @@
 
 mod abridged;
 mod idempotency;
+mod lots;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -203,6 +204,8 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             hold_id: *hold,
             billing: Some(cost::encode_billing(billing)),
         }),
+        Row::Lots(scope, resource, all) => Message::Lots(lots::encode(*scope, *resource, all)),
+        Row::Receipt(hold, receipt) => Message::Receipt(lots::encode_receipt(*hold, receipt)),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
         Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
         Row::Automation(entry) => Message::Automation(automation::encode_entry(entry)),
@@ -288,6 +291,8 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
             row.hold_id,
             cost::decode_billing(&required(row.billing, WHAT, "billing")?, decimals)?,
         ),
+        Message::Lots(row) => lots::decode(row)?,
+        Message::Receipt(row) => lots::decode_receipt(row)?,
         Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
         Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::Principal(row) => Row::Principal(access::decode_row(row)?),

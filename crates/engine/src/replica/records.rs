@@ -34,6 +34,8 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Principal(_)
         | RowKey::PathHistory(_)
         | RowKey::Automation(_)
+        | RowKey::Lots(..)
+        | RowKey::Receipt(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }

@@ -374,7 +374,7 @@ async fn a_snapshot_that_is_installed_in_the_middle_is_not_mixed_with_what_was_t
     apply(&source, vec![planted(0), felled(1)]).await;
     source.checkpoint().unwrap();
     let snapshot = snapshot_of(&source).await;
-    assert!(past_while(&target, TREES, install(&target, snapshot)).await == expected);
+    assert!(Box::pin(past_while(&target, TREES, install(&target, snapshot))).await == expected);
     assert_eq!(target.read().revision(), 2 * TREES);
     assert_eq!(target.generation(), 2, "everything was replaced in the middle");
 }

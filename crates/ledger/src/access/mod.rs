@@ -14,6 +14,7 @@
 mod change;
 mod directory;
 mod identity;
+mod indirect;
 mod own_ids;
 mod permission;
 mod permit;

@@ -22,12 +22,13 @@ pub(crate) type Allowed = Result<(), Rejection>;
 pub(crate) struct Permit<'a> {
     pub(super) state: &'a State,
     pub(super) rights: &'a Rights,
-    now: LogTime,
+    pub(super) principal: &'a str,
+    pub(super) now: LogTime,
 }
 
 impl<'a> Permit<'a> {
-    pub(crate) fn new(state: &'a State, rights: &'a Rights, now: LogTime) -> Self {
-        Self { state, rights, now }
+    pub(crate) fn new(state: &'a State, rights: &'a Rights, principal: &'a str, now: LogTime) -> Self {
+        Self { state, rights, principal, now }
     }
 
     /// Gives the closure of a declaration its type.
@@ -46,6 +47,9 @@ impl<'a> Permit<'a> {
     /// After a command is decided: force ends where the grant does.
     #[inline]
     pub(crate) fn decision(self, body: &Body) -> Allowed {
+        if self.state.is_exact() {
+            self.side_effects(body.plain())?;
+        }
         let overruns = match body.plain() {
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),

@@ -160,13 +160,14 @@ pub(crate) struct Asker {
     signed: Arc<str>,
     /// What holds, locks and bookings record.
     pub(crate) actor: Arc<str>,
+    principal: Arc<str>,
     rights: Result<Rights, Rejection>,
 }
 
 impl Asker {
     #[inline]
     pub(crate) fn permit<'a>(&'a self, state: &'a State, now: LogTime) -> Result<Permit<'a>, Rejection> {
-        Ok(Permit::new(state, self.rights.as_ref().map_err(Rejection::clone)?, now))
+        Ok(Permit::new(state, self.rights.as_ref().map_err(Rejection::clone)?, &self.principal, now))
     }
 
     #[inline]
@@ -183,7 +184,12 @@ impl Asker {
             }
             rights
         });
-        Self { signed: Arc::clone(&self.signed), actor: Arc::clone(&self.actor), rights }
+        Self {
+            signed: Arc::clone(&self.signed),
+            actor: Arc::clone(&self.actor),
+            principal: Arc::clone(&self.principal),
+            rights,
+        }
     }
 }
 
@@ -248,8 +254,12 @@ impl State {
         }
         let (actor, identity) = Identity::of(signed);
         let actor = if actor.len() == signed.len() { Arc::clone(signed) } else { actor.into() };
-        let asker =
-            Arc::new(Asker { signed: Arc::clone(signed), actor, rights: self.rights_of(&identity, now) });
+        let asker = Arc::new(Asker {
+            signed: Arc::clone(signed),
+            actor,
+            principal: identity.principal.into(),
+            rights: self.rights_of(&identity, now),
+        });
         self.directory.last = Some((generation, now, Arc::clone(&asker)));
         asker
     }

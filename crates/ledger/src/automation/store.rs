@@ -298,7 +298,13 @@ impl State {
     #[doc(hidden)]
     #[inline]
     pub fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
+        #[cfg(test)]
+        crate::visits::count();
         self.scopes.get(id.0 as usize)?.as_deref()
+    }
+
+    pub(crate) fn has_alerts_at(&self, scope: ScopeId) -> bool {
+        self.automation.alerts.at(scope).next().is_some()
     }
 
     /// Templates, scopes and accounts are loaded before it.

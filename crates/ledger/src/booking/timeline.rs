@@ -34,14 +34,15 @@ impl State {
         self.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).next().is_some()
     }
 
-    /// The timeline of an account without bookings. It visits every hold with a time to live.
+    /// The timeline of an account without bookings.
     pub(crate) fn unbooked_timeline(&self, (scope, resource): Place) -> Timeline {
         let mut timeline = Timeline::default();
         if self.account(scope, resource).is_none() {
             return timeline;
         }
-        for ((end, id), ()) in self.hold_deadlines.iter() {
-            let lines = self.hold(id).expect("a deadline is that of a live hold").lines.iter();
+        for hold in self.holds_within(scope) {
+            let Some(end) = hold.expires_at.map(NonZeroU64::get) else { continue };
+            let lines = hold.lines.iter();
             for line in lines.filter(|line| line.resource == resource && self.is_within(line.scope, scope)) {
                 timeline.load.add(end, -line.held.units());
             }

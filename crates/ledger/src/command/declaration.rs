@@ -324,7 +324,7 @@ commands! {
     Resize(command: Resize) {
         since: if command.has_zero() { 13 } else { 12 },
         subject: Subject::Hold(command.hold),
-        permit: |may| may.hold(Settle, command.hold, &command.lines),
+        permit: |may| may.resize(command),
         cost: Cost::Small,
         grows: Grows::BeyondLive(command.hold, &command.lines),
         decide: decide::settle::resize,

@@ -26,10 +26,11 @@ pub(crate) fn clamped(state: &State, scope: &Scope, resource: ResourceId, wanted
         Limit::Inherit => return None,
     };
     let fits = |units| limits.fits_above(scope, &wanted.with_limit(Limit::Amount(limit.clamped(units))));
-    Some(lowered(wanted, limit.clamped(most(limit.units(), 1, fits))))
+    Some(fitted(wanted, limit.clamped(most(limit.units(), 1, fits))))
 }
 
-fn lowered(policy: &Policy, limit: Amount) -> Policy {
+/// The policy with a limit, without the terms that contradict it.
+pub(super) fn fitted(policy: &Policy, limit: Amount) -> Policy {
     let effective = policy.effective_of(Limit::Amount(limit));
     // A burst would lead past what there is room for.
     let terms = Terms {

@@ -7,14 +7,14 @@ use super::charge::{Admission, Change};
 use super::joint::{LineChange, Step};
 use super::overflow::uncountable;
 use super::spend::own_spend;
-use super::{Context, Decided, Decision, Rejection, State, charge};
+use super::{Context, Decided, Decision, Rejection, State, charge, settle};
 use crate::LogTime;
 use crate::amount::Amount;
 use crate::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use crate::bounds::{MAX_HOURLY, MAX_UNITS, Width};
 use crate::calendar::HOUR_MS;
 use crate::event::Body;
-use crate::hold::{HoldId, HoldLine};
+use crate::hold::{Hold, HoldId, HoldLine};
 use crate::meter::{Metering, divide_up};
 use crate::price::Flow;
 use crate::resource::{ResourceId, ResourceKind};
@@ -74,6 +74,9 @@ fn through(
         let (held_before, hourly_before) = (line.held.units(), line.hourly.units());
         items.insert(line.key, Item { accrued, remainder, held_before, hourly_before, ..Item::default() });
     }
+    for (key, units) in step.reversal.iter().flat_map(|reversal| &reversal.costs) {
+        items.entry(*key).or_default().spent -= units;
+    }
     add_spends(state, &mut items, &step.changes, admission.metering.spent_at.unwrap_or(time));
     let billable = || step.after.iter().filter(|line| state.is_billable(line));
     billable().for_each(|line| add_line(state, &mut items, line, time, step.expires_at));
@@ -106,7 +109,7 @@ fn through(
         changes.push((
             key.scope,
             key.budget,
-            Change { used, held: held - item.held_before, settled, hourly },
+            Change { used, held: held - item.held_before, settled, hourly, offset: 0 },
         ));
         if used != 0 {
             let amount = zero.clamped(used.abs()).number();
@@ -122,8 +125,15 @@ fn through(
             });
         }
     }
-    let due = next_settlement(cx, &lines, time).into_iter().chain(price_change).min();
-    let due = due.filter(|due| *due > time && step.expires_at.is_none_or(|end| *due <= end.get()));
+    let boundary = next_boundary(cx, &lines, time);
+    let hourly =
+        lines.iter().any(|line| !line.hourly.is_zero()).then(|| time.saturating_add(HOUR_MS).max(cx.now));
+    let due = [boundary, hourly, price_change].into_iter().flatten().min();
+    // A boundary after the deadline stays due, in case the expiry is recorded later still.
+    let due = due
+        .filter(|due| step.expires_at.is_none_or(|end| *due <= end.get()))
+        .or(boundary.filter(|_| state.is_exact()));
+    let due = due.filter(|due| *due > time);
     let billing =
         (due.is_some() || !lines.is_empty()).then_some(Billing { since: time, due, prepaid, lines });
     if before.is_none() && billing.is_none() && charges.is_empty() {
@@ -161,12 +171,12 @@ impl Countable {
     }
 }
 
-/// The cost of budget that is spent or taken back.
+/// The cost of budget that is spent. Without lots, budget is also taken back at the price of `time`.
 fn add_spends(state: &State, items: &mut Items, changes: &[LineChange], time: LogTime) {
     let mut refundable = BTreeMap::new();
     for &(scope, resource, Change { used, .. }) in changes {
         let counted = state.resource(resource);
-        if used == 0 || counted.kind == ResourceKind::Capacity {
+        if used == 0 || used < 0 && state.is_exact() || counted.kind == ResourceKind::Capacity {
             continue;
         }
         for flow in
@@ -213,23 +223,28 @@ fn add_line(
     }
 }
 
-/// In an hour, or at the next boundary of a period that is charged.
-fn next_settlement(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Option<LogTime> {
-    let accruing = || lines.iter().filter(|line| !line.hourly.is_zero());
-    let quotas = accruing()
+/// The next boundary of a period that is charged.
+fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Option<LogTime> {
+    let quotas = lines
+        .iter()
+        .filter(|line| !line.hourly.is_zero())
         .flat_map(|line| cx.state.path_up(line.key.scope).filter_map(|scope| scope.quota(line.key.budget)));
     let boundaries = quotas.filter_map(|quota| {
         let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());
         Some(quota.period_at(since.max(oldest))?.end)
     });
-    let hourly = accruing().next().map(|_| since.saturating_add(HOUR_MS).max(cx.now));
-    boundaries.chain(hourly).min()
+    boundaries.min()
 }
 
 /// Settles a hold, since its time has come.
-pub(super) fn accrue(cx: Context<'_>, id: HoldId) -> Decided {
+pub(super) fn due(cx: Context<'_>, id: HoldId) -> Decided {
     let hold = cx.state.hold(id).expect("what is billed is live");
     let due = cx.state.billing(id).and_then(|billing| billing.due).expect("it is due");
+    if hold.is_expired(due.saturating_sub(1)) { settle::expire(cx, id) } else { accrue(cx, hold, due) }
+}
+
+/// Charges the cost that a hold has accrued by a time.
+pub(crate) fn accrue(cx: Context<'_>, hold: &Hold, due: LogTime) -> Decided {
     let admission = Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::accrued(due)) };
     let step = Step {
         before: Some(hold),
@@ -241,7 +256,7 @@ pub(super) fn accrue(cx: Context<'_>, id: HoldId) -> Decided {
     let bill = through(cx, &step, admission, due)?.expect("a billing is always settled");
     let charges = charge::charges(cx.state, bill.changes.into_iter());
     let admitted = charge::admit(cx, &charges, admission)?;
-    let body = Body::Accrued { hold: id, origin: hold.origin(), through: due };
+    let body = Body::Accrued { hold: hold.id, origin: hold.origin(), through: due };
     Ok(Decision { body: body.with_cost(Some(bill.costing)), touched: admitted.touched })
 }
 

@@ -8,15 +8,15 @@ use super::explain::{coming_limits, returns};
 use super::joint::Step;
 use super::{Context, Decided, Decision, Rejection, State, precondition_failed, quota_name};
 use crate::amount::Amount;
-use crate::booking::BookingId;
 use crate::booking::timeline::{Jump, Place, Timeline};
+use crate::booking::{BookedLine, BookingId};
 use crate::calendar::{Window, time_text};
 use crate::event::{Annotated, Body, Overrun, OverrunReason, TransferSide};
 use crate::hold::HoldLine;
 use crate::quota::{Limit, Quota};
 use crate::rejection::{Blocking, Rule};
 use crate::resource::ResourceId;
-use crate::scope::ScopeId;
+use crate::scope::{Scope, ScopeId};
 use crate::{LogTime, Revision};
 
 /// Most bookings or holds that a conflict names.
@@ -50,14 +50,11 @@ pub(super) struct Excess {
 impl<'a> Outlook<'a> {
     /// `None` without a quota.
     pub(super) fn of(state: &'a State, (scope, resource): Place, now: LogTime) -> Option<Self> {
-        let quota = state.scope(scope).quota(resource)?;
-        Some(Self::under(
-            state,
-            (scope, resource),
-            now,
-            quota,
-            returns(state, scope, resource).map(|(_, back)| back),
-        ))
+        Some(Self::with(state, (scope, resource), now, state.scope(scope).quota(resource)?))
+    }
+
+    pub(super) fn with(state: &'a State, place: Place, now: LogTime, quota: &Quota) -> Self {
+        Self::under(state, place, now, quota, returns(state, place.0, place.1).map(|(_, back)| back))
     }
 
     fn under(
@@ -75,7 +72,7 @@ impl<'a> Outlook<'a> {
         // A borrower can keep a loan from coming back, so nothing is promised on it.
         let returns = returns.filter(|(_, change)| *change < 0);
         let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
-        Self { place, timeline, taken, limits: coming_limits(now, quota, zero, returns), zero }
+        Self { place, timeline, taken, limits: coming_limits(state, now, quota, zero, returns), zero }
     }
 
     /// The parts of a window that have a limit.
@@ -309,4 +306,26 @@ pub(super) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
         )
     };
     Err(precondition_failed("BELOW_BOOKED", broken.take(MOST_NAMED).map(violation).collect()))
+}
+
+/// Refuses to delete the only quota that governs a booked line.
+pub(super) fn check_stays_governed(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+) -> Result<(), Rejection> {
+    if !state.is_exact() || !state.timelines.contains_key(&(scope.id, resource)) {
+        return Ok(());
+    }
+    let relies = |line: &BookedLine| {
+        let governing =
+            state.path_up(line.scope).filter(|above| above.quota(resource).is_some_and(Quota::governs));
+        line.resource == resource && governing.map(|above| above.id).eq([scope.id])
+    };
+    let relying = state.bookings_at(scope.id, resource).filter(|booking| booking.lines.iter().any(relies));
+    let violations: Vec<_> = relying
+        .take(MOST_NAMED)
+        .map(|booking| format!("booking {} has no other quota: cancel it first", booking.id))
+        .collect();
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("HAS_BOOKINGS", violations)) }
 }

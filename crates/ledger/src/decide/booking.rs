@@ -55,7 +55,7 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
 }
 
 fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &Excess) -> BookingConflict {
-    let alive = state.holds_from(0).filter_map(|hold| {
+    let alive = state.holds_within(charge.scope.id).filter_map(|hold| {
         let here = hold
             .lines
             .iter()

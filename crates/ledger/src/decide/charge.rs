@@ -9,6 +9,7 @@ use crate::amount::{Amount, number_of};
 use crate::bounds::{CENTURY_HOURS, MAX_DEFICIT, Width};
 use crate::event::{Overrun, OverrunReason, Touched};
 use crate::hold::HoldId;
+use crate::lots::Reversal;
 use crate::meter::Metering;
 use crate::quota::{Clocks, Enforcement, Quota};
 use crate::rejection::{Blocking, Rejection, Rule};
@@ -24,6 +25,8 @@ pub(super) struct Change {
     pub(super) settled: i128,
     /// The units per hour that begin to accrue without an end.
     pub(super) hourly: i128,
+    /// The change of the period, less that of `used`. It applies at one account, not at its ancestors.
+    pub(super) offset: i128,
 }
 
 impl Change {
@@ -33,7 +36,7 @@ impl Change {
 
     #[inline]
     pub(super) fn of(used: i128, held: i128) -> Self {
-        Self { used, held, settled: 0, hourly: 0 }
+        Self { used, held, settled: 0, hourly: 0, offset: 0 }
     }
 
     /// By how much more is taken.
@@ -93,12 +96,13 @@ impl<'a> Charge<'a> {
     /// The units that it needs room for.
     #[inline]
     pub(super) fn asked(&self, admission: Admission) -> i128 {
-        if admission.metering.spent_at.is_none()
-            && self.quota().is_some_and(|quota| quota.meter().period.is_some())
-        {
+        let has_period = || self.quota().is_some_and(|quota| quota.meter().period.is_some());
+        if admission.metering.spent_at.is_none() && has_period() {
             return self.change.held;
         }
-        if self.change.accrues() { self.change.growth().max(1) } else { self.change.growth() }
+        let offset = Some(self.change.offset).filter(|offset| *offset != 0 && has_period());
+        let growth = self.change.growth() + offset.unwrap_or(0);
+        if self.change.accrues() { growth.max(1) } else { growth }
     }
 
     /// Whether its total stays within the share of its scope, and its token bucket can count the debt.
@@ -134,8 +138,9 @@ impl<'a> Charge<'a> {
         let (used_after, held_after) = (used.total(used_after), held.total(held_after));
         let clocks = match self.quota() {
             Some(quota) if quota.policy.has_terms() && quota.may_run_clocks() => {
-                let in_period =
-                    quota.period_at(metering.at).map(|period| metering.used(&period, more_used, width));
+                let in_period = quota
+                    .period_at(metering.at)
+                    .map(|period| metering.used(&period, more_used + self.change.offset, width));
                 quota.clocks_at(width.sum(in_period.unwrap_or(used_after), held_after), metering.at)
             }
             _ => Clocks::default(),
@@ -207,6 +212,19 @@ pub(super) fn charges(
     charges
 }
 
+/// Adds the periods that a reversal frees or leaves alone, former ancestors among them.
+pub(super) fn add_offsets<'a>(state: &'a State, charges: &mut Vec<Charge<'a>>, reversal: &Reversal) {
+    charges.extend(reversal.offsets.iter().map(|(&(scope, resource), &offset)| {
+        Charge::new(
+            state.scope(scope),
+            resource,
+            Change { offset, ..Change::default() },
+            state.path_up(scope).count() - 1,
+        )
+    }));
+    merge(charges);
+}
+
 /// Adds up what meets at one (scope, resource).
 fn merge(charges: &mut Vec<Charge<'_>>) {
     charges.sort_by_key(|charge| (charge.depth, charge.scope.id, charge.resource));
@@ -217,6 +235,7 @@ fn merge(charges: &mut Vec<Charge<'_>>) {
             kept.change.held += next.change.held;
             kept.change.settled += next.change.settled;
             kept.change.hourly += next.change.hourly;
+            kept.change.offset += next.change.offset;
         }
         same
     });
@@ -301,7 +320,7 @@ pub(super) fn admit(
                 note(over_rate(cx, charge, quota, admission));
             }
         }
-        if charge.change.used != 0 || charge.change.held != 0 {
+        if charge.change.used != 0 || charge.change.held != 0 || charge.change.offset != 0 {
             admitted.touched.push(touched);
         }
     }
@@ -331,8 +350,7 @@ fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Ov
     }
     let blocking = |rule, limit| explain::blocking(cx, charge, rule, limit, admission);
 
-    if let Some(ceiling) =
-        quota.ceiling_in(cx.state.width(), cx.now).filter(|ceiling| taken > ceiling.amount.units())
+    if let Some(ceiling) = quota.ceiling_in(cx.state, cx.now).filter(|ceiling| taken > ceiling.amount.units())
     {
         let is_promised = admission.is_drawn
             && cx.state.timelines.contains_key(&(charge.scope.id, charge.resource))

@@ -74,9 +74,9 @@ pub(super) fn with_times(
         let for_good = for_good(cx, charge, hold);
         let most = charge.quota().and_then(|quota| {
             // Clocks stop when so little is taken.
-            let mut free = Coming::of(quota);
+            let mut free = Coming::of(cx.state, quota);
             free.go_on(cx.now, 0, charge.counters(cx.state).0.total(for_good));
-            free.most(cx.now, cx.state.width())
+            free.most(cx.now)
         });
         let has_room = most.is_none_or(|most| for_good + asked <= most);
         Blocking { fits_at, waiting_can_help: has_room || fits_at.is_some(), ..blocking }
@@ -140,7 +140,7 @@ fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expirie
     );
     let (used, held) = charge.taken(cx);
     let (mut held, mut periods) = (held.units(), 0..PERIODS);
-    let mut coming = Coming::of(quota);
+    let mut coming = Coming::of(cx.state, quota);
     if quota.period_at(cx.now).is_some() {
         // What is accruing is settled into the period that ends.
         let accruing = cx.state.accruing(charge.scope.id, charge.resource, cx.now);
@@ -160,7 +160,7 @@ fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expirie
         held -= moment.freed;
         let taken = |quota: &Quota| quota.period_at(time).map_or(used, |period| period.used).units() + held;
         coming.go_on(time, moment.limit, cx.state.width().total(used, taken(&coming.quota)));
-        if coming.most(time, cx.state.width()).is_none_or(|most| taken(&coming.quota) + asked <= most) {
+        if coming.most(time).is_none_or(|most| taken(&coming.quota) + asked <= most) {
             return Some(time);
         }
     }
@@ -186,6 +186,7 @@ fn add_changes(
 
 /// The enforced effective limit of a quota from now on, in units, from each time at which it is known to change.
 pub(super) fn coming_limits(
+    state: &State,
     now: LogTime,
     quota: &Quota,
     zero: Amount,
@@ -193,7 +194,7 @@ pub(super) fn coming_limits(
 ) -> Vec<(LogTime, Option<i128>)> {
     let mut moments = BTreeMap::from([(now, Moment::default())]);
     add_changes(&mut moments, now, quota, returns);
-    let mut coming = Coming::of(quota);
+    let mut coming = Coming::of(state, quota);
     let limit = |(time, moment): (LogTime, Moment)| {
         coming.go_on(time, moment.limit, zero);
         (time, coming.quota.effective().filter(|_| coming.quota.is_enforced()).map(Amount::units))
@@ -203,17 +204,18 @@ pub(super) fn coming_limits(
 
 /// What a quota becomes, from moment to moment: by its schedule, by transfers, and since less is taken of it.
 struct Coming<'a> {
+    state: &'a State,
     quota: Quota,
     /// Changes of the policy that are still to come, the next one last.
     changes: Vec<&'a Scheduled>,
 }
 
 impl<'a> Coming<'a> {
-    fn of(quota: &'a Quota) -> Self {
+    fn of(state: &'a State, quota: &'a Quota) -> Self {
         let changes = quota.schedule().iter().filter(|item| matches!(item.plan, Planned::Change { .. }));
         let mut changes: Vec<&Scheduled> = changes.collect();
         changes.sort_by_key(|item| std::cmp::Reverse((item.start, item.id)));
-        Self { quota: quota.clone(), changes }
+        Self { state, quota: quota.clone(), changes }
     }
 
     /// Goes on to a time, at which so much is taken. Transfers move the limit by so many units after the changes of
@@ -222,7 +224,7 @@ impl<'a> Coming<'a> {
         while let Some(item) = self.changes.pop_if(|item| item.start <= time) {
             if let Planned::Change { policy, fields } = &item.plan {
                 let changed = self.quota.policy.changed(policy, fields.as_deref());
-                self.quota.set_policy(changed, item.start, taken.clamped(0));
+                self.quota.set_policy(changed, item.start, taken.clamped(0), self.state.version());
             }
         }
         self.quota.turn(time);
@@ -234,8 +236,8 @@ impl<'a> Coming<'a> {
     }
 
     /// The most that may be taken at the time that it has come to; `None` when nothing limits then.
-    fn most(&self, time: LogTime, width: Width) -> Option<i128> {
-        self.quota.ceiling_in(width, time).map(|ceiling| ceiling.amount.units())
+    fn most(&self, time: LogTime) -> Option<i128> {
+        self.quota.ceiling_in(self.state, time).map(|ceiling| ceiling.amount.units())
     }
 }
 

@@ -8,6 +8,7 @@ use super::{Context, Rejection, State, bill, booked, booking, charge, overflow};
 use crate::billing::Costing;
 use crate::booking::Booking;
 use crate::hold::{Hold, HoldLine, Tags};
+use crate::lots::Reversal;
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
 
@@ -25,11 +26,20 @@ pub(super) struct Step<'a> {
     /// What the hold draws on.
     pub(super) booking: Option<&'a Booking>,
     pub(super) tags: Option<&'a Arc<Tags>>,
+    pub(super) reversal: Option<&'a Reversal>,
 }
 
 impl Step<'_> {
     pub(super) fn new(changes: Vec<LineChange>) -> Self {
-        Self { changes, before: None, after: &[], expires_at: None, booking: None, tags: None }
+        Self {
+            changes,
+            before: None,
+            after: &[],
+            expires_at: None,
+            booking: None,
+            tags: None,
+            reversal: None,
+        }
     }
 }
 
@@ -49,7 +59,7 @@ pub(super) fn admit(
     admission: Admission,
 ) -> Result<(Admitted, Option<Costing>), Rejection> {
     let state = cx.state;
-    if !state.has_prices_or_bookings() {
+    if !state.has_prices_or_bookings() && step.reversal.is_none() {
         let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
         return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));
     }
@@ -65,7 +75,10 @@ pub(super) fn admit(
         step.changes.extend(bill.changes);
         cost = Some(bill.costing);
     }
-    let charges = charge::charges(state, step.changes.iter().copied());
+    let mut charges = charge::charges(state, step.changes.iter().copied());
+    if let Some(reversal) = step.reversal {
+        charge::add_offsets(state, &mut charges, reversal);
+    }
     let admitted = charge::admit(cx, &charges, Admission { is_drawn: step.booking.is_some(), ..admission });
     let admitted = booked::join(admitted, intrusions, admission.force)?;
     overflow::check_step(

@@ -7,6 +7,7 @@
 //! | `place` | how limits nest |
 //! | `quota` | limits and locks |
 //! | `schedule` | overrides, changes to come, and clocks |
+//! | `pending` | scheduled changes that no longer fit |
 //! | `transfer` | parts of limits between siblings |
 //! | `lasting` | limits without their loans, for plans and templates |
 //! | `template` | templates |
@@ -24,7 +25,7 @@
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
 pub(super) mod automatic;
-mod bill;
+pub(super) mod bill;
 mod booked;
 pub(super) mod booking;
 mod charge;
@@ -34,6 +35,7 @@ mod joint;
 mod lasting;
 mod leeway;
 mod overflow;
+pub(super) mod pending;
 mod place;
 mod policy;
 pub(super) mod price;
@@ -152,12 +154,13 @@ pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
 
 /// What happens on a quota or a transfer, since its time has come. Only an uncountable cost fails, unless forced.
 pub(super) fn due(cx: Context<'_>, due: Due) -> Decided {
+    let timely = Context { now: cx.state.effective_time(cx.now), ..cx };
     match due {
-        Due::Quota(scope, resource) => Ok(schedule::due(cx, scope, resource)),
-        Due::Billing(hold) => bill::accrue(cx, hold),
+        Due::Quota(scope, resource) => Ok(schedule::due(timely, scope, resource)),
+        Due::Billing(hold) => bill::due(cx, hold),
         Due::Booking(id) => Ok(booking::due(cx, id)),
         Due::Exhaustion(scope, budget) => Ok(bill::exhaust(cx, scope, budget)),
-        Due::Transfer(id) => transfer::back(cx, id, None),
+        Due::Transfer(id) => transfer::back(timely, id, None),
     }
 }
 

@@ -20,7 +20,7 @@ use crate::price::Tariff;
 use crate::quota::{Limit, Planned, Policy, Quota};
 use crate::rejection::Rejection;
 use crate::resource::{ResourceId, ResourceKind};
-use crate::scope::Scope;
+use crate::scope::{Scope, ScopeId};
 use crate::state::State;
 
 /// Most holds that a rejection names.
@@ -148,6 +148,7 @@ pub(super) fn check_step(
 pub(super) fn check_repricing(
     cx: Context<'_>,
     tariff: Tariff<'_>,
+    within: Option<ScopeId>,
     is_affected: impl Fn(&HoldLine) -> bool,
 ) -> Result<(), Rejection> {
     let state = cx.state;
@@ -161,7 +162,7 @@ pub(super) fn check_repricing(
         )
     };
     let (mut violations, mut growth) = (Vec::new(), Growth::default());
-    for hold in state.holds_from(0).filter(|hold| hold.lines.iter().any(&is_affected)) {
+    for hold in state.holds_with(within, is_affected) {
         let [before, after] = [state.tariff(), tariff].map(|tariff| Exposure::of_hold(tariff, hold, cx.now));
         match after.excess() {
             None => growth.add(tariff, Some(&before), &after),

@@ -3,7 +3,7 @@
 //! What counts is the policy, never an override: an override is for a while, and what lies above
 //! holds meanwhile anyway.
 
-use super::{State, quota_name};
+use super::{Context, State, quota_name};
 use crate::amount::Amount;
 use crate::quota::{Limit, Policy};
 use crate::rejection::Rejection;
@@ -111,6 +111,16 @@ impl<'a> Limits<'a> {
         }
     }
 
+    /// As [`Self::check`], but the limits below give way to force.
+    pub(super) fn check_change(&self, cx: Context<'_>, scope: &Scope) -> Result<(), Rejection> {
+        if cx.force && self.state.is_exact() { self.check_above(scope) } else { self.check(scope) }
+    }
+
+    /// A scheduled or forced cut can leave limits that do not nest. A change that makes that no worse passes.
+    fn may_stay_over(&self, scope: &Scope) -> bool {
+        self.state.is_exact() && self.replaced.iter().any(|(id, _)| *id == scope.id)
+    }
+
     /// Whether a limit is not known to fit what lies below: a lower one that was replaced by it did.
     fn lowers(&self, scope: &Scope, ceiling: Amount) -> bool {
         let replaced = self.replaced.iter().any(|(id, _)| *id == scope.id);
@@ -135,6 +145,14 @@ impl<'a> Limits<'a> {
 
     /// Whether what a scope says fits under one limit.
     fn check_under(&self, scope: &Scope, above: &Scope, ceiling: Amount) -> Result<(), Rejection> {
+        let rises = match (Limits { replaced: &[], ..*self }.says(scope), self.says(scope)) {
+            (Says::Amount(old), Says::Amount(new)) => new > old,
+            (Says::Unlimited, _) => false,
+            _ => true,
+        };
+        if !rises && self.may_stay_over(scope) {
+            return Ok(());
+        }
         let problem = match self.says(scope) {
             Says::Amount(limit) if limit > ceiling => {
                 format!("of {limit} is over the {ceiling} of {}", above.path)
@@ -173,7 +191,11 @@ impl<'a> Limits<'a> {
     /// Whether all limits below one together fit it.
     fn check_sum(&self, scope: &Scope, above: &Scope, ceiling: Amount) -> Result<(), Rejection> {
         let sum = self.sum_below(above.id);
-        if sum <= ceiling.units() {
+        if sum <= ceiling.units()
+            || scope.id != above.id
+                && self.may_stay_over(scope)
+                && sum <= self.state.promised_below(above.id, self.resource)
+        {
             return Ok(());
         }
         let over = match ceiling.of_units(sum) {
@@ -255,6 +277,11 @@ pub(super) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
         let Some((above, ceiling)) = limits.nearest_from(Some(parent.id)) else {
             continue;
         };
+        // Under the same limit as before, nothing changes.
+        let counted = limits.nearest_from(moved.parent).is_some_and(|(now, _)| now.id == above.id);
+        if counted && state.is_exact() {
+            continue;
+        }
         let own = (moved, limits.says(moved));
         let first = match own.1 {
             Says::Nothing => limits.nearest_below(moved.id).collect(),
@@ -276,8 +303,6 @@ pub(super) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
                 Says::Nothing => {}
             }
         }
-        // What this limit is the nearest above of already, it counts already.
-        let counted = limits.nearest_from(moved.parent).is_some_and(|(now, _)| now.id == above.id);
         let promised = if counted { 0 } else { limits.sum_below(above.id) + sum };
         if rules == ChildPolicy::SumWithinParent && promised > ceiling.units() {
             let problem = format!("brings what lies below {} over its {ceiling}", above.path);

@@ -43,10 +43,12 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
 
     // A budget's price also bears on the capacities that accrue it.
     let is_accrued = state.prices.keys().any(|key| key.budget == resource);
-    overflow::check_repricing(cx, Tariff { set: Some((key, &steps)), ..state.tariff() }, |line| {
-        (line.resource == resource || is_accrued)
-            && key.scope.is_none_or(|top| state.is_within(line.scope, top))
-    })?;
+    overflow::check_repricing(
+        cx,
+        Tariff { set: Some((key, &steps)), ..state.tariff() },
+        key.scope,
+        |line| line.resource == resource || is_accrued,
+    )?;
     let tops: Vec<&Scope> = scope.map_or_else(|| state.trees().collect(), |scope| vec![scope]);
     let above = scope.into_iter().flat_map(|scope| state.path_up(scope.id).skip(1));
     let admits_nothing = |scope: &&Scope| {

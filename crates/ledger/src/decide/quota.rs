@@ -5,12 +5,14 @@ use std::sync::Arc;
 use super::charge::touched_by_policy;
 use super::place::Limits;
 use super::{
-    Context, Decided, Decision, Rejection, State, find, overflow, policy, quota_name, schedule, unchanged,
+    Context, Decided, Decision, Rejection, State, booked, find, overflow, policy, quota_name, schedule,
+    unchanged,
 };
 use crate::Revision;
 use crate::amount::{Amount, MAX_AMOUNT};
 use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
 use crate::event::Body;
+use crate::meter::PeriodUse;
 use crate::quota::{Limit, Lock, OnReduce, Planned, Policy, PolicyField, Quota};
 use crate::rejection::{BelowUse, Malformed, Mismatch, Taken};
 use crate::resource::ResourceId;
@@ -88,6 +90,7 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
     if !cx.places_later {
         Limits { state: cx.state, resource, replaced: &[(scope.id, None)] }.check(scope)?;
     }
+    booked::check_stays_governed(cx.state, scope, resource)?;
     let body = Body::QuotaDeleted {
         scope: scope.id,
         resource,
@@ -125,7 +128,7 @@ pub(crate) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
 /// Makes a policy that of a quota, if it fits its place and what is taken.
 pub(super) fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     if !cx.places_later {
-        Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check(scope)?;
+        Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check_change(cx, scope)?;
     }
     let drain = reduce(cx, scope, resource, &new)?;
     overflow::check_policy(cx.state, scope, resource, &new)?;
@@ -141,9 +144,9 @@ pub(crate) fn policy_set(
     drain: Option<Amount>,
     scheduled: Option<Revision>,
 ) -> Decision {
-    let mut quota = scope.quota(resource).cloned().unwrap_or_else(Quota::inheriting);
+    let quota = under(cx, scope, resource, &new);
     let previous = scope.quota(resource).map(|quota| quota.policy.clone());
-    quota.set_policy(new.clone(), cx.now, Amount::zero(cx.state.resource(resource).decimals));
+
     let touched = touched_by_policy(cx, scope, resource, Some(&quota));
     let body = Body::QuotaSet {
         scope: scope.id,
@@ -167,14 +170,16 @@ fn reduce(
 ) -> Result<Option<Amount>, Rejection> {
     // The first period begins with nothing used.
     let is_first_period = new.timing().period.is_some()
-        && scope.quota(resource).is_none_or(|quota| quota.policy.timing().period.is_none());
+        && scope.quota(resource).is_none_or(|quota| {
+            quota.policy.timing().period.is_none() && quota.suspended_at(cx.now).is_none()
+        });
     if is_first_period
         && scope.account(resource).zip(new.effective()).is_none_or(|(account, limit)| account.held <= limit)
     {
         return Ok(None);
     }
     check_keeps(cx, scope, resource, new)?;
-    reduced(cx, scope, resource, effective_under(scope, resource, new), new.terms().on_reduce)
+    reduced(cx, scope, resource, &under(cx, scope, resource, new), new.terms().on_reduce)
 }
 
 /// Under REFUSE nobody lowers the limit of a policy below what is taken, whatever an override says meanwhile.
@@ -184,24 +189,43 @@ pub(super) fn check_keeps(
     resource: ResourceId,
     new: &Policy,
 ) -> Result<(), Rejection> {
-    let Some((after, account)) = new.effective().zip(scope.account(resource)) else {
+    if new.terms().on_reduce != OnReduce::Refuse {
+        return Ok(());
+    }
+    let account = account_under(cx, scope, resource, &under(cx, scope, resource, new));
+    let Some((after, account)) = new.effective().zip(account.as_ref()) else {
         return Ok(());
     };
     let before = scope.quota(resource).and_then(|quota| quota.policy.effective());
     let is_lowered = before.is_none_or(|before| after < before);
-    if new.terms().on_reduce == OnReduce::Refuse
-        && is_lowered
-        && cx.state.standing(scope.id, account, cx.now).load() > after
-    {
+    if is_lowered && cx.state.standing(scope.id, account, cx.now).load() > after {
         return Err(below_use(cx, scope, account, after));
     }
     Ok(())
 }
 
-/// The effective limit with another policy: an override that is active stays.
-pub(super) fn effective_under(scope: &Scope, resource: ResourceId, new: &Policy) -> Option<Amount> {
-    let hard = scope.quota(resource).and_then(|quota| quota.active_override().map(|_| quota.hard()));
-    new.effective_of(hard.unwrap_or(new.limit))
+/// The quota with another policy: an override that is active stays.
+pub(super) fn under(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: &Policy) -> Quota {
+    let mut quota = scope.quota(resource).cloned().unwrap_or_else(Quota::inheriting);
+    quota.set_policy(
+        new.clone(),
+        cx.now,
+        Amount::zero(cx.state.resource(resource).decimals),
+        cx.state.version(),
+    );
+    quota
+}
+
+/// The account whose load a new limit must cover: with the new quota's period, and no rollover under an override.
+fn account_under(cx: Context<'_>, scope: &Scope, resource: ResourceId, quota: &Quota) -> Option<Account> {
+    let mut account = scope.account(resource)?.clone();
+    if cx.state.is_exact() {
+        let quota = account.quota.insert(quota.clone());
+        if let Some(period) = quota.period_at(cx.now).filter(|_| quota.active_override().is_some()) {
+            quota.meter_mut().period = Some(PeriodUse { rolled_over: period.used.clamped(0), ..period });
+        }
+    }
+    Some(account)
 }
 
 /// What happens to what is over when the limit that holds now changes in any way: refused, or how much is to be
@@ -210,13 +234,14 @@ pub(super) fn reduced(
     cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,
-    after: Option<Amount>,
+    after: &Quota,
     on_reduce: OnReduce,
 ) -> Result<Option<Amount>, Rejection> {
-    let Some((after, account)) = after.zip(scope.account(resource)) else {
+    let account = account_under(cx, scope, resource, after);
+    let Some((after, account)) = after.effective().zip(account.as_ref()) else {
         return Ok(None);
     };
-    let lowered = account.limit().is_none_or(|before| after < before);
+    let lowered = scope.account(resource).and_then(Account::limit).is_none_or(|before| after < before);
     let load = cx.state.standing(scope.id, account, cx.now).load();
     if !lowered || load <= after {
         return Ok(None);
@@ -233,7 +258,7 @@ pub(super) fn drained(
     cx: Context<'_>,
     scope: &Scope,
     resource: ResourceId,
-    after: Option<Amount>,
+    after: &Quota,
     on_reduce: OnReduce,
 ) -> Option<Amount> {
     let on_reduce = if on_reduce == OnReduce::Refuse { OnReduce::Freeze } else { on_reduce };

@@ -48,7 +48,17 @@ fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>, explai
     let mut charged = charges_of(cx.state, &lines, command.commit);
     // Of a single line the charges are its path.
     if lines.len() > 1 || !charged.iter().filter_map(Charge::quota).any(Quota::governs) {
-        check_governed(cx.state, lines.iter().map(|found| (found.scope, found.resource)))?;
+        // A booked line was governed when it was promised.
+        let promised = booking.filter(|_| cx.state.is_exact()).map_or(&[][..], |booking| &booking.lines);
+        let is_booked = |found: &Found<'_>| {
+            promised
+                .iter()
+                .any(|line| line.resource == found.resource && cx.state.is_within(found.scope.id, line.scope))
+        };
+        check_governed(
+            cx.state,
+            lines.iter().filter(|found| !is_booked(found)).map(|found| (found.scope, found.resource)),
+        )?;
     }
     check_locks(cx.state, &charged)?;
     check_sequences(cx.state, &lines)?;
@@ -181,9 +191,8 @@ fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
             let account = scope.account(found.resource)?;
             let quota = account.quota.as_ref().filter(|quota| quota.is_enforced())?;
             let taken = cx.state.standing(scope.id, account, cx.now).taken();
-            let room = quota
-                .ceiling_in(cx.state.width(), cx.now)
-                .map(|ceiling| ceiling.amount.units() - taken.units());
+            let room =
+                quota.ceiling_in(cx.state, cx.now).map(|ceiling| ceiling.amount.units() - taken.units());
             let tokens = quota.tokens_at(cx.now).map(|tokens| tokens.available().units());
             let given = given.get(&(scope.id, found.resource)).copied().unwrap_or_default();
             Some(room.into_iter().chain(tokens).min()? - given)

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::charge::touched_by_policy;
 use super::place::Limits;
 use super::policy::limit_at_scale;
-use super::quota::{check_combination, check_version, drained, existing, next_version, policy_set, reduced};
-use super::{Context, Decided, Decision, Rejection, State, find, overflow, quota_name, transfer};
+use super::quota::{check_version, drained, existing, next_version, policy_set, reduced, under};
+use super::{Context, Decided, Decision, Rejection, State, find, overflow, pending, quota_name, transfer};
 use crate::LogTime;
 use crate::command::{CancelSchedule, OverrideQuota};
 use crate::event::Body;
@@ -28,7 +28,7 @@ pub(super) fn change(
     let present = scope.quota(resource);
     check_count(cx.state, scope, resource)?;
     if !cx.places_later {
-        Limits { state: cx.state, resource, replaced: &[(scope.id, Some(after))] }.check(scope)?;
+        Limits { state: cx.state, resource, replaced: &[(scope.id, Some(after))] }.check_change(cx, scope)?;
     }
     overflow::check_policy(cx.state, scope, resource, after)?;
     let inherit = Quota::new(Policy::new(Limit::Inherit, Default::default()));
@@ -86,7 +86,7 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     let mut after = quota.clone();
     after.live_mut().schedule.push(item.clone());
     let drain = match active {
-        true => reduced(cx, scope, resource, after.effective(), quota.policy.terms().on_reduce)?,
+        true => reduced(cx, scope, resource, &after, quota.policy.terms().on_reduce)?,
         false => None,
     };
     let version = next_version(cx.state, scope, resource);
@@ -109,7 +109,7 @@ pub(crate) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
     check_version(cx.state, scope, resource, command.if_version)?;
     let mut after = quota.clone();
     after.live_mut().schedule.retain(|item| item.id != command.id);
-    let drain = reduced(cx, scope, resource, after.effective(), quota.policy.terms().on_reduce)?;
+    let drain = reduced(cx, scope, resource, &after, quota.policy.terms().on_reduce)?;
     let body = Body::ScheduleCancelled {
         scope: scope.id,
         resource,
@@ -180,23 +180,21 @@ fn change_due(
     item: &Scheduled,
     policy: Policy,
 ) -> Decision {
-    let replaced = [(scope.id, Some(&policy))];
-    let checked = check_combination(cx.state, scope, resource, &policy)
-        .and_then(|()| Limits { state: cx.state, resource, replaced: &replaced }.check(scope))
-        .and_then(|()| overflow::check_policy(cx.state, scope, resource, &policy));
-    if let Err(rejection) = checked {
-        let body = Body::ScheduleFailed {
-            scope: scope.id,
-            resource,
-            id: item.id,
-            rejection: Box::new(rejection),
-            version: next_version(cx.state, scope, resource),
-        };
-        return Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] };
-    }
-    let mut after = quota.clone();
-    after.policy = policy.clone();
-    let drain = drained(cx, scope, resource, after.effective(), policy.terms().on_reduce);
+    let policy = match pending::outcome(cx.state, scope, resource, item, policy) {
+        Ok(policy) => policy,
+        Err(rejection) => {
+            let body = Body::ScheduleFailed {
+                scope: scope.id,
+                resource,
+                id: item.id,
+                rejection: Box::new(rejection),
+                version: next_version(cx.state, scope, resource),
+            };
+            return Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] };
+        }
+    };
+    let after = under(cx, scope, resource, &policy);
+    let drain = drained(cx, scope, resource, &after, policy.terms().on_reduce);
     policy_set(cx, scope, resource, policy, drain, Some(item.id))
 }
 
@@ -229,7 +227,7 @@ fn switch(
         active: begins.is_some(),
         limit: after.hard(),
         version: next_version(cx.state, scope, resource),
-        drain: drained(cx, scope, resource, after.effective(), on_reduce),
+        drain: drained(cx, scope, resource, &after, on_reduce),
     };
     Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] }
 }

@@ -16,6 +16,7 @@ use crate::billing::Costing;
 use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
 use crate::event::{Body, EventLine, HoldAfter, Spend};
 use crate::hold::{Hold, HoldId, HoldLine, HoldState};
+use crate::lots::{Reversal, Selection};
 use crate::meter::Metering;
 use crate::rejection::{Malformed, QuotaName, TooSmall};
 use crate::resource::{ResourceId, ResourceKind};
@@ -322,13 +323,15 @@ fn check_growth(
     parts: &[Part],
     spent: Spent,
 ) -> Result<(Admitted, Option<Costing>), Rejection> {
+    let reversal = (spent == Spent::Corrected).then(|| correction(cx, hold, parts)).flatten();
     let change = |(line, part): (&HoldLine, &Part)| {
         let before = Part::of(line);
         let used = match cx.state.resource(line.resource).kind {
             // Refunds may have taken it back already.
-            ResourceKind::Budget if spent == Spent::Corrected && part.used < before.used => {
-                (part.used - before.used).max(-own_spend(cx.state, line.scope, line.resource))
-            }
+            ResourceKind::Budget if spent == Spent::Corrected && part.used < before.used => match &reversal {
+                Some(reversal) => -reversal.returned[&(line.scope, line.resource)],
+                None => (part.used - before.used).max(-own_spend(cx.state, line.scope, line.resource)),
+            },
             ResourceKind::Budget => (part.used - before.used).max(0),
             ResourceKind::Capacity => part.used - before.used,
         };
@@ -363,6 +366,7 @@ fn check_growth(
         expires_at: hold.expires_at.filter(|_| has_held(parts)),
         booking: cx.state.booking_of(hold.id),
         tags: hold.tags.as_ref(),
+        reversal: reversal.as_ref(),
         ..Step::new(changes)
     };
     let admitted = joint::admit(
@@ -373,9 +377,9 @@ fn check_growth(
             is_checked,
             caps_cost: spent == Spent::Expired && cx.force,
             metering: match spent {
-                Spent::Expired => Metering::expired(cx.now, hold),
-                Spent::Released => Metering::passive(cx.now).of_hold(hold.created_at),
-                _ => Metering::taking(cx.now).of_hold(hold.created_at),
+                Spent::Expired => Metering::expired(cx.state, cx.now, hold),
+                Spent::Released => Metering::passive(cx.now).of_hold(cx.state, hold),
+                _ => Metering::taking(cx.now).of_hold(cx.state, hold),
             },
             ..Admission::new(cx.now, cx.force)
         },
@@ -385,6 +389,20 @@ fn check_growth(
         Some((line, _)) => Err(uncountable(cx.state, (line.scope, line.resource))),
         None => Ok(admitted),
     }
+}
+
+/// The reversal of the committed budget that a resize takes off a hold; `None` without any, or without lots.
+fn correction(cx: Context<'_>, hold: &Hold, parts: &[Part]) -> Option<Reversal> {
+    let lines = hold
+        .lines
+        .iter()
+        .zip(parts)
+        .map(|(line, part)| ((line.scope, line.resource), line.used.units() - part.used));
+    let mut lines = lines
+        .filter(|(place, units)| *units > 0 && cx.state.resource(place.1).kind == ResourceKind::Budget)
+        .peekable();
+    (cx.state.is_exact() && lines.peek().is_some())
+        .then(|| cx.state.reversal(lines, Selection::Of(hold), cx.now))
 }
 
 /// A hold with other lines.

@@ -12,6 +12,7 @@ use crate::billing::Costing;
 use crate::command::{Consume, CountDenials, HoldAmount, Refund, ResetQuota};
 use crate::event::{Body, EventLine, Overrun, Spend};
 use crate::hold::{Origin, Tags};
+use crate::lots::Selection;
 use crate::meter::Metering;
 use crate::quota::Quota;
 use crate::rejection::Malformed;
@@ -48,14 +49,17 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
         return Err(precondition_failed("REFUND_TOO_LARGE", violations));
     }
     let spent_at = command.spent_at.map_or(cx.now, |time| time.min(cx.now));
-    let admission = Admission::unchecked(Metering::refund(cx.now, spent_at));
-    let (admitted, cost) = joint::admit(cx, step(&lines, -1, command.tags.as_ref()), admission)?;
+    let admission = Admission::unchecked(Metering::refund(cx.state, cx.now, spent_at));
+    let asked = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units()));
+    let reversal = cx.state.is_exact().then(|| cx.state.reversal(asked, Selection::At(spent_at), cx.now));
+    let step = Step { reversal: reversal.as_ref(), ..step(&lines, -1, command.tags.as_ref()) };
+    let (admitted, cost) = joint::admit(cx, step, admission)?;
     let body = Body::Refunded { spend: spend(cx, &lines, command.tags.as_ref(), Vec::new()), spent_at };
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 
 /// The units of a budget that a scope has spent without its children.
-pub(super) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i128 {
+pub(crate) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i128 {
     let used = |scope| state.account(scope, budget).map_or(0, |account| account.used.units());
     used(scope) - state.scope(scope).children.values().map(|child| used(*child)).sum::<i128>()
 }

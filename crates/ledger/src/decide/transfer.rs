@@ -3,8 +3,8 @@
 use super::charge::touched_by_policy;
 use super::place::Limits;
 use super::quota::{
-    below_use, check_combination, check_keeps, check_version, conflict, drained, effective_under, existing,
-    next_version,
+    below_use, check_combination, check_keeps, check_version, conflict, drained, existing, next_version,
+    under,
 };
 use super::{Context, Decided, Decision, Rejection, State, overflow, policy, quota_name};
 use crate::Revision;
@@ -186,8 +186,9 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
         if asked.is_some() {
             check_keeps(cx, scope, resource, policy)?;
         }
-        let effective = effective_under(scope, resource, policy);
-        let drain = drained(cx, scope, resource, effective, policy.terms().on_reduce);
+
+        let drain =
+            drained(cx, scope, resource, &under(cx, scope, resource, policy), policy.terms().on_reduce);
         Ok(side(state, scope, resource, policy, drain))
     };
     let body = Body::TransferReturned {

@@ -140,7 +140,7 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     )?;
     if scope.parent != Some(parent.id) && state.prices.keys().any(|key| key.scope.is_some()) {
         let tariff = Tariff { moved: Some((scope.id, parent.id)), ..state.tariff() };
-        overflow::check_repricing(cx, tariff, |line| state.is_within(line.scope, scope.id))?;
+        overflow::check_repricing(cx, tariff, Some(scope.id), |_| true)?;
     }
     let body = Body::ScopeMoved {
         scope: scope.id,
@@ -361,7 +361,14 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
     });
     let holds = state.holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
     let holds = holds.map(|hold| format!("hold {} has a line of {name}", hold.id));
-    let is_priced = state.prices.keys().any(|key| key.resource == id || key.budget == id);
+    let is_priced = state.prices.keys().any(|key| {
+        (key.resource == id || key.budget == id) && !(state.is_exact() && state.has_ended(*key, cx.now))
+    }) || state.is_exact()
+        && state
+            .billings
+            .values()
+            .flat_map(|billing| &billing.lines)
+            .any(|line| line.key.priced == id || line.key.budget == id);
     let is_booked = state.timelines.keys().any(|(_, resource)| *resource == id);
     let timed = [(is_priced, "a price"), (is_booked, "a booking")].into_iter().filter(|(refers, _)| *refers);
     let timed = timed.map(|(_, what)| format!("{what} names {name}"));

@@ -12,6 +12,7 @@ mod time;
 mod tree;
 
 use self::time::Settled;
+pub(crate) use self::time::hold_of;
 use super::access::IdSpaces;
 use super::epoch::Epoch;
 use super::event::{Body, Cause, Event, Touched};
@@ -76,9 +77,16 @@ impl State {
         // The policy first: the clocks of what was touched are those of the new policy.
         let settled = self.settled_by(event);
         let metering = self.metering(event);
-        self.fold_body(event);
+        let spends = self.spends_of(event);
+        self.fold_body(event, metering.at);
         for touched in &event.touched {
-            self.touch(touched, floors, metering, &settled);
+            let offset = spends
+                .as_ref()
+                .and_then(|spends| spends.reversal.offsets.get(&(touched.scope, touched.resource)));
+            self.touch(touched, floors, metering, &settled, offset.copied().unwrap_or(0));
+        }
+        if let Some(spends) = spends {
+            self.record_spends(event, *spends, metering.spent_at.unwrap_or(event.time));
         }
         self.fold_exhaustion(event, metering);
         self.note_for_automation(event);
@@ -102,7 +110,14 @@ impl State {
         }
     }
 
-    fn touch(&mut self, touched: &Touched, floors: Floors, metering: Metering, settled: &Settled) {
+    fn touch(
+        &mut self,
+        touched: &Touched,
+        floors: Floors,
+        metering: Metering,
+        settled: &Settled,
+        offset: i128,
+    ) {
         let (scope, resource) = (touched.scope, touched.resource);
         let count = |account: &mut Account| {
             let least = floors.next_sequence(account.sequence);
@@ -134,7 +149,7 @@ impl State {
             let used = touched.used.units() - account.used.units();
             let growth = used + touched.held.units() - account.held.units() - accrued;
             count(account);
-            account.quota.iter_mut().for_each(|quota| quota.count(metering, used, growth, width));
+            account.quota.iter_mut().for_each(|quota| quota.count(metering, used + offset, growth, width));
         };
         // Within a period, a meter moves no deadline but that of what accrues.
         if self.burns.is_empty()
@@ -186,6 +201,12 @@ impl State {
         if before == after {
             return;
         }
+        if let Due::Quota(scope, resource) = due {
+            match after {
+                Some(_) => self.quota_deadlines.insert((resource, scope)),
+                None => self.quota_deadlines.remove(&(resource, scope)),
+            };
+        }
         if let Some(before) = before {
             self.policy_deadlines.remove(&(before, due));
         }
@@ -194,19 +215,20 @@ impl State {
         }
     }
 
-    fn fold_body(&mut self, event: &Event) {
-        self.fold_plain(event);
+    fn fold_body(&mut self, event: &Event, at: LogTime) {
+        self.fold_plain(event, at);
         if let Body::Annotated(annotated) = &event.body {
             self.fold_annotations(annotated);
         }
     }
 
-    fn fold_plain(&mut self, event: &Event) {
+    fn fold_plain(&mut self, event: &Event, at: LogTime) {
         match event.body.plain() {
             Body::ScopeCreated { scope, path, kind, labels, rules } => {
                 self.create_scope(*scope, path, kind, labels, rules.as_ref());
             }
             Body::ScopeUpdated { scope, labels, rules, .. } => {
+                self.note_lost_labels(*scope, labels);
                 self.mark(RowKey::Scope(*scope));
                 let scope = self.scope_mut(*scope);
                 scope.labels = labels.clone();
@@ -290,7 +312,7 @@ impl State {
             Body::AccessChanged(change) => self.fold_access(change),
             Body::Automation(automation) => self.fold_automation(automation),
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
-            _ => self.fold_policy(event),
+            _ => self.fold_policy(event, at),
         }
     }
 }

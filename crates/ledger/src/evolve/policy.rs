@@ -1,5 +1,6 @@
 //! Folding what happens to quotas and transfers.
 
+use crate::LogTime;
 use crate::event::{Body, Event, Overrun, OverrunReason, TransferSide};
 use crate::quota::{Limit, Planned, Quota, Scheduled};
 use crate::resource::ResourceId;
@@ -9,21 +10,24 @@ use crate::state::{Due, State};
 use crate::transfer::Transfer;
 
 impl State {
-    pub(super) fn fold_policy(&mut self, event: &Event) {
+    /// The change takes effect `at` a time, which is before the event's if it was overdue.
+    pub(super) fn fold_policy(&mut self, event: &Event, at: LogTime) {
+        let cluster_version = self.version();
         match event.body.plain() {
             Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
                 if policy.timing().period.is_some()
                     && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
                 {
-                    self.settle_within(*scope, *resource);
+                    self.settle_within(*scope, *resource, at);
                 }
-                self.change_policy(*scope, *resource, |account| {
+                self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     let zero = account.used.clamped(0);
                     account.quota.get_or_insert_with(Quota::inheriting).set_policy(
                         policy.clone(),
-                        event.time,
+                        at,
                         zero,
+                        cluster_version,
                     );
                     if let Some(id) = scheduled {
                         drop_scheduled(account, *id);
@@ -31,38 +35,38 @@ impl State {
                 });
             }
             Body::QuotaDeleted { scope, resource, version, .. } => {
-                self.change_policy(*scope, *resource, |account| {
+                self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     account.quota = None;
                 });
             }
             Body::QuotaLocked { scope, resource, lock, version } => {
-                self.change_quota(*scope, *resource, *version, |quota| {
+                self.change_quota(*scope, *resource, at, *version, |quota| {
                     quota.lock = Some(Box::new(lock.clone()));
                 });
             }
             Body::QuotaUnlocked { scope, resource, version } => {
-                self.change_quota(*scope, *resource, *version, |quota| quota.lock = None);
+                self.change_quota(*scope, *resource, at, *version, |quota| quota.lock = None);
             }
             Body::QuotaScheduled { scope, resource, item, version, .. } => {
-                self.change_policy(*scope, *resource, |account| schedule(account, item, *version));
+                self.change_policy(*scope, *resource, at, |account| schedule(account, item, *version));
             }
             Body::ScheduleCancelled { scope, resource, id, version, .. }
             | Body::ScheduleFailed { scope, resource, id, version, .. } => {
-                self.change_policy(*scope, *resource, |account| {
+                self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     drop_scheduled(account, *id);
                 });
             }
             Body::OverrideSwitched { scope, resource, id, active, version, .. } => {
-                self.change_policy(*scope, *resource, |account| {
+                self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     if *active { activate(account, *id) } else { drop_scheduled(account, *id) }
                 });
             }
             Body::QuotaTransferred { from, to, resource, amount, until } => {
-                self.set_limit(*resource, from);
-                self.set_limit(*resource, to);
+                self.set_limit(*resource, at, from);
+                self.set_limit(*resource, at, to);
                 if let Some(until) = until {
                     self.mark(RowKey::Transfer(event.revision));
                     self.put_transfer(Transfer {
@@ -77,7 +81,7 @@ impl State {
             }
             Body::TransferReturned { id, from, to, resource, .. } => {
                 for side in [from, to].into_iter().flatten() {
-                    self.set_limit(*resource, side);
+                    self.set_limit(*resource, at, side);
                 }
                 self.mark(RowKey::Transfer(*id));
                 self.drop_transfer(*id);
@@ -93,13 +97,13 @@ impl State {
         &mut self,
         scope: ScopeId,
         resource: ResourceId,
+        at: LogTime,
         change: impl FnOnce(&mut Account),
     ) {
         let before = self.promise(scope, resource);
-        let now = self.time;
         self.change_account(scope, resource, |account| {
             // The periods that have ended did so under the policy as it was.
-            account.quota.iter_mut().for_each(|quota| quota.turn(now));
+            account.quota.iter_mut().for_each(|quota| quota.turn(at));
             change(account);
         });
         let after = self.promise(scope, resource);
@@ -111,17 +115,18 @@ impl State {
         &mut self,
         scope: ScopeId,
         resource: ResourceId,
+        at: LogTime,
         version: u64,
         change: impl FnOnce(&mut Quota),
     ) {
-        self.change_policy(scope, resource, |account| {
+        self.change_policy(scope, resource, at, |account| {
             account.version = version;
             change(account.quota.as_mut().expect("a changed quota is there"));
         });
     }
 
-    fn set_limit(&mut self, resource: ResourceId, side: &TransferSide) {
-        self.change_quota(side.scope, resource, side.version, |quota| {
+    fn set_limit(&mut self, resource: ResourceId, at: LogTime, side: &TransferSide) {
+        self.change_quota(side.scope, resource, at, side.version, |quota| {
             quota.policy = quota.policy.with_limit(Limit::Amount(side.limit));
         });
     }

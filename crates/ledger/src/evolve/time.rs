@@ -25,25 +25,7 @@ use crate::{LogTime, price};
 /// By account, the units that an event charges after they had been accruing.
 pub(crate) type Settled = BTreeMap<Place, i128>;
 
-impl Event {
-    #[inline]
-    fn metering(&self) -> Metering {
-        match self.body.plain() {
-            Body::Reserved(_)
-            | Body::Consumed(_)
-            | Body::Committed { .. }
-            | Body::Resized { .. }
-            | Body::Renewed { .. } => Metering::taking(self.time),
-            Body::Refunded { spent_at, .. } => Metering::refund(self.time, *spent_at),
-            Body::Accrued { through, .. } => Metering::accrued(*through),
-            Body::BudgetExhausted { at, .. } => Metering::passive(*at),
-            Body::ScopeMoved { .. } => Metering::moving(self.time),
-            _ => Metering::passive(self.time),
-        }
-    }
-}
-
-fn hold_of(body: &Body) -> Option<HoldId> {
+pub(crate) fn hold_of(body: &Body) -> Option<HoldId> {
     match body {
         Body::Reserved(reserved) => Some(reserved.hold),
         Body::Consumed(spend) => spend.hold,
@@ -67,7 +49,7 @@ impl State {
                 self.count_overruns(&spend.overruns);
             }
             Body::QuotaReset { scope, resource, used, version } => {
-                self.change_quota(*scope, *resource, *version, |quota| {
+                self.change_quota(*scope, *resource, event.time, *version, |quota| {
                     quota.reset(event.time, used.clamped(0));
                 });
             }
@@ -84,7 +66,7 @@ impl State {
                 self.mark(RowKey::Price(*key));
                 let steps = self.prices.entry(*key).or_default();
                 *steps = price::with_step(steps, *step);
-                self.settle_by(step.from, |state, line| {
+                self.settle_by(step.from, key.scope.filter(|_| self.is_exact()), |state, line| {
                     state.tariff().next_change(line.scope, line.resource, step.from) == Some(step.from)
                 });
             }
@@ -144,12 +126,30 @@ impl State {
     /// Before the event is folded.
     #[inline]
     pub(crate) fn metering(&self, event: &Event) -> Metering {
-        if let Body::Expired { hold, .. } = event.body.plain() {
-            return Metering::expired(event.time, self.hold(*hold).expect("what expires is live"));
-        }
+        let now = event.time;
+        let metering = match event.body.plain() {
+            Body::Reserved(_)
+            | Body::Consumed(_)
+            | Body::Committed { .. }
+            | Body::Resized { .. }
+            | Body::Renewed { .. } => Metering::taking(now),
+            Body::Expired { hold, .. } => {
+                return Metering::expired(self, now, self.hold(*hold).expect("what expires is live"));
+            }
+            Body::Refunded { spent_at, .. } => Metering::refund(self, now, *spent_at),
+            Body::Accrued { through, .. } => Metering::accrued(*through),
+            Body::BudgetExhausted { at, .. } => Metering::passive(*at),
+            Body::ScopeMoved { .. } => Metering::moving(now),
+            Body::QuotaSet { scheduled: Some(_), .. }
+            | Body::ScheduleFailed { .. }
+            | Body::OverrideSwitched { .. }
+            | Body::ClockEnded { .. }
+            | Body::TransferReturned { asked: None, .. } => Metering::passive(self.effective_time(now)),
+            _ => Metering::passive(now),
+        };
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
         let hold = hold_of(event.body.plain()).filter(|_| takes_back).and_then(|id| self.hold(id));
-        hold.map_or_else(|| event.metering(), |hold| event.metering().of_hold(hold.created_at))
+        hold.map_or(metering, |hold| metering.of_hold(self, hold))
     }
 
     /// Before the event is folded.
@@ -198,11 +198,21 @@ impl State {
     }
 
     /// Has every live hold with such a line settled at a time, so that it is priced anew.
-    fn settle_by(&mut self, time: LogTime, is_affected: impl Fn(&Self, &HoldLine) -> bool) {
-        let holds = self.holds_from(0).filter(|hold| {
-            !hold.is_expired(time)
-                && hold.lines.iter().any(|line| self.is_billable(line) && is_affected(self, line))
-        });
+    fn settle_by(
+        &mut self,
+        time: LogTime,
+        within: Option<ScopeId>,
+        is_affected: impl Fn(&Self, &HoldLine) -> bool,
+    ) {
+        // A billable line is counted in an account, so a new tenant needs no search.
+        if within
+            .is_some_and(|scope| self.scope(scope).accounts().iter().all(|account| account.taken().is_zero()))
+        {
+            return;
+        }
+        let holds = self
+            .holds_with(within, |line| self.is_billable(line) && is_affected(self, line))
+            .filter(|hold| !hold.is_expired(time));
         for (id, prepaid) in holds.map(|hold| (hold.id, hold.expires_at.is_some())).collect::<Vec<_>>() {
             let unpriced = || Billing { since: self.time, due: None, prepaid, lines: Vec::new() };
             let mut billing = self.billing(id).cloned().unwrap_or_else(unpriced);
@@ -213,32 +223,27 @@ impl State {
     }
 
     /// A budget has new boundaries, at which what accrues below it must be settled.
-    pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: crate::ResourceId) {
+    pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: crate::ResourceId, at: LogTime) {
         if self.prices.keys().any(|key| key.budget == budget) {
-            self.settle_by(self.time, |state, line| {
-                state.is_within(line.scope, scope) && state.is_accruing(line)
-            });
+            self.settle_by(at, Some(scope), |state, line| state.is_accruing(line, at));
         }
     }
 
-    fn is_accruing(&self, line: &HoldLine) -> bool {
+    fn is_accruing(&self, line: &HoldLine, at: LogTime) -> bool {
         self.resource(line.resource).kind == crate::ResourceKind::Capacity
-            && !self.tariff().flows(line.scope, line.resource, line.live(), self.time).is_empty()
+            && !self.tariff().flows(line.scope, line.resource, line.live(), at).is_empty()
     }
 
     /// Other prices and periods may hold at a scope's new place.
     pub(crate) fn reprice_moved(&mut self, scope: ScopeId) {
         if !self.prices.is_empty() {
-            self.settle_by(self.time, |state, line| {
-                state.is_within(line.scope, scope)
-                    && state.prices.keys().any(|key| key.resource == line.resource)
+            self.settle_by(self.time, Some(scope), |state, line| {
+                state.prices.keys().any(|key| key.resource == line.resource)
             });
         }
     }
 
-    pub(crate) fn drop_prices_at(&mut self, scope: ScopeId) {
-        let keys: Vec<PriceKey> =
-            self.prices.keys().filter(|key| key.scope == Some(scope)).copied().collect();
+    pub(crate) fn drop_prices(&mut self, keys: Vec<PriceKey>) {
         for key in keys {
             self.mark(RowKey::Price(key));
             self.prices.remove(&key);
@@ -250,9 +255,7 @@ impl State {
         if self.burns.is_empty() && self.timelines.is_empty() {
             return Vec::new();
         }
-        let holds =
-            self.holds_from(0).filter(|hold| hold.lines.iter().any(|line| self.is_within(line.scope, scope)));
-        holds.map(|hold| hold.id).collect()
+        self.holds_within(scope).map(|hold| hold.id).collect()
     }
 
     pub(crate) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {

@@ -96,8 +96,9 @@ impl State {
             self.scope(id).accounts.iter().map(|account| account.resource).collect();
         for resource in resources {
             self.mark(RowKey::Account(id, resource));
+            self.drop_lots((id, resource));
         }
-        self.drop_prices_at(id);
+        self.drop_prices(self.prices_at(id).collect());
         self.mark(RowKey::Scope(id));
         self.drop_scope(id);
     }
@@ -116,9 +117,17 @@ impl State {
     }
 
     pub(super) fn delete_resource(&mut self, resource: ResourceId) {
+        self.drop_prices(
+            self.prices
+                .keys()
+                .filter(|key| key.resource == resource || key.budget == resource)
+                .copied()
+                .collect(),
+        );
         let counted = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in counted.map(|scope| scope.id).collect::<Vec<_>>() {
             self.retire_numbers(scope, resource);
+            self.drop_lots((scope, resource));
             self.mark(RowKey::Account(scope, resource));
             self.scope_mut(scope).accounts.retain(|account| account.resource != resource);
         }

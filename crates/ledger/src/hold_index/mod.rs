@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use self::by_size::BySize;
 use self::by_tag::ByTag;
 pub use self::by_tag::Tag;
-use super::hold::{Hold, HoldId};
+use super::hold::{Hold, HoldId, HoldLine};
 use super::resource::ResourceId;
 use super::scope::{Scope, ScopeId};
 use super::state::State;
@@ -147,6 +147,33 @@ impl State {
             .flat_map(|hold| &hold.lines)
             .filter(|line| self.is_within(line.scope, scope));
         later.map(|line| line.resource).chain(index.resources_within(scope)).collect()
+    }
+
+    /// The live holds with a line at or below a scope, oldest first.
+    pub(super) fn holds_within(&self, scope: ScopeId) -> impl Iterator<Item = &Hold> {
+        let Partial { index, end, .. } = &self.hold_index.by_size;
+        let resources = index.resources_within(scope).into_iter();
+        let indexed: BTreeSet<HoldId> =
+            resources.flat_map(|resource| index.largest(scope, resource, usize::MAX)).collect();
+        let later = self
+            .holds_from(*end)
+            .filter(move |hold| hold.lines.iter().any(|line| self.is_within(line.scope, scope)));
+        indexed.into_iter().map(|id| self.indexed(id)).chain(later)
+    }
+
+    /// The live holds with a matching line at or below a scope, or anywhere; oldest first.
+    pub(super) fn holds_with(
+        &self,
+        within: Option<ScopeId>,
+        matches: impl Fn(&HoldLine) -> bool,
+    ) -> impl Iterator<Item = &Hold> {
+        let all = within.is_none().then(|| self.holds_from(0)).into_iter().flatten();
+        let holds = within.into_iter().flat_map(|scope| self.holds_within(scope)).chain(all);
+        holds.filter(move |hold| {
+            hold.lines
+                .iter()
+                .any(|line| within.is_none_or(|top| self.is_within(line.scope, top)) && matches(line))
+        })
     }
 
     fn indexed(&self, id: HoldId) -> &Hold {

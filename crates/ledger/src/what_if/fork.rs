@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::apply::{carry_out, happened_as, sweep};
+use crate::apply::{carry_out, happened_as, settle_moving, sweep};
 use crate::automation::{AutomationEvent, Reactor, Source, auto_create};
 use crate::decide::{Context, Decision};
 use crate::outcome::Verdict;
@@ -93,6 +93,7 @@ impl Fork {
 
     /// Carries out a change of configuration regardless of nesting and bookings. False if it is refused anyway.
     pub(super) fn force(&mut self, command: &Command) -> bool {
+        settle_moving(&mut self.state, self.now, command, &mut self.events);
         decide::command(self.context(), command).map(|decision| self.record(decision)).is_ok()
     }
 

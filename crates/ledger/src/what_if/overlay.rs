@@ -195,7 +195,7 @@ fn pin(fork: &mut Fork, id: ScopeId, resource: ResourceId, policy: &Policy) {
         fork.set(id, resource, policy);
     }
     if has_schedule {
-        fork.state.change_policy(id, resource, |account| {
+        fork.state.change_policy(id, resource, fork.state.time(), |account| {
             let quota = account.quota.as_mut().expect("it has a schedule");
             quota.live_mut().schedule.retain(|item| matches!(item.plan, Planned::Override { .. }));
             quota.tidy();

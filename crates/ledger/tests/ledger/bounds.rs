@@ -3,12 +3,8 @@
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
-use super::arguments::Arguments;
-use super::parse;
+use super::driver::{Ledger, MINUTE_MS};
 use super::print::BEGIN_MS;
-use super::requests::{request, request_id};
-
-const MINUTE_MS: u64 = 60_000;
 
 /// Since the ledger began.
 fn minutes(time: LogTime) -> u64 {
@@ -16,44 +12,10 @@ fn minutes(time: LogTime) -> u64 {
     (time - BEGIN_MS) / MINUTE_MS
 }
 
-struct Ledger {
-    state: State,
-    now: LogTime,
-}
-
 impl Ledger {
-    fn new() -> Self {
-        let mut ledger = Self { state: State::default(), now: BEGIN_MS };
-        ledger.grant("upgrade 13 new");
-        ledger.grant("scope acme");
-        ledger
-    }
-
-    /// Decides lines of a script in one entry.
-    fn ask_together(&mut self, lines: &[&str]) -> Vec<Outcome> {
-        let request = |(line, position): (&&str, u64)| {
-            let (name, rest) = line.split_once(' ').expect("a command with arguments");
-            let command = parse::command(name, &Arguments::of_text(rest), self.now).expect("a command");
-            let id = request_id(self.now, self.state.revision() + position);
-            request(id, "", command.expect("it is well-formed"))
-        };
-        let requests: Vec<_> = lines.iter().zip(0..).map(request).collect();
-        apply(&mut self.state, self.now, &requests).outcomes
-    }
-
-    fn ask(&mut self, line: &str) -> Outcome {
-        self.ask_together(&[line]).remove(0)
-    }
-
     fn overflow(&mut self, line: &str) {
         let rejection = *self.ask(line).verdict.expect_err(line);
         assert!(matches!(rejection, Rejection::Uncountable(_)), "{line}: {rejection:?}");
-    }
-
-    fn grant(&mut self, line: &str) -> Revision {
-        let outcome = self.ask(line);
-        assert!(outcome.verdict.is_ok(), "{line}: {outcome:?}");
-        outcome.revision
     }
 
     /// The reason and the violations of a failed precondition.
@@ -75,7 +37,7 @@ impl Ledger {
 
 #[test]
 fn scheduled_prices_never_push_out_the_one_that_holds() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     ledger.grant("price api_calls 1");
     for minute in 1..=255 {
         ledger.grant(&format!("price api_calls 2 at={minute}m_ahead"));
@@ -99,7 +61,7 @@ fn scheduled_prices_never_push_out_the_one_that_holds() {
 
 #[test]
 fn at_most_1024_live_holds_draw_on_a_booking() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     ledger.grant("quota acme vcpus 3000");
     let booking = ledger.grant("book acme@vcpus=2000 end_in=1h");
     let draw = format!("reserve acme@vcpus=1 booking={booking}");
@@ -123,7 +85,7 @@ fn at_most_1024_live_holds_draw_on_a_booking() {
 
 #[test]
 fn after_an_outage_only_the_last_32_periods_are_settled_and_run_dry() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     ledger.grant("quota acme vcpus 8");
     ledger.grant("quota acme cost_usd 3 period=hour");
     ledger.grant("price vcpus 4 per_hour");
@@ -162,7 +124,7 @@ fn used(ledger: &Ledger, path: &str, resource: &str) -> String {
 
 /// Two tenants under one parent. They lie deep, since a counter near the root takes too many spends to fill.
 fn neighbours() -> (Ledger, String, String) {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     for line in ["upgrade 14", "quota acme cost_usd unlimited", "quota acme api_calls unlimited"] {
         ledger.grant(line);
     }
@@ -233,7 +195,7 @@ fn a_parent_that_time_took_past_its_share_still_admits_ordinary_requests() {
 
 #[test]
 fn a_commit_whose_cost_rose_cannot_run_up_a_debt_of_tokens_that_is_uncountable() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     for line in ["upgrade 14", "quota acme api_calls 100", "quota acme cost_usd unlimited rate=1/3650d"] {
         ledger.grant(line);
     }
@@ -247,7 +209,7 @@ fn a_commit_whose_cost_rose_cannot_run_up_a_debt_of_tokens_that_is_uncountable()
 
 #[test]
 fn a_limit_that_version_13_capped_may_stay_or_be_lowered_to_fit() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     ledger.grant(&format!("quota acme memory_gb {HUGE} overcommit=1000"));
     ledger.grant("upgrade 14");
     ledger.grant("patch acme memory_gb allow_transfer=true");
@@ -257,7 +219,7 @@ fn a_limit_that_version_13_capped_may_stay_or_be_lowered_to_fit() {
 
 #[test]
 fn a_product_of_many_decimals_is_exact_from_version_14() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     for line in [
         "update_resource api_calls 18",
         "update_resource cost_usd 18",
@@ -275,7 +237,7 @@ fn a_product_of_many_decimals_is_exact_from_version_14() {
 
 #[test]
 fn a_template_recalls_a_chain_of_loans_that_is_longer_than_the_stack_is_deep() {
-    let mut ledger = Ledger::new();
+    let mut ledger = Ledger::at(13);
     for line in [
         "quota acme vcpus 1 allow_transfer=true",
         "scope acme/s0",
@@ -308,7 +270,7 @@ fn refund_and_move(ledger: &mut Ledger, indexed: usize) -> HoldId {
 #[test]
 fn a_refunded_hold_keeps_its_scope_wherever_it_moves() {
     for indexed in [0, 1] {
-        let mut ledger = Ledger::new();
+        let mut ledger = Ledger::at(13);
         ledger.grant("upgrade 14");
         let hold = refund_and_move(&mut ledger, indexed);
         ledger.grant("move_scope acme/new acme/other/new");
@@ -322,11 +284,32 @@ fn a_refunded_hold_keeps_its_scope_wherever_it_moves() {
 #[test]
 fn a_hold_whose_scope_version_13_deleted_can_be_released() {
     for indexed in [0, 1] {
-        let mut ledger = Ledger::new();
+        let mut ledger = Ledger::at(13);
         let hold = refund_and_move(&mut ledger, indexed);
         ledger.grant("delete_scope acme/new recursive");
         ledger.grant("delete_scope acme recursive");
         ledger.grant(&format!("release {hold}"));
         assert!(ledger.state.hold(hold).is_none());
+    }
+}
+
+#[test]
+fn a_lot_reads_back_with_a_price_that_is_no_amount_at_more_decimals() {
+    let mut ledger = Ledger::at(14);
+    for line in [
+        "quota acme api_calls unlimited",
+        "price api_calls 1000000000000",
+        "consume acme@api_calls=1",
+        "refund acme@api_calls=1",
+        "update_resource cost_usd 18",
+    ] {
+        ledger.grant(line);
+    }
+    let decimals = |id| Some(ledger.state.resource(id).decimals);
+    for row in ledger.state.rows() {
+        assert_eq!(
+            quorate_codec::rows::decode(&quorate_codec::rows::encode([&row]), &decimals),
+            Ok(vec![row])
+        );
     }
 }

@@ -108,6 +108,8 @@ mod arguments;
 mod bounds;
 mod check;
 mod coverage;
+mod driver;
+mod journal;
 mod much;
 mod parse;
 mod parse_access;
@@ -265,9 +267,13 @@ scripts! {
     notifications_wait_until_each_channel_has_taken_them: "alert_outbox",
     rules_and_alerts_need_their_permissions: "auth_automation",
     rules_autoscaling_and_alerts_need_version_13: "automation_needs_13",
+    a_refund_or_correction_takes_back_what_was_paid: "lots",
+    a_period_counts_what_happened_in_it: "period_edges",
+    cuts_and_bookings_hold_unless_they_are_forced: "promises",
+    a_command_needs_the_permissions_of_its_side_effects: "auth_side_effects",
 }
 
-/// Cluster version 13 is released, so its decisions stay as they are.
+/// Cluster version 13 is released, so its decisions stay as they are. A script of changed rules shows its upgrade.
 #[test]
 fn the_scripts_of_a_new_ledger_have_the_same_outcomes_at_version_13() -> std::io::Result<()> {
     let mut ran = 0;

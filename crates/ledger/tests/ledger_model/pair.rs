@@ -248,6 +248,7 @@ impl Pair {
         }
         let replies: Vec<Reply> = applied.outcomes.iter().map(reply).collect();
         prop_assert_eq!(&replies, expected, "answers to {:#?}", requests);
+        let did_nest = rules::check_limits_are_within(&self.folded).is_ok();
         let mut happened = Vec::new();
         for event in &applied.events {
             prop_assert_eq!(event.revision, self.folded.revision() + 1);
@@ -282,7 +283,15 @@ impl Pair {
         let is_refused = |event: &Event| matches!(event.body, Body::Rejected { .. });
         self.check_rows(&rows, applied.events.iter().all(is_refused))?;
         rules::check_use(&self.ledger)?;
-        rules::check_limits_are_within(&self.ledger)?;
+        // Only a scheduled cut may end that.
+        let nest = rules::check_limits_are_within(&self.ledger);
+        let is_scheduled = |event: &Event| matches!(event.body, Body::QuotaSet { scheduled: Some(_), .. });
+        let may_cut = self.ledger.version() >= 14 && applied.events.iter().any(is_scheduled);
+        if nest.is_err() && (may_cut || !did_nest) {
+            self.count("cut below other limits");
+        } else {
+            nest?;
+        }
         Ok(applied)
     }
 

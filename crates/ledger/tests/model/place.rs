@@ -80,6 +80,30 @@ impl World {
         }
     }
 
+    /// After a cut, limits may not nest. A change of one is refused only in the direction in which it goes.
+    pub fn check_change(&self, before: &Self, place: &Place, only_above: bool) -> Result<(), Rejection> {
+        let (old, new, above) = (before.base(place), self.base(place), self.limited_above(place));
+        let was_unlimited = before.quotas.get(place).is_some_and(|quota| quota.policy.cap == Cap::Unlimited);
+        let rises = !was_unlimited && old.zip(new).is_none_or(|(old, new)| new > old);
+        let falls = !only_above && old.is_none_or(|old| new < Some(old));
+        let sums = self.child_policy(&place.0) == ChildPolicy::SumWithinParent;
+        let is_over = |above: &Place| {
+            let sum = self.promised_below(above);
+            sums && Some(sum) > self.base(above) && sum > before.promised_below(above)
+        };
+        let other = (self.misfit_alone(place, true).filter(|_| rises))
+            .or_else(|| falls.then(|| self.misfit_below(place)).flatten())
+            .or(above.filter(is_over));
+        other.map_or(Ok(()), |other| Err(limit_conflict(place, &other)))
+    }
+
+    /// As if nothing limited the place from above.
+    pub fn misfit_below(&self, place: &Place) -> Option<Place> {
+        let mut alone = self.clone();
+        alone.quotas.retain(|(path, _), _| is_within(path, &place.0));
+        alone.misfit(place, false)
+    }
+
     /// Every limit of a tree.
     pub fn check_tree(&self, root: &str) -> Result<(), Rejection> {
         for scope in self.subtree(root) {
@@ -91,12 +115,21 @@ impl World {
     }
 
     /// What was moved with a scope, against what is above it now.
-    pub fn check_moved(&self, path: &str) -> Result<(), Rejection> {
+    pub fn check_moved(&self, from: &str, path: &str) -> Result<(), Rejection> {
         for kind in &self.kinds {
             let top = (path.to_string(), kind.name.clone());
+            let has_quota =
+                self.quotas.keys().any(|(scope, name)| *name == kind.name && is_within(scope, path));
+            if !has_quota
+                || self.limited_above(&top) == self.limited_above(&(from.to_string(), kind.name.clone()))
+            {
+                continue;
+            }
             for scope in self.subtree(path) {
                 let place = (scope, kind.name.clone());
-                if let Some(other) = self.misfit_alone(&place, true) {
+                if let Some(other) =
+                    self.misfit_alone(&place, true).filter(|other| !is_within(&other.0, path))
+                {
                     return Err(limit_conflict(&place, &other));
                 }
             }

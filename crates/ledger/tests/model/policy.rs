@@ -136,7 +136,7 @@ impl World {
                 self.check_slots(&place)?;
                 let mut changed = self.clone();
                 changed.quotas.entry(place.clone()).or_default().policy = policy.clone();
-                changed.check_place(&place, false)?;
+                changed.check_change(self, &place, false)?;
                 self.check_policy_bounds(&place, &policy)?;
                 let before = self.counters();
                 let (id, actor) = (self.revision + 1, actor.to_string());
@@ -161,8 +161,9 @@ impl World {
         let before = self.counters();
         let was = self.effective(place);
         let within_bounds = self.check_policy_bounds(place, &policy);
+        let unchanged = self.clone();
         let old = std::mem::replace(&mut self.quotas.entry(place.clone()).or_default().policy, policy);
-        self.check_place(place, false)?;
+        self.check_change(&unchanged, place, false)?;
         self.check_keeps(place, &old)?;
         let drains = self.reduce(place, was, false)?;
         within_bounds?;
@@ -203,8 +204,9 @@ impl World {
         }
         self.check_version(&place, command.if_version)?;
         let before = self.counters();
+        let unchanged = self.clone();
         self.quotas.insert(place.clone(), Quota::default());
-        self.check_place(&place, false)?;
+        self.check_change(&unchanged, &place, false)?;
         self.quotas.remove(&place);
         let version = self.raise(&place);
         self.happen(Happened::new("QuotaDeleted"), &[place], &before);

@@ -68,7 +68,7 @@ impl World {
         }
         let mut overridden = self.clone();
         overridden.quotas.get_mut(&place).expect("known").policy.cap = cap;
-        overridden.check_place(&place, true)?;
+        overridden.check_change(self, &place, true)?;
         self.check_policy_bounds(&place, &overridden.quotas[&place].policy)?;
         let before = self.counters();
         let was = self.effective(&place);
@@ -150,6 +150,7 @@ impl World {
             return Err(limit_conflict(&to, &to));
         }
         let before = self.counters();
+        let unchanged = self.clone();
         let raised = Policy { cap: Cap::Amount(more), ..self.quotas[&to].policy.clone() };
         let within_bounds = self.check_policy_bounds(&to, &raised);
         self.quotas.get_mut(&from).expect("known").policy.cap = Cap::Amount(less);
@@ -157,8 +158,8 @@ impl World {
         for place in [&from, &to] {
             self.quotas[place].policy.check("").map_err(|_| limit_conflict(place, place))?;
         }
-        self.check_place(&from, false)?;
-        self.check_place(&to, false)?;
+        self.check_change(&unchanged, &from, false)?;
+        self.check_change(&unchanged, &to, false)?;
         let (used, held) = self.taken(&from);
         if let Some(limit) = self.quotas[&from].policy.effective().filter(|limit| used + held > *limit) {
             return Err(self.below_use(&from, limit));
@@ -182,14 +183,14 @@ impl World {
 
     /// The same without a look at how limits nest.
     pub fn recall(&mut self, id: u64) -> Result<(), Rejection> {
-        self.return_if_sound(id, false, |world, place, _| world.quotas[place].policy.check("").is_ok())
+        self.return_if_sound(id, false, |world, _, place, _| world.quotas[place].policy.check("").is_ok())
     }
 
     fn return_if_sound(
         &mut self,
         id: u64,
         by_time: bool,
-        is_sound: fn(&Self, &Place, bool) -> bool,
+        is_sound: fn(&Self, &Self, &Place, bool) -> bool,
     ) -> Result<(), Rejection> {
         let before = self.counters();
         let loan = self.transfers.remove(&id).expect("it is on loan");
@@ -216,9 +217,10 @@ impl World {
             if let Some(limit) = of_from {
                 trial.limit_to(&from, limit + back);
             }
-            let gives = of_to.is_none() || is_sound(trial, &to, false);
-            let takes = of_from
-                .is_none_or(|limit| limit + back <= trial.greatest(&from.1) && is_sound(trial, &from, true));
+            let gives = of_to.is_none() || is_sound(trial, self, &to, false);
+            let takes = of_from.is_none_or(|limit| {
+                limit + back <= trial.greatest(&from.1) && is_sound(trial, self, &from, true)
+            });
             gives && takes
         });
         let mut happened = Happened::new("TransferReturned");
@@ -279,8 +281,13 @@ impl World {
     }
 
     /// Whether a limit goes with the rest of its policy and with its place.
-    fn is_sound(&self, place: &Place, only_above: bool) -> bool {
-        self.quotas[place].policy.check("").is_ok() && self.misfit(place, only_above).is_none()
+    fn is_sound(&self, before: &Self, place: &Place, only_above: bool) -> bool {
+        self.quotas[place].policy.check("").is_ok()
+            && if only_above {
+                self.check_change(before, place, true).is_ok()
+            } else {
+                self.misfit_below(place).is_none()
+            }
     }
 
     fn limit_to(&mut self, place: &Place, limit: i128) {

@@ -82,7 +82,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
                 world.retired_below.insert(at.map(|scope| scope.0), retired);
             }
             Row::PathHistory(..) | Row::Request(..) | Row::Key(..) | Row::HoldKey(..) => {}
-            Row::Price(..) | Row::Billing(..) | Row::Booking(_) => {
+            Row::Price(..) | Row::Billing(..) | Row::Booking(_) | Row::Lots(..) | Row::Receipt(..) => {
                 panic!("nothing was priced or booked: {row:?}")
             }
             Row::Automation(_) => panic!("there is no rule, autoscaling or alert: {row:?}"),

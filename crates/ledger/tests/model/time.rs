@@ -97,9 +97,21 @@ impl World {
         let is_change = matches!(item.plan, Planned::Change(..));
         quota.carry_out(id);
         let mut happened = Happened::new(if is_change { "QuotaSet" } else { "OverrideSwitched" });
+        let fits_above = next.check_change(self, place, true).is_ok();
+        let policy = &mut next.quotas.get_mut(place).expect("known").policy;
+        let is_cut = is_change
+            && self.version >= 14
+            && policy.effective().is_some_and(|new| self.base(place).map_or(fits_above, |old| new < old));
+        if is_cut && policy.check("").is_err() {
+            (policy.soft, policy.burst, policy.max_burst_ms) =
+                (policy.soft.min(policy.effective()), None, None);
+        }
         let is_sound = next.quotas[place].policy.check("").map_err(|_| limit_conflict(place, place));
         let within_bounds = self.check_policy_bounds(place, &next.quotas[place].policy);
-        match is_sound.and_then(|()| next.check_place(place, false)).and(within_bounds) {
+        match is_sound
+            .and_then(|()| if is_cut { Ok(()) } else { next.check_change(self, place, false) })
+            .and(within_bounds)
+        {
             Err(rejection) if is_change => {
                 happened = Happened { refused: Some(rejection), ..Happened::new("ScheduleFailed") };
                 self.quotas.get_mut(place).expect("known").schedule.retain(|item| item.id != id);

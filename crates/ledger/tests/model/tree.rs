@@ -168,7 +168,7 @@ impl World {
         self.check_kinds(from, to)?;
         let mut moved = self.clone();
         moved.rename(from, to);
-        moved.check_moved(to).map_err(|conflict| match conflict {
+        moved.check_moved(from, to).map_err(|conflict| match conflict {
             Rejection::LimitConflict { quota, other, problem } => {
                 // It is named where it is.
                 let scope = path_of(&renamed(quota.scope.as_str(), to, from));

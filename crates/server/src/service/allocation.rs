@@ -139,7 +139,12 @@ impl Service {
                 response.explanation = format!("fits{}", warnings.collect::<String>());
             }
             Err(rejection) => {
-                let failure = self.explained(caller, Failure::rejected(rejection, revision, false), holders);
+                let failure = self.explained(
+                    caller,
+                    Failure::rejected(rejection, revision, false),
+                    holders,
+                    &Default::default(),
+                );
                 let denial = failure.rejection().filter(describe::is_denial).ok_or(failure)?;
                 response.explanation = describe::sentence(&denial);
                 response.rejection = Some(denial);

@@ -181,7 +181,7 @@ impl Service {
         let bytes = share(asked.len());
         let mut explained = 0;
         let mut results = Results::with_capacity(asked.len(), self.node.epochs().get().hold_offset());
-        for Read { tag, holders, answer } in asked {
+        for Read { tag, holders, extended, answer } in asked {
             let done = answer.map_err(|failure| *failure).and_then(|shape| {
                 let (position, outcome) = decided.next().expect("every request has a result");
                 Ok((
@@ -193,10 +193,18 @@ impl Service {
                 Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
                 Err(failure) if holders > 0 && explained < MAX_EXPLAINED => {
                     explained += 1;
-                    results.add(&response::not_done(tag, &self.explained(caller, failure, holders), bytes));
+                    results.add(&response::not_done(
+                        tag,
+                        &self.explained(caller, failure, holders, &extended),
+                        bytes,
+                    ));
                 }
                 Err(failure) => {
-                    results.add(&response::not_done(tag, &self.explained(caller, failure, 0), bytes));
+                    results.add(&response::not_done(
+                        tag,
+                        &self.explained(caller, failure, 0, &extended),
+                        bytes,
+                    ));
                 }
             }
         }
@@ -275,7 +283,7 @@ impl Service {
         };
         let failed = index as usize;
         let failure = Failure::Rejected { rejection, holders: Vec::new(), revision, replayed };
-        let failure = self.explained(caller, failure, asked[failed].holders);
+        let failure = self.explained(caller, failure, asked[failed].holders, &asked[failed].extended);
         let result = |(position, asked): (usize, &Asked)| {
             if position == failed {
                 response::not_done(asked.tag, &failure, share(1))
@@ -418,6 +426,7 @@ struct Each {
 struct Read {
     tag: u64,
     holders: usize,
+    extended: single::Extended,
     /// How it is answered, unless it is malformed.
     answer: Result<response::Shape, Box<Failure>>,
 }
@@ -459,10 +468,12 @@ impl Each {
         converted: Result<(), Failure>,
         prefix: fn(usize) -> String,
     ) {
+        let mut extended = single::Extended::default();
         let (tag, holders, request) = match sent {
             Sent::Plain { tag, request } => (tag, 0, converted.map(|()| request)),
             Sent::Message(message) => {
-                let Asked { tag, holders } = Asked::of(&message);
+                let Asked { tag, holders, extended: hold } = Asked::of(&message);
+                extended = hold;
                 (tag, holders, request(caller, message.command, converted, || prefix(self.asked.len())))
             }
         };
@@ -471,7 +482,7 @@ impl Each {
             self.requests.push(request);
             shape
         });
-        self.asked.push(Read { tag, holders, answer });
+        self.asked.push(Read { tag, holders, extended, answer });
     }
 }
 
@@ -491,12 +502,17 @@ struct Asked {
     tag: u64,
     /// How many holders it wants to be told of.
     holders: usize,
+    extended: single::Extended,
 }
 
 impl Asked {
     fn of(message: &v1::BatchCommand) -> Self {
         let holders = message.command.as_ref().map_or(0, single::holders_asked);
-        Self { tag: message.tag, holders }
+        Self {
+            tag: message.tag,
+            holders,
+            extended: message.command.as_ref().map(single::Extended::of).unwrap_or_default(),
+        }
     }
 }
 

@@ -108,10 +108,11 @@ impl Service {
     async fn decide(&self, caller: &Caller, mut message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
         self.convert(caller, &mut message).await?;
+        let extended = Extended::of(&message);
         let request = request(caller, message)?;
         self.decide_prepared(caller, request)
             .await
-            .map_err(|failure| self.explained(caller, failure, holders))
+            .map_err(|failure| self.explained(caller, failure, holders, &extended))
     }
 
     /// Has a decoded command decided.
@@ -128,7 +129,13 @@ impl Service {
 
     /// Adds to a denial what this node knows now: so many largest holders per blocking quota, the end of a period, and
     /// the bookings in the way.
-    pub(super) fn explained(&self, caller: &Caller, failure: Failure, holders: usize) -> Failure {
+    pub(super) fn explained(
+        &self,
+        caller: &Caller,
+        failure: Failure,
+        holders: usize,
+        extended: &Extended,
+    ) -> Failure {
         let is_timed = |blocking: &Blocking| matches!(blocking.rule, Rule::PeriodLimit | Rule::Booked);
         let Failure::Rejected { rejection, .. } = &failure else { return failure };
         if holders == 0
@@ -140,7 +147,10 @@ impl Service {
         let scans = holders > 0
             || matches!(&**rejection, Rejection::Denied(blocking) if blocking.iter().any(|blocking| blocking.rule == Rule::Booked));
         let now = self.node.log_time();
-        aside_if(scans, || explain(&self.node.state(), &caller.session.rights, failure, holders, now))
+        aside_if(scans, || {
+            let state = self.node.state();
+            explain(&state, &caller.session.rights, failure, holders, now, extended.expiry(&state, caller))
+        })
     }
 
     /// What a command would do now; nothing is done.
@@ -152,9 +162,10 @@ impl Service {
             id => Some(command::request_id(id)?),
         };
         self.convert(caller, &mut message).await?;
+        let extended = Extended::of(&message);
         let command = command::decode(message)?;
         let seen = self.look(caller, id, command).await;
-        seen.map_err(|failure| self.explained(caller, failure, holders))
+        seen.map_err(|failure| self.explained(caller, failure, holders, &extended))
     }
 
     /// What a decoded command would do now.
@@ -274,7 +285,41 @@ pub(super) fn holders_asked(message: &Message) -> usize {
     }
 }
 
-fn explain(state: &State, rights: &Rights, failure: Failure, count: usize, now: ledger::LogTime) -> Failure {
+/// The hold that a command would keep for longer, by id or by key.
+#[derive(Default)]
+pub(super) struct Extended(ledger::HoldId, String);
+
+impl Extended {
+    pub(super) fn of(message: &Message) -> Self {
+        match message {
+            Message::Renew(v1::RenewRequest { hold_id, hold_key, .. })
+            | Message::Commit(v1::CommitRequest { hold_id, hold_key, .. }) => {
+                Self(*hold_id, hold_key.clone())
+            }
+            _ => Self::default(),
+        }
+    }
+
+    fn expiry(&self, state: &State, caller: &Caller) -> Option<ledger::LogTime> {
+        let by_key = || {
+            let mut key = quorate_codec::idempotency::key("hold_key", &self.1).ok()?;
+            if !caller.session.principal.is_empty() {
+                key.own(&caller.session.principal);
+            }
+            state.hold(state.hold_with_key(&key, state.time()).ok()?)
+        };
+        Some(state.hold(self.0).or_else(by_key)?.expires_at?.get())
+    }
+}
+
+fn explain(
+    state: &State,
+    rights: &Rights,
+    failure: Failure,
+    count: usize,
+    now: ledger::LogTime,
+    expiry: Option<ledger::LogTime>,
+) -> Failure {
     let Failure::Rejected { rejection, revision, replayed, .. } = failure else {
         return failure;
     };
@@ -283,7 +328,7 @@ fn explain(state: &State, rights: &Rights, failure: Failure, count: usize, now: 
             let explanation = |(position, blocking): (_, &Blocking)| {
                 let is_told = position < MAX_EXPLAINED
                     && rights.at(blocking.quota.scope.as_str()).has(Permission::View);
-                explanation(state, blocking, if is_told { count } else { 0 }, now)
+                explanation(state, blocking, if is_told { count } else { 0 }, now, expiry)
             };
             let all = || blocking.iter().enumerate().map_while(explanation).collect::<Vec<_>>();
             // The denial is decided, so after a panic it is told without them.
@@ -300,6 +345,7 @@ fn explanation(
     blocking: &Blocking,
     holders: usize,
     now: ledger::LogTime,
+    expiry: Option<ledger::LogTime>,
 ) -> Option<Explanation> {
     let (scope, resource) =
         (state.scope_at(&blocking.quota.scope)?, state.resource_id(&blocking.quota.resource)?);
@@ -313,8 +359,11 @@ fn explanation(
         Rule::Booked => {
             let units =
                 ledger::Amount::new(blocking.requested, state.resource(resource).decimals).ok()?.units();
-            explanation.booked =
-                state.bookings_in_the_way(scope.id, resource, units, now).unwrap_or_default();
+            // A hold has its room until it expires, so only later bookings stand against extending it.
+            let mut starts = expiry.into_iter().chain([now]);
+            explanation.booked = starts
+                .find_map(|from| state.bookings_in_the_way(scope.id, resource, units, from))
+                .unwrap_or_default();
         }
         _ => {}
     }

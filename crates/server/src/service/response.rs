@@ -54,6 +54,11 @@ impl CommandResult {
         (warnings, omitted)
     }
 
+    fn notes(&self) -> Vec<String> {
+        let grants = self.grant.details().parts.iter().chain([&self.grant]);
+        grants.flat_map(quorate_ledger::Grant::notes).map(|note| note.text.clone()).collect()
+    }
+
     /// How many of its parts made a difference.
     fn changed(&self) -> u32 {
         u32::try_from(self.grant.details().parts.len()).expect("a request has fewer than 2^32 parts")
@@ -105,7 +110,7 @@ impl From<CommandResult> for v1::CommitResponse {
     }
 }
 
-/// Responses with the fields of `ChangeResponse` and no others.
+/// Responses that tell only of the revision and the dry run.
 macro_rules! plain_responses {
     ($($response:ident),*) => {$(
         impl From<CommandResult> for v1::$response {
@@ -117,7 +122,20 @@ macro_rules! plain_responses {
     )*};
 }
 
-plain_responses!(ChangeResponse, CompactEventsResponse, ReleaseResponse);
+plain_responses!(CompactEventsResponse, ReleaseResponse);
+
+impl From<CommandResult> for v1::ChangeResponse {
+    fn from(mut done: CommandResult) -> Self {
+        let (would_write, would_write_omitted) = done.would_write();
+        Self {
+            revision: done.revision,
+            replayed: done.replayed,
+            would_write,
+            would_write_omitted,
+            notes: done.notes(),
+        }
+    }
+}
 
 impl From<CommandResult> for v1::RegisterResourceResponse {
     fn from(mut done: CommandResult) -> Self {
@@ -151,6 +169,7 @@ impl From<CommandResult> for v1::ResizeResponse {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            notes: done.notes(),
             // Of the outcomes of a resize, only that of an `Unchanged` event is a version.
             unchanged: matches!(done.grant.what, Granted::Version(_)),
             revision: done.revision,
@@ -168,6 +187,7 @@ impl From<CommandResult> for v1::ScopeChangeResponse {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
             warnings,
@@ -183,6 +203,7 @@ impl From<CommandResult> for v1::QuotaChangeResponse {
     fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            notes: done.notes(),
             version: done.version(),
             revision: done.revision,
             replayed: done.replayed,
@@ -227,7 +248,7 @@ impl From<CommandResult> for v1::SetPriceResponse {
 impl From<CommandResult> for v1::CreateBookingResponse {
     fn from(done: CommandResult) -> Self {
         let booking_id = booking(&done.grant).filter(|_| done.preview.is_none()).unwrap_or_default();
-        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted } = done.into();
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, .. } = done.into();
         Self { revision, replayed, would_write, would_write_omitted, booking_id }
     }
 }
@@ -249,6 +270,7 @@ impl From<CommandResult> for v1::ApplyTemplateResponse {
     fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            notes: done.notes(),
             template_version: done.template_version(),
             // The last part says that it was applied.
             changed: done.changed().saturating_sub(1),
@@ -264,6 +286,7 @@ impl From<CommandResult> for v1::ApplyPlanResponse {
     fn from(mut done: CommandResult) -> Self {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            notes: done.notes(),
             changed: done.changed(),
             parts: 0,
             revision: done.revision,

@@ -52,6 +52,9 @@ pub(super) fn fit_results(results: &mut [v1::BatchResult]) {
 /// Keeps the outcome: the code, the reason, the kind of rejection, and all that was granted.
 fn make_brief(result: &mut v1::BatchResult) {
     abbreviate::text(&mut result.message, BRIEF_TEXT_BYTES);
+    if let Some(notes) = result.result.as_mut().and_then(notes_of) {
+        notes.clear();
+    }
     let (warnings, omitted) = match &mut result.result {
         Some(Answer::Rejection(rejection)) => return abbreviate::rejection(rejection, 0, BRIEF_TEXT_BYTES),
         Some(Answer::Reserve(done)) => (&mut done.warnings, &mut done.warnings_omitted),
@@ -67,6 +70,18 @@ fn make_brief(result: &mut v1::BatchResult) {
     };
     *omitted = omitted.saturating_add(u32::try_from(warnings.len()).unwrap_or(u32::MAX));
     warnings.clear();
+}
+
+fn notes_of(answer: &mut Answer) -> Option<&mut Vec<String>> {
+    Some(match answer {
+        Answer::Change(done) => &mut done.notes,
+        Answer::Resize(done) => &mut done.notes,
+        Answer::Quota(done) => &mut done.notes,
+        Answer::Scope(done) => &mut done.notes,
+        Answer::ApplyTemplate(done) => &mut done.notes,
+        Answer::ApplyPlan(done) => &mut done.notes,
+        _ => return None,
+    })
 }
 
 #[cfg(test)]

@@ -46,6 +46,8 @@ pub struct Follower {
     by_events: State,
     by_rows: BTreeMap<RowKey, Row>,
     spent: Spent,
+    /// Whether a scheduled or forced change may have left limits that do not nest.
+    has_cut: bool,
     /// The framed blocks of the events.
     pub blocks: Vec<Vec<u8>>,
 }
@@ -56,6 +58,7 @@ impl Follower {
             by_events: state.clone(),
             by_rows: state.rows().map(|row| (row.key(), row)).collect(),
             spent: Spent::default(),
+            has_cut: false,
             blocks: Vec::new(),
         }
     }
@@ -99,7 +102,12 @@ impl Follower {
         assert!(left.is_none() || may_accrue, "something due at {left:?} was left");
         assert_eq!(state.next_deadline(), self.by_events.next_deadline(), "a deadline was moved");
         self.check_counters(state);
-        check_places(state);
+        let is_forced = requests.iter().any(|request| asks_for_force(&request.command));
+        let may_cut = |event: &Event| matches!(event.body.plain(), Body::QuotaSet { scheduled, .. } if is_forced || scheduled.is_some());
+        self.has_cut |= state.version() >= 14 && applied.events.iter().any(may_cut);
+        if !self.has_cut {
+            check_places(state);
+        }
         assert!(!scopes(state).any(|scope| state.is_rule_pending(scope)), "a rule has not reached a scope");
     }
 
@@ -349,7 +357,7 @@ fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account
     let growth =
         touched.held_change.exact() + if moves_no_use { I256::ZERO } else { touched.used_change.exact() };
     let taken = standing.taken().exact() + growth;
-    let over = quota.ceiling(event.time).is_some_and(|ceiling| taken > ceiling.amount.exact());
+    let over = quota.ceiling_in(state, event.time).is_some_and(|ceiling| taken > ceiling.amount.exact());
     // An ended grace does not take away what is booked.
     let draws = matches!(&event.body, Body::Annotated(annotated) if annotated.booking.is_some())
         || hold_of(event).is_some_and(|hold| state.booking_of(hold).is_some());
@@ -367,7 +375,9 @@ fn check_meter(state: &State, event: &Event, touched: &Touched, before: &Account
         return;
     };
     let counted = |change: I256| if is_move(event) { I256::ZERO } else { change };
-    if touched.used_change.exact() >= I256::ZERO {
+    // A resize may also correct a spend that another period counted.
+    let may_correct = state.version() >= 14 && matches!(event.body.plain(), Body::Resized { .. });
+    if touched.used_change.exact() >= I256::ZERO && !may_correct {
         let used = |quota: &Quota| quota.period_at(event.time).map(|period| period.used.exact());
         let expected = used(before).map(|used| used + counted(touched.used_change.exact()));
         assert_eq!(used(after), expected, "used in the period at {}: {event:?}", touched.path);

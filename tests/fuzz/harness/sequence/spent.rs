@@ -1,6 +1,6 @@
-//! What each scope has spent itself, summed from the lines and charges of events and never from their counters.
+//! What each scope has spent itself, summed from the lines and charges of events .
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
 use quorate::ledger::billing::Charged;
@@ -10,9 +10,9 @@ use quorate::ledger::{Body, Event, ResourceId, ResourceKind, ScopeId, State};
 use super::exact::Exact;
 use super::over_time::SINCE;
 
-/// By scope and budget, with what live holds have committed.
+/// By scope and budget, with what live holds have committed; and the places that had a refund.
 #[derive(Default)]
-pub struct Spent(pub BTreeMap<(ScopeId, ResourceId), I256>);
+pub struct Spent(pub BTreeMap<(ScopeId, ResourceId), I256>, BTreeSet<(ScopeId, ResourceId)>);
 
 impl Spent {
     /// What a deleted scope has spent becomes its parent's. To be called before the event is folded.
@@ -39,13 +39,19 @@ impl Spent {
             };
             // What is given back stays spent, and a correction takes back no more than refunds have left.
             let most = self.0.get(&place).copied().filter(|_| corrects).unwrap_or_default();
-            self.add(line.scope, line.resource, (used(after) - used(before)).max(-most));
+            let mut change = (used(after) - used(before)).max(-most);
+            // From version 14 on, that is what they have left of this hold's own spends.
+            if change < I256::ZERO && state.version() >= 14 && self.1.contains(&place) {
+                change = uncharged_change(state, event, place).clamp(change, I256::ZERO);
+            }
+            self.add(line.scope, line.resource, change);
         }
         let (lines, sign) = match event.body.plain() {
             Body::Consumed(spend) => (&spend.lines[..], I256::ONE),
             Body::Refunded { spend, .. } => (&spend.lines[..], I256::MINUS_ONE),
             _ => (&[][..], I256::ZERO),
         };
+        self.1.extend(lines.iter().filter(|_| sign < I256::ZERO).map(|line| (line.scope, line.resource)));
         lines.iter().for_each(|line| self.add(line.scope, line.resource, sign * line.used.exact()));
         charges(event)
             .iter()
@@ -59,6 +65,16 @@ impl Spent {
     fn add(&mut self, scope: ScopeId, budget: ResourceId, amount: I256) {
         *self.0.entry((scope, budget)).or_default() += amount;
     }
+}
+
+/// The change of a scope's own use that no price caused.
+fn uncharged_change(state: &State, event: &Event, (scope, budget): (ScopeId, ResourceId)) -> I256 {
+    let sign = |at| i32::from(at == scope) - i32::from(state.scope(at).parent == Some(scope));
+    let touched = event.touched.iter().filter(|touched| touched.resource == budget);
+    let charged =
+        charges(event).iter().filter(|charge| (charge.key.scope, charge.key.budget) == (scope, budget));
+    touched.map(|touched| touched.used_change.exact() * I256::from(sign(touched.scope))).sum::<I256>()
+        - charged.map(|charge| charge.amount.exact()).sum::<I256>()
 }
 
 /// What prices made used by an event.

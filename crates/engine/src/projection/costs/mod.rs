@@ -159,7 +159,7 @@ impl Costs {
     }
 }
 
-/// The time at which periods count the cost of an event.
+/// The time at which reports date the cost of an event.
 fn spent_at(event: &v1::Event) -> LogTime {
     match &event.body {
         Some(Body::Accrued(accrued)) => accrued.through_ms.saturating_sub(1),

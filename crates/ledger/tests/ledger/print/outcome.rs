@@ -18,6 +18,9 @@ pub fn outcomes(output: &mut String, outcomes: &[Outcome]) -> Result<()> {
                 for line in &grant.details().warnings {
                     writeln!(output, "    warning: {}", blocked(line))?;
                 }
+                for note in grant.details().parts.iter().chain([grant]).flat_map(Grant::notes) {
+                    writeln!(output, "    note: {}", note.text)?;
+                }
                 for part in grant.details().parts.iter().filter(|_| grant.details().parts.len() <= ALIKE) {
                     writeln!(output, "    {}", granted(part))?;
                     for line in &part.details().warnings {

@@ -4,6 +4,7 @@
 //! `QUORATE_EXTREME_COMMANDS` sets how many commands are tried, and `QUORATE_EXTREME_SEED` the first seed.
 
 mod commands;
+mod laws;
 mod run;
 mod values;
 
@@ -47,9 +48,9 @@ fn no_command_makes_apply_panic() {
 
 fn run(seed: u64, coverage: &mut Coverage) {
     let (mut run, mut state) = (Run::new(seed), State::default());
-    // Some runs also keep a state that is folded from the stored events, as after a restart.
-    let mut restarted = seed.is_multiple_of(4).then(State::default);
-    let mut was_capping = false;
+    // Some runs also keep a state that is folded from the stored events, as after a restart, and check the laws.
+    let mut restarted = seed.is_multiple_of(2).then(State::default);
+    let (mut was_capping, mut journal) = (false, laws::Journal::default());
     for entry in 0..ENTRIES_PER_RUN {
         state.index_holds(1);
         let requests = run.next_entry(&state);
@@ -69,8 +70,9 @@ fn run(seed: u64, coverage: &mut Coverage) {
         if let Some(restarted) = &mut restarted {
             for event in &events {
                 encoding::check_event(restarted, event).expect("an event reads back");
-                restarted.evolve(event);
+                journal.follow(restarted, event);
             }
+            journal.check_bookings(restarted, run.now);
         }
 
         let has_orphan = state.holds_from(0).any(|hold| state.lines_of(hold).count() < hold.lines.len());

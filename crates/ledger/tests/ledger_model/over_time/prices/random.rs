@@ -41,6 +41,8 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
             None => Ask::Lock { quota: *run.any(oracle.quotas.keys()).filter(|_| run.is(3))?, locked: true },
         },
         9..=11 => Ask::Consume { place, amount: amount(run, place.1, 5), force },
+        // From version 14 on, refunds follow the journal of `ledger/journal.rs`.
+        12 | 13 if run.state.version() >= 14 => return None,
         12 | 13 => {
             let spent_at = run.is(2).then(|| now.saturating_sub(run.upto(12)));
             Ask::Refund { place, amount: amount(run, place.1, 8), spent_at }
@@ -64,7 +66,7 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
         25 | 26 => Ask::Renew { hold: *run.any(held())?.0, ttl },
         27 | 28 => {
             let (id, hold) = run.any(&oracle.holds)?;
-            // Not a budget that is committed: the documents do not say at which price a correction returns cost.
+            // Not a budget that is committed: corrections follow that journal too.
             let resource = *run.any(hold.lines.keys().filter(|it| !hold.committed || !is_budget(it)))?;
             let amount = Some(amount(run, resource, 6)).filter(|amount| *amount != hold.lines[resource])?;
             Ask::Resize { hold: *id, lines: Lines::from([(resource, amount)]) }

@@ -71,11 +71,13 @@ async fn set(call: &Call, request: v1::SetQuotaRequest) -> Result<rest::Quota, P
         would_write,
         quota: preview,
         broken_booking_ids,
+        notes,
         ..
     } = changed;
     let flatten = |quota| rest::Quota {
         replayed,
         broken_booking_ids,
+        notes,
         ..quota::flatten(call.service(), quota, revision)
     };
     if let Some(preview) = preview {

@@ -92,6 +92,7 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         accruing: counters.accruing,
         denials_counted: quota.denials_counted,
         broken_booking_ids: Vec::new(),
+        notes: Vec::new(),
     }
 }
 

@@ -1,0 +1,99 @@
+//! Scheduled changes that no longer fit. A cut takes effect anyway, and so does a change that a booking relies on.
+
+use std::collections::BTreeSet;
+
+use super::booked::Outlook;
+use super::place::Limits;
+use super::quota::check_combination;
+use super::{automatic, overflow, policy};
+use crate::calendar::{Window, time_text};
+use crate::notes::{MAX_NOTES, Note};
+use crate::quota::{Planned, Quota, Scheduled};
+use crate::tree::ChildPolicy;
+use crate::{Limit, LogTime, Policy, Rejection, ResourceId, Scope, ScopeId, State};
+
+/// Most quotas with a deadline that are searched for conflicts, besides ancestors.
+const MAX_SEARCHED: usize = 256;
+
+/// The policy that a scheduled change to `new` leads to, or the reason to drop it.
+pub(super) fn outcome(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    item: &Scheduled,
+    new: Policy,
+) -> Result<Policy, Rejection> {
+    let is_binding = is_binding(state, scope, resource, item, &new);
+    let new = match new.limit {
+        Limit::Amount(limit) if is_binding && policy::check(&new).is_err() => {
+            let mut timing = new.timing().clone();
+            timing.autoscale.take_if(|autoscale| limit > autoscale.max);
+            automatic::fitted(&Policy::with_timing(new.limit, new.terms().clone(), timing), limit)
+        }
+        _ => new,
+    };
+    check_combination(state, scope, resource, &new)?;
+    if !is_binding {
+        Limits { state, resource, replaced: &[(scope.id, Some(&new))] }.check(scope)?;
+    }
+    overflow::check_policy(state, scope, resource, &new)?;
+    Ok(new)
+}
+
+fn is_binding(state: &State, scope: &Scope, resource: ResourceId, item: &Scheduled, new: &Policy) -> bool {
+    let Some(quota) = scope.quota(resource).filter(|_| state.is_exact()) else { return false };
+    // A first limit is a cut too, but may add to the sum above.
+    let fits_above =
+        || Limits { state, resource, replaced: &[(scope.id, Some(new))] }.check_above(scope).is_ok();
+    new.effective().is_some_and(|new| quota.policy.effective().map_or_else(fits_above, |old| new < old))
+        || state.timelines.contains_key(&(scope.id, resource))
+            && is_booked(state, scope, resource, quota, item)
+}
+
+/// Whether a booking would lack room without a change.
+fn is_booked(state: &State, scope: &Scope, resource: ResourceId, quota: &Quota, item: &Scheduled) -> bool {
+    let mut without = quota.clone();
+    without.live_mut().schedule.retain(|other| other.id != item.id);
+    let window = Window { start: item.start, end: LogTime::MAX };
+    Outlook::with(state, (scope.id, resource), item.start, &without).first_excess(window, 0, true).is_some()
+}
+
+/// Notes on the scheduled changes that the limit of a scope is in the way of.
+pub(crate) fn conflicts(state: &State, changed: ScopeId, resource: ResourceId) -> Vec<Note> {
+    let timed = state.quota_deadlines.range((resource, ScopeId(0))..=(resource, ScopeId(u32::MAX)));
+    if timed.clone().next().is_none() {
+        return Vec::new();
+    }
+    let shares_sum = state.rules(changed).child_policy == ChildPolicy::SumWithinParent;
+    let top =
+        state.leeway_up(changed, resource).filter(|_| shares_sum).map_or(changed, |(above, _)| above.id);
+    let near = timed.take(MAX_SEARCHED).map(|(_, id)| *id).filter(|id| state.is_within(*id, top));
+    let near: BTreeSet<ScopeId> = state.path_up(changed).map(|above| above.id).chain(near).collect();
+    let mut notes = Vec::new();
+    for scope in near.into_iter().map(|id| state.scope(id)) {
+        if notes.len() >= MAX_NOTES {
+            break;
+        }
+        let Some(quota) = scope.quota(resource) else { continue };
+        let lower = if state.is_within(changed, scope.id) { state.scope(changed) } else { scope };
+        for item in quota.schedule() {
+            let Planned::Change { policy, fields } = &item.plan else { continue };
+            let new = quota.policy.changed(policy, fields.as_deref());
+            let limits = Limits { state, resource, replaced: &[(scope.id, Some(&new))] };
+            if limits.check_above(lower).is_ok() && (scope.id != changed || policy::check(&new).is_ok()) {
+                continue;
+            }
+            let fate = match is_binding(state, scope, resource, item, &new) {
+                true => "takes effect anyway",
+                false => "will be dropped unless it fits by then",
+            };
+            let (name, time) = (&state.resource(resource).name, time_text(item.start));
+            let text = format!(
+                "this conflicts with change {} of {} {name}, scheduled for {time}, which {fate}",
+                item.id, scope.path
+            );
+            notes.push(Note { scope: scope.path.clone(), text });
+        }
+    }
+    notes
+}

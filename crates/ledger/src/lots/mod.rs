@@ -1,0 +1,132 @@
+//! Lots: the price that a scope's spends paid, and the periods that counted them.
+//!
+//! Consecutive spends under equal conditions share a lot, so a spend leaves no row. Refunds and corrections draw on
+//! lots, and so return no more cost than was paid and free no more of a period than the scope has put into it. Spends
+//! before a scope's first lot are *unrecorded*: they had no price and no period, or predate cluster version 14.
+
+mod record;
+mod reversal;
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+pub(crate) use self::reversal::{Reversal, Selection};
+use crate::booking::timeline::Place;
+use crate::bounds::MAX_TOTAL;
+use crate::rows::RowKey;
+use crate::{HoldId, LogTime, ResourceId, Revision, ScopeId, State};
+
+/// The range of every count of units here.
+pub const UNITS: RangeInclusive<i128> = 0..=MAX_TOTAL;
+
+/// Consecutive spends of one budget by one scope. It ends where the next lot begins.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lot {
+    /// The revision of its first spend.
+    pub revision: Revision,
+    /// The times of its first and last spend.
+    pub times: (LogTime, LogTime),
+    /// Spent and not taken back.
+    pub units: i128,
+    pub paid: Option<Paid>,
+    /// The scopes whose period counted it, from its own up.
+    pub meters: Vec<ScopeId>,
+    /// Whether lots of different terms were merged into it, on the worst of them.
+    pub is_merged: bool,
+}
+
+/// The cost of a lot. It lies in the scope's lot of `budget` that spans the same revision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Paid {
+    pub budget: ResourceId,
+    pub price: Decimal,
+    pub units: i128,
+}
+
+/// The committed budget of a live hold.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Receipt {
+    /// Oldest first.
+    pub claims: Vec<Claim>,
+    /// The first two principals that committed any; none on an open cluster.
+    pub payers: Vec<Arc<str>>,
+}
+
+/// A hold's share of the lot that spans a revision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Claim {
+    pub place: (ScopeId, ResourceId),
+    pub revision: Revision,
+    pub units: i128,
+}
+
+/// The index of the lot that spans a revision.
+fn spanning(lots: &[Lot], revision: Revision) -> Option<usize> {
+    lots.partition_point(|lot| lot.revision <= revision).checked_sub(1)
+}
+
+impl State {
+    fn lots_at(&self, place: Place) -> &[Lot] {
+        self.lots.get(&place).map_or(&[], Vec::as_slice)
+    }
+
+    /// The start of a meter's current period, if that still counts the spends of a revision.
+    fn still_counts(&self, (scope, budget): Place, revision: Revision, now: LogTime) -> Option<LogTime> {
+        let quota = self.account(scope, budget)?.quota.as_ref()?;
+        let period = quota.counting(now).filter(|_| !quota.has_turned(now))?;
+        (1..=revision).contains(&quota.meter().first_spend).then_some(period.start)
+    }
+
+    /// Whether a principal other than this one has committed budget of a hold.
+    pub(crate) fn has_other_payer(&self, hold: HoldId, principal: &str) -> bool {
+        self.receipts
+            .get(&hold)
+            .is_some_and(|receipt| receipt.payers.iter().any(|payer| **payer != *principal))
+    }
+
+    pub(crate) fn drop_lots(&mut self, place: Place) {
+        if self.lots.contains_key(&place) {
+            self.mark(RowKey::Lots(place.0, place.1));
+            self.lots.remove(&place);
+        }
+    }
+
+    fn set_lots(&mut self, place: Place, lots: Vec<Lot>) {
+        if self.lots_at(place) != lots {
+            self.mark(RowKey::Lots(place.0, place.1));
+            self.lots.insert(place, lots);
+        }
+    }
+
+    fn set_receipt(&mut self, hold: HoldId, receipt: Receipt) {
+        let receipt = Some(receipt).filter(|receipt| *receipt != Receipt::default());
+        if self.receipts.get(&hold) != receipt.as_ref() {
+            self.mark(RowKey::Receipt(hold));
+            match receipt {
+                Some(receipt) => self.receipts.insert(hold, receipt),
+                None => self.receipts.remove(&hold),
+            };
+        }
+    }
+
+    /// Multiplies the units of a resource that has got more decimals.
+    pub(crate) fn rescale_lots(&mut self, resource: ResourceId, factor: i128) {
+        // Only cost that was refunded directly can reach the cap, and its lot returns none of that.
+        let scale = |of: ResourceId, units: &mut i128| {
+            *units = units.saturating_mul(if of == resource { factor } else { 1 }).min(MAX_TOTAL);
+        };
+        for (place, mut lots) in self.lots.clone() {
+            for lot in &mut lots {
+                scale(place.1, &mut lot.units);
+                lot.paid.iter_mut().for_each(|paid| scale(paid.budget, &mut paid.units));
+            }
+            self.set_lots(place, lots);
+        }
+        for (hold, mut receipt) in self.receipts.clone() {
+            receipt.claims.iter_mut().for_each(|claim| scale(claim.place.1, &mut claim.units));
+            self.set_receipt(hold, receipt);
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Folding the spends of an event into lots and receipts.
+
+use std::collections::BTreeMap;
+
+use rust_decimal::Decimal;
+
+use super::{Claim, Lot, Paid, Reversal, Selection, spanning};
+use crate::access::Identity;
+use crate::billing::CostKey;
+use crate::booking::timeline::Place;
+use crate::bounds::MAX_TOTAL;
+use crate::evolve::hold_of;
+use crate::price::COST;
+use crate::quota::Quota;
+use crate::rows::RowKey;
+use crate::{Amount, Body, Event, HoldId, LogTime, ResourceId, ResourceKind, Scope, State};
+
+/// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
+const MAX_LOTS: usize = 32;
+
+/// The budget that an event spends and takes back, in units.
+pub(crate) struct Spends {
+    /// By its lines; negative when taken back.
+    lines: BTreeMap<Place, i128>,
+    /// By prices, before the reversal's cost is taken off.
+    charges: BTreeMap<CostKey, i128>,
+    pub(crate) reversal: Reversal,
+}
+
+impl State {
+    /// Before the event is folded. `None` if it concerns no lot and no receipt.
+    #[inline]
+    pub(crate) fn spends_of(&self, event: &Event) -> Option<Box<Spends>> {
+        let hold = hold_of(event.body.plain());
+        let may_spend =
+            hold.is_some() || matches!(event.body.plain(), Body::Consumed(_) | Body::Refunded { .. });
+        let is_recorded = |scope, resource| {
+            self.resource(resource).kind == ResourceKind::Budget
+                && (!self.lots.is_empty()
+                    || !self.prices.is_empty()
+                    || hold.is_some() && self.has_auth()
+                    || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))
+        };
+        let is_concerned = may_spend
+            && self.is_exact()
+            && (matches!(event.body, Body::Annotated(_))
+                || hold.is_some_and(|hold| self.receipts.contains_key(&hold))
+                || event.touched.iter().any(|touched| is_recorded(touched.scope, touched.resource)));
+        is_concerned.then(|| Box::new(self.find_spends(event, hold)))
+    }
+
+    /// A `released` event does not tell a correction from a release, so the lines are derived from the counters.
+    fn find_spends(&self, event: &Event, hold: Option<HoldId>) -> Spends {
+        let (mut lines, mut charges) = (BTreeMap::<Place, i128>::new(), BTreeMap::new());
+        for touched in
+            event.touched.iter().filter(|it| self.resource(it.resource).kind == ResourceKind::Budget)
+        {
+            let change = self.units_of(touched.resource, touched.used_change);
+            *lines.entry((touched.scope, touched.resource)).or_default() += change;
+            if let Some(parent) = self.scope(touched.scope).parent {
+                *lines.entry((parent, touched.resource)).or_default() -= change;
+            }
+        }
+        if let Body::Annotated(annotated) = &event.body {
+            for charged in annotated.cost.iter().flat_map(|cost| &cost.charges) {
+                let units = self.units_of(charged.key.budget, charged.amount);
+                *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
+                charges.insert(charged.key, units);
+            }
+        }
+        let selection = match event.body.plain() {
+            Body::Refunded { spent_at, .. } => Selection::At(*spent_at),
+            _ => hold.and_then(|id| self.hold(id)).map_or(Selection::At(event.time), Selection::Of),
+        };
+        let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
+        let reversal = self.reversal(taken_back, selection, event.time);
+        reversal.costs.iter().for_each(|(key, units)| *charges.entry(*key).or_default() += units);
+        Spends { lines, charges, reversal }
+    }
+
+    fn units_of(&self, resource: ResourceId, number: Decimal) -> i128 {
+        number.mantissa()
+            * 10i128.pow(u32::from(self.resource(resource).decimals).saturating_sub(number.scale()))
+    }
+
+    /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
+    pub(crate) fn record_spends(&mut self, event: &Event, spends: Spends, time: LogTime) {
+        let Spends { mut lines, charges, reversal: Reversal { lots, mut receipt, unknown, .. } } = spends;
+        unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
+        lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
+        lines.retain(|_, units| *units > 0);
+        let cost = self.resource_ids.get(COST).copied();
+        // Cost goes first, since the other lots point into its lots.
+        let mut spent = BTreeMap::<_, i128>::new();
+        let charged = charges.iter().map(|(key, units)| ((key.scope, key.budget), *units));
+        for (place, units) in lines.iter().map(|(place, units)| (*place, *units)).chain(charged) {
+            *spent.entry((Some(place.1) != cost, place)).or_default() += units;
+        }
+        for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
+            let paid = cost.and_then(|budget| {
+                let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
+                Some(Paid { budget, price: self.tariff().price(scope, priced, budget, time)?, units })
+            });
+            let meters = self.enter_meters(place, time);
+            let is_plain = meters.is_empty() && charges.is_empty() && !self.lots.contains_key(&place);
+            if !is_plain {
+                self.add_lot(
+                    place,
+                    Lot {
+                        revision: event.revision,
+                        times: (time, time),
+                        units,
+                        paid,
+                        meters,
+                        is_merged: false,
+                    },
+                );
+            }
+        }
+        let Some(hold) = hold_of(event.body.plain()) else { return };
+        if self.hold(hold).is_none() {
+            return self.set_receipt(hold, Default::default());
+        }
+        if let Some((.., actor)) = event.cause.request().filter(|_| !lines.is_empty() && self.has_auth()) {
+            receipt.payers.push(Identity::of(actor).1.principal.into());
+            receipt.payers.dedup();
+            receipt.payers.truncate(2);
+        }
+        receipt.claims.extend(lines.into_iter().map(|(place, units)| Claim {
+            place,
+            revision: event.revision,
+            units,
+        }));
+        receipt.claims = self.live_claims(hold, &receipt.claims);
+        self.set_receipt(hold, receipt);
+    }
+
+    fn note_unknown(&mut self, place @ (scope, budget): Place, units: i128) {
+        let resource = self.resource(budget);
+        let amount = Amount::zero(resource.decimals).total(units);
+        let is_metered = self
+            .path_up(scope)
+            .filter_map(|above| above.quota(budget))
+            .any(|quota| quota.meter().period.is_some());
+        let matters = is_metered
+            || self.lots.contains_key(&place)
+            || !self.tariff().flows(scope, budget, amount, self.time).is_empty();
+        if units > 0 && matters {
+            let text = format!(
+                "the price and the periods of {amount} {} at {} are not on record, so less cost and period use may have \
+                 been returned than was charged",
+                resource.name,
+                self.scope(scope).path
+            );
+            self.note(scope, text);
+        }
+    }
+
+    /// The scopes whose period has just counted a spend.
+    fn enter_meters(&mut self, (scope, budget): Place, time: LogTime) -> Vec<crate::ScopeId> {
+        let counts = |scope: &&Scope| {
+            scope
+                .quota(budget)
+                .and_then(|quota| quota.counting(time))
+                .is_some_and(|period| period.start <= time)
+        };
+        let meters: Vec<_> = self.path_up(scope).filter(counts).map(|scope| scope.id).collect();
+        let revision = self.revision;
+        for &scope in &meters {
+            if self.scope(scope).quota(budget).is_some_and(|quota| quota.meter().first_spend == 0) {
+                self.change_account(scope, budget, |account| {
+                    account.quota.iter_mut().for_each(|quota| quota.meter_mut().first_spend = revision);
+                });
+            }
+        }
+        meters
+    }
+
+    fn add_lot(&mut self, place @ (scope, budget): Place, new: Lot) {
+        self.mark(RowKey::Lots(scope, budget));
+        let mut lots = std::mem::take(self.lots.entry(place).or_default());
+        let terms = |lot: &Lot| {
+            lot.paid.map(|paid| {
+                (paid.budget, paid.price, spanning(self.lots_at((scope, paid.budget)), lot.revision))
+            })
+        };
+        for lot in &mut lots {
+            lot.meters
+                .retain(|meter| self.still_counts((*meter, budget), lot.revision, new.times.0).is_some());
+        }
+        lots.push(new);
+        lots.dedup_by(|later, earlier| {
+            let are_alike = later.meters == earlier.meters && terms(later) == terms(earlier);
+            if are_alike {
+                earlier.absorb(later);
+            }
+            are_alike
+        });
+        if lots.len() > MAX_LOTS {
+            let second = Lot { is_merged: true, ..lots.remove(1) };
+            let Lot { units, paid, .. } = lots[0].absorb(&second);
+            if let Some(paid) = paid {
+                paid.units = paid.units.min(self.cost_of(budget, *units, paid.price, paid.budget));
+            }
+        }
+        self.lots.insert(place, lots);
+    }
+
+    /// One claim per lot, for no more than the hold still has committed: a release gives up the oldest.
+    fn live_claims(&self, hold: HoldId, claims: &[Claim]) -> Vec<Claim> {
+        let mut live: Vec<Claim> = Vec::new();
+        for line in self.hold(hold).into_iter().flat_map(|hold| &hold.lines) {
+            let (place, mut left) = ((line.scope, line.resource), line.used.units());
+            let lots = self.lots_at(place);
+            for claim in claims.iter().rev().filter(|claim| claim.place == place) {
+                let units = left.min(claim.units);
+                let Some(index) = spanning(lots, claim.revision).filter(|_| units > 0) else { continue };
+                let revision = lots[index].revision;
+                left -= units;
+                match live.last_mut().filter(|last| (last.place, last.revision) == (place, revision)) {
+                    Some(last) => last.units += units,
+                    None => live.push(Claim { place, revision, units }),
+                }
+            }
+        }
+        live.reverse();
+        live
+    }
+}
+
+impl Lot {
+    /// Adds the next lot, at the lower price and with the meters that counted both.
+    fn absorb(&mut self, later: &Self) -> &mut Self {
+        self.times.1 = self.times.1.max(later.times.1);
+        self.units += later.units;
+        self.is_merged |= later.is_merged;
+        self.meters.retain(|meter| later.meters.contains(meter));
+        self.paid = self.paid.zip(later.paid).filter(|(one, other)| one.budget == other.budget).map(
+            |(one, other)| Paid {
+                price: one.price.min(other.price),
+                units: (one.units + other.units).min(MAX_TOTAL),
+                ..one
+            },
+        );
+        self
+    }
+}

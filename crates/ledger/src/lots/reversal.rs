@@ -1,0 +1,153 @@
+//! Taking spends back out of their lots. Deciding and folding compute the same reversal, so events need not carry it.
+
+use std::collections::BTreeMap;
+
+use super::{Lot, Receipt, spanning};
+use crate::billing::CostKey;
+use crate::booking::timeline::Place;
+use crate::decide::spend::own_spend;
+use crate::price::COST;
+use crate::{Hold, LogTime, State};
+
+/// The spends that are taken back first.
+#[derive(Clone, Copy)]
+pub(crate) enum Selection<'a> {
+    /// Those nearest to a time, then earlier ones, then later ones.
+    At(LogTime),
+    /// Only those of a hold, newest first.
+    Of(&'a Hold),
+}
+
+/// The effect of a refund or a correction, in units.
+#[derive(Default)]
+pub(crate) struct Reversal {
+    /// By line. A correction may get less than it asks for, after refunds.
+    pub(crate) returned: BTreeMap<Place, i128>,
+    pub(crate) costs: BTreeMap<CostKey, i128>,
+    /// By meter: the change of its period, less the change of its lifetime total.
+    pub(crate) offsets: BTreeMap<Place, i128>,
+    /// By line: the units that were unrecorded, in a merged lot, or cost that was refunded by itself.
+    pub(super) unknown: BTreeMap<Place, i128>,
+    pub(super) lots: BTreeMap<Place, Vec<Lot>>,
+    pub(super) receipt: Receipt,
+}
+
+struct Reversing<'a> {
+    state: &'a State,
+    now: LogTime,
+    /// A period that began later is left alone.
+    spent_at: LogTime,
+    done: Reversal,
+}
+
+impl State {
+    /// Takes back so many units at each place.
+    pub(crate) fn reversal(
+        &self,
+        lines: impl Iterator<Item = (Place, i128)>,
+        selection: Selection<'_>,
+        now: LogTime,
+    ) -> Reversal {
+        let mut reversing = Reversing { state: self, now, spent_at: now, done: Reversal::default() };
+        match selection {
+            Selection::At(time) => reversing.spent_at = time,
+            Selection::Of(hold) => {
+                reversing.done.receipt = self.receipts.get(&hold.id).cloned().unwrap_or_default();
+            }
+        }
+        // Lines of cost go first: the cost of another line gets only the rest.
+        let mut lines: Vec<_> = lines.collect();
+        lines.sort_by_key(|(place, _)| (self.resource(place.1).name.as_str() != COST, *place));
+        for (place, units) in lines {
+            let recorded: i128 = self.lots_at(place).iter().map(|lot| lot.units).sum();
+            let unrecorded = (own_spend(self, place.0, place.1) - recorded).max(0);
+            let left = match selection {
+                Selection::At(time) => reversing.refund(place, units, unrecorded, time),
+                Selection::Of(hold) => reversing.correct(place, units, unrecorded, hold),
+            };
+            reversing.lower_totals(place, units - left);
+            reversing.done.returned.insert(place, units - left);
+        }
+        reversing.done.offsets.retain(|_, offset| *offset != 0);
+        reversing.done
+    }
+}
+
+impl Reversing<'_> {
+    /// Returns the units that it could not take back.
+    fn refund(&mut self, place: Place, mut left: i128, unrecorded: i128, time: LogTime) -> i128 {
+        let lots = self.state.lots_at(place);
+        let mut end = lots.iter().take_while(|lot| lot.times.0 <= time).count();
+        // The time comes from a client's clock, and may lie just before its spend.
+        if let Some((earlier, later)) = lots[..end].last().zip(lots.get(end)) {
+            end += usize::from(later.times.0 - time < time.saturating_sub(earlier.times.1));
+        }
+        (0..end).rev().for_each(|index| left -= self.draw(place, index, left));
+        left -= self.unknown(place, left.min(unrecorded));
+        (end..lots.len()).for_each(|index| left -= self.draw(place, index, left));
+        left
+    }
+
+    /// Returns the units that it could not take back.
+    fn correct(&mut self, place: Place, mut left: i128, unrecorded: i128, hold: &Hold) -> i128 {
+        let line = hold.lines.iter().find(|line| (line.scope, line.resource) == place);
+        let mut unclaimed = line.map_or(0, |line| line.used.units());
+        let mut claims = std::mem::take(&mut self.done.receipt.claims);
+        for claim in claims.iter_mut().rev().filter(|claim| claim.place == place) {
+            unclaimed -= claim.units;
+            let drawn = spanning(self.state.lots_at(place), claim.revision)
+                .map_or(0, |index| self.draw(place, index, left.min(claim.units)));
+            claim.units -= drawn;
+            left -= drawn;
+        }
+        self.done.receipt.claims = claims;
+        left - self.unknown(place, left.min(unrecorded).min(unclaimed.max(0)))
+    }
+
+    fn unknown(&mut self, place: Place, units: i128) -> i128 {
+        *self.done.unknown.entry(place).or_default() += units;
+        units
+    }
+
+    /// Takes up to `most` units out of a lot, with their cost, and returns how many.
+    fn draw(&mut self, place @ (scope, priced): Place, index: usize, most: i128) -> i128 {
+        let state = self.state;
+        let lot = &mut self.done.lots.entry(place).or_insert_with(|| state.lots_at(place).to_vec())[index];
+        let units = most.min(lot.units);
+        if units == 0 {
+            return 0;
+        }
+        lot.units -= units;
+        if lot.is_merged {
+            *self.done.unknown.entry(place).or_default() += units;
+        }
+        for meter in lot.meters.iter().map(|scope| (*scope, priced)) {
+            if state.still_counts(meter, lot.revision, self.now).is_some_and(|start| start <= self.spent_at) {
+                *self.done.offsets.entry(meter).or_default() -= units;
+            }
+        }
+        let Some(paid) = &mut lot.paid else { return units };
+        // The rest of the lot stays paid in full, so that many small refunds gain nothing by rounding.
+        let cost_of = |units| state.cost_of(priced, units, paid.price, paid.budget);
+        let spare = (paid.units - cost_of(lot.units)).max(0);
+        let cost = if lot.units == 0 { spare } else { spare.min(cost_of(units)) };
+        paid.units -= cost;
+        let budget = paid.budget;
+        if let Some(index) = spanning(state.lots_at((scope, budget)), lot.revision) {
+            let (owed, cost) = (cost, self.draw((scope, budget), index, cost));
+            self.unknown((scope, budget), owed - cost);
+            self.lower_totals((scope, budget), cost);
+            *self.done.costs.entry(CostKey { scope, priced, budget }).or_default() += cost;
+        }
+        units
+    }
+
+    /// Lifetime totals fall on the scope's present path, whichever periods counted the spend.
+    fn lower_totals(&mut self, (scope, budget): Place, units: i128) {
+        for scope in self.state.path_up(scope) {
+            if scope.quota(budget).is_some_and(|quota| quota.counting(self.now).is_some()) {
+                *self.done.offsets.entry((scope.id, budget)).or_default() += units;
+            }
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Notes: the side effects of a granted command that its caller may not expect.
+//!
+//! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
+
+use crate::decide::pending;
+use crate::quota::PolicyField;
+use crate::{Body, Command, Event, Grant, Labels, Limit, Path, Policy, ResourceId, ScopeId, State};
+
+/// Most notes of one request.
+pub(crate) const MAX_NOTES: usize = 32;
+
+/// Most parts of one request that are checked against scheduled changes.
+const MAX_CHECKED: u32 = 32;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Note {
+    /// The only scope that the text reveals anything of.
+    pub scope: Path,
+    pub text: String,
+}
+
+impl State {
+    /// Adds a note to the event that is being folded.
+    pub(crate) fn note(&mut self, scope: ScopeId, text: String) {
+        if self.notes.len() < MAX_NOTES {
+            self.notes.push((self.revision, Note { scope: self.scope(scope).path.clone(), text }));
+        }
+    }
+
+    /// The grant of an event with its notes, once the whole request is folded.
+    #[inline]
+    pub(crate) fn with_notes(&mut self, grant: Grant, command: &Command, event: &Event) -> Grant {
+        match event.body.plain() {
+            Body::QuotaSet { scope, resource, policy, previous, .. } => {
+                if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(command, event)) {
+                    self.note_removed(event, *scope, *resource, previous, policy);
+                }
+                self.note_conflicts(event, *scope, *resource);
+            }
+            Body::QuotaTransferred { from, to, resource, .. } => {
+                [from, to].into_iter().for_each(|side| self.note_conflicts(event, side.scope, *resource));
+            }
+            Body::ScopeMoved { scope, .. } if !self.quota_deadlines.is_empty() => {
+                for resource in self.catalogue().map(|(id, _)| id).collect::<Vec<_>>() {
+                    self.note_conflicts(event, *scope, resource);
+                }
+            }
+            _ if self.notes.is_empty() => return grant,
+            _ => {}
+        }
+        let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
+        grant.with_notes(own.map(|(_, note)| note.clone()).collect())
+    }
+
+    pub(crate) fn note_lost_labels(&mut self, id: ScopeId, new: &Labels) {
+        let scope = self.scope(id);
+        let lost: Vec<&str> =
+            scope.labels.iter().map(|(key, _)| key).filter(|key| new.get(key).is_none()).collect();
+        if !lost.is_empty() {
+            self.note(
+                id,
+                format!(
+                    "{} lost these labels: {}; an update keeps only the labels that it names",
+                    scope.path,
+                    lost.join(", ")
+                ),
+            );
+        }
+    }
+
+    fn add_note(&mut self, event: &Event, note: Note) {
+        if self.notes.len() < MAX_NOTES && self.notes.iter().all(|(_, other)| *other != note) {
+            self.notes.push((event.revision, note));
+        }
+    }
+
+    fn note_conflicts(&mut self, event: &Event, scope: ScopeId, resource: ResourceId) {
+        if self.notes.len() >= MAX_NOTES {
+            return;
+        }
+        // A later part may have deleted the scope.
+        if event.part.is_none_or(|part| part.index < MAX_CHECKED) && self.find_scope(scope).is_some() {
+            pending::conflicts(self, scope, resource).into_iter().for_each(|note| self.add_note(event, note));
+        }
+    }
+
+    fn note_removed(
+        &mut self,
+        event: &Event,
+        scope: ScopeId,
+        resource: ResourceId,
+        old: &Policy,
+        new: &Policy,
+    ) {
+        let Some(scope) = self.find_scope(scope).filter(|_| old.has_terms()).map(|scope| scope.path.clone())
+        else {
+            return;
+        };
+        let plain = Policy::new(Limit::Inherit, Default::default());
+        let has =
+            |policy, field| field != PolicyField::Limit && plain.changed(policy, Some(&[field])) != plain;
+        let removed =
+            PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| has(old, *field) && !has(new, *field));
+        let names: Vec<&str> = removed.map(|(_, name)| name).collect();
+        if !names.is_empty() {
+            let text = format!(
+                "{scope} {} lost these settings: {}; a patch (--patch) keeps the settings that it does not name",
+                self.resource(resource).name,
+                names.join(", ")
+            );
+            self.add_note(event, Note { scope, text });
+        }
+    }
+}
+
+fn replaces_policy(command: &Command, event: &Event) -> bool {
+    match command.unkeyed() {
+        Command::SetQuota(set) => set.fields.is_none(),
+        Command::Forced(forced) => replaces_policy(forced.command(), event),
+        Command::Batch(batch) => {
+            let part = event.part.and_then(|part| batch.commands().get(part.index as usize));
+            part.is_some_and(|part| replaces_policy(part, event))
+        }
+        _ => false,
+    }
+}

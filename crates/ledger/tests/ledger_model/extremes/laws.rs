@@ -1,0 +1,176 @@
+//! Promises to users, checked from events and readable figures alone, whatever the commands and their values.
+
+use std::collections::BTreeMap;
+
+use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::billing::CostKey;
+use quorate_ledger::quota::Planned;
+use quorate_ledger::rejection::Rule;
+use quorate_ledger::{
+    Body, Command, Event, LogTime, Rejection, Request, ResourceId, ScopeId, State, command, preview,
+};
+use rust_decimal::Decimal;
+
+type Place = (ScopeId, ResourceId);
+
+/// Stands for a balance that the events do not tell.
+const UNKNOWN: i128 = i128::MAX / 1024;
+
+/// Amounts are units of their resource.
+#[derive(Default)]
+pub struct Journal {
+    paid: BTreeMap<CostKey, i128>,
+    /// By quota and spender: its part of the current period, or more.
+    counted: BTreeMap<(Place, ScopeId), i128>,
+    has_forced: bool,
+}
+
+fn units(state: &State, resource: ResourceId, number: Decimal) -> i128 {
+    number.mantissa() * 10i128.pow(u32::from(state.resource(resource).decimals) - number.scale())
+}
+
+fn period_use(state: &State, (scope, resource): Place, time: LogTime) -> Option<i128> {
+    Some(state.account(scope, resource)?.quota.as_ref()?.period_at(time)?.used.units())
+}
+
+/// The change of each scope's own use, without that of its children.
+fn spenders(state: &State, event: &Event) -> BTreeMap<Place, i128> {
+    let mut own = BTreeMap::new();
+    for touched in &event.touched {
+        let change = units(state, touched.resource, touched.used_change);
+        for (scope, sign) in state.path_up(touched.scope).zip([1, -1]) {
+            *own.entry((scope.id, touched.resource)).or_default() += sign * change;
+        }
+    }
+    own
+}
+
+impl Journal {
+    /// Folds an event into the state. The laws hold from version 14 on.
+    pub fn follow(&mut self, state: &mut State, event: &Event) {
+        self.note_force(event);
+        if state.version() < 14 {
+            return state.evolve(event);
+        }
+        check_cut(state, event);
+        self.check_cost(state, event);
+        let is_mixed = match event.body.plain() {
+            Body::Resized { hold, .. } | Body::Released { hold, .. } => {
+                state.hold(*hold).unwrap().lines.len() > 1
+            }
+            Body::ResourceUpdated(_) => {
+                self.paid.values_mut().chain(self.counted.values_mut()).for_each(|units| *units = UNKNOWN);
+                return state.evolve(event);
+            }
+            _ => false,
+        };
+        let is_move = matches!(event.body, Body::ScopeMoved { .. });
+        let own = if is_move { BTreeMap::new() } else { spenders(state, event) };
+        let places = event.touched.iter().map(|touched| (touched.scope, touched.resource));
+        let before: Vec<_> = places.map(|place| (place, period_use(state, place, event.time))).collect();
+        let counts_now =
+            event.cause.request().is_some() && (is_move || own.values().any(|units| *units != 0));
+        state.evolve(event);
+        for (place, before) in before {
+            let own = || {
+                own.iter()
+                    .filter(|(spender, _)| spender.1 == place.1)
+                    .map(|(spender, units)| (spender.0, *units))
+            };
+            if before == Some(0)
+                && counts_now
+                && state.scope(place.0).quota(place.1).unwrap().policy.timing().period.is_some()
+            {
+                self.counted.retain(|(quota, _), _| *quota != place);
+            }
+            let mut spent = 0;
+            for (spender, units) in own().filter(|(spender, _)| state.is_within(*spender, place.0)) {
+                let counted = self.counted.entry((place, spender)).or_default();
+                *counted = if is_mixed { UNKNOWN } else { *counted + units.max(0) };
+                spent += units.max(0);
+            }
+            let Some((before, after)) =
+                before.zip(period_use(state, place, event.time)).filter(|_| counts_now && !is_mixed)
+            else {
+                continue;
+            };
+            let refunds: Vec<_> = own().filter(|(_, units)| *units < 0).collect();
+            let most = refunds
+                .iter()
+                .map(|(spender, units)| {
+                    (-units).min(self.counted.get(&(place, *spender)).copied().unwrap_or(0))
+                })
+                .sum();
+            let freed = before + spent - after;
+            assert!((0..=most).contains(&freed), "{place:?} frees {freed} of at most {most}: {event:#?}");
+            if let [(spender, _)] = refunds[..] {
+                *self.counted.entry((place, spender)).or_default() -= freed;
+            }
+        }
+    }
+
+    /// No scope gets more cost back for a resource than it paid for it.
+    fn check_cost(&mut self, state: &State, event: &Event) {
+        let Body::Annotated(annotated) = &event.body else { return };
+        for charge in annotated.cost.iter().flat_map(|cost| &cost.charges) {
+            let paid = self.paid.entry(charge.key).or_default();
+            *paid += units(state, charge.key.budget, charge.amount);
+            assert!(*paid >= 0, "more cost is returned than was paid: {event:#?}");
+        }
+    }
+
+    fn note_force(&mut self, event: &Event) {
+        let is_told = |grant: quorate_ledger::Grant| {
+            !grant.details().parts.is_empty()
+                || grant.details().warnings.iter().any(|it| it.rule == Rule::Booked)
+        };
+        self.has_forced |= event.verdict().is_ok_and(is_told)
+            || matches!(event.body, Body::ClusterUpgraded { version: 13, .. });
+    }
+
+    /// An open booking can be drawn in full, unless a command was forced and told that it breaks one.
+    pub fn check_bookings(&self, state: &mut State, now: LogTime) {
+        let open = state
+            .bookings_from(0)
+            .filter(|it| !self.has_forced && it.holds.is_empty() && it.windows[0].start <= now);
+        for booking in open.cloned().collect::<Vec<_>>() {
+            let booked = &booking.lines[0];
+            let (scope, resource) =
+                (state.scope(booked.scope).path.clone(), state.resource(booked.resource).name.clone());
+            let line = command::Line {
+                scope,
+                resource: resource.clone(),
+                amount: booked.amount.number(),
+                minimum: None,
+                if_sequence: None,
+            };
+            let reserve = command::Reserve::new(vec![line]).unwrap();
+            let command =
+                Command::ReserveBooked(command::ReserveBooked { reserve, booking: booking.id }.into());
+            let actor = Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("");
+            let request =
+                Request { id: Default::default(), fingerprint: [0; 16], actor, reason: "".into(), command };
+            let Err(rejection) = preview(state, now, &request).outcomes.remove(0).verdict else { continue };
+            let is_broken = match &*rejection {
+                Rejection::Denied(all) => {
+                    all.iter().any(|it| it.quota.resource == resource && it.rule != Rule::Rate)
+                }
+                other => matches!(other, Rejection::UnknownQuotas(_)),
+            };
+            assert!(!is_broken, "{booking:?} cannot be drawn: {rejection:?}");
+        }
+    }
+}
+
+/// A scheduled cut is not dropped for another limit, or for the terms of the old one.
+fn check_cut(state: &State, event: &Event) {
+    let Body::ScheduleFailed { scope, resource, id, rejection, .. } = &event.body else { return };
+    let quota = state.scope(*scope).quota(*resource).unwrap();
+    let item = quota.schedule().iter().find(|item| item.id == *id).unwrap();
+    let Planned::Change { policy, fields } = &item.plan else { panic!("an override is dropped") };
+    let limits = quota.policy.changed(policy, fields.as_deref()).effective().zip(quota.policy.effective());
+    assert!(
+        limits.is_none_or(|(new, old)| new >= old) || matches!(**rejection, Rejection::Uncountable(_)),
+        "a cut is dropped: {event:#?}"
+    );
+}

@@ -1,0 +1,43 @@
+//! Answers name the side effects of a command, and the booking that is in its way.
+
+use crate::command_line::Shell;
+use crate::harness::{Cluster, Settings};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn notes_reach_the_callers_that_see_their_scope() {
+    let cluster = Cluster::form(Settings { nodes: 3, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    for words in [
+        "scope create o",
+        "scope create o/a",
+        "scope create o/a/u",
+        "quota set o api_calls 100 --period month",
+    ] {
+        shell.answer(words).await;
+    }
+    for words in ["quota set o api_calls 100 --preview", "quota set o api_calls 100"] {
+        let answer = shell.answer(words).await;
+        assert!(answer.contains("note: o api_calls lost these settings: period;"), "{answer}");
+    }
+    shell.answer("quota set o api_calls 0 --at +1d").await;
+    let flag = |made: serde_json::Value| format!("--token {}", made["token"].as_str().expect("a token"));
+    let admin = flag(shell.json("auth init").await);
+    let manager = flag(shell.json(&format!("{admin} auth key create lead --role manager --scope o/a")).await);
+    let hidden = shell.answer(&format!("{manager} quota set o/a/u api_calls 10")).await;
+    assert!(!hidden.contains("note"), "{hidden}");
+    let told = shell.json(&format!("{admin} quota set o/a/u api_calls 20")).await;
+    assert!(told["notes"][0].as_str().is_some_and(|note| note.contains("takes effect anyway")), "{told}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_denied_renewal_names_the_next_booking_and_not_its_own() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    shell.answer("scope create o").await;
+    shell.answer("quota set o vcpus 8").await;
+    let id = |made: serde_json::Value| made["booking_id"].to_string().replace('"', "");
+    let own = id(shell.json("booking create o:vcpus=8 --until +1h").await);
+    let next = id(shell.json("booking create o:vcpus=8 --from +2h --until +3h").await);
+    shell.answer(&format!("reserve o:vcpus=8 --booking {own} --key job")).await;
+    shell.failure("renew --hold-key job 4h", 3, &[&format!("booking {next}")]).await;
+}
