@@ -32,6 +32,12 @@ struct Changes {
     /// How many scopes a tenant's subtree may have before the tenant can make no more
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::ScopeLimit.range()))]
     scope_limit: Option<u64>,
+    /// How many live holds and booked windows a tenant's subtree may have; 0 for any number
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::HoldLimit.range()))]
+    hold_limit: Option<u64>,
+    /// How many holds one log entry charges for time or for a new price
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::AccrualBatch.range()))]
+    accrual_batch: Option<u64>,
 }
 
 fn key_window(text: &str) -> Result<u64, String> {
@@ -45,9 +51,17 @@ fn key_window(text: &str) -> Result<u64, String> {
 
 impl SettingsArgs {
     fn asked(&self) -> Option<v1::ClusterSettings> {
-        let Changes { request_capacity, key_window, key_capacity, scope_limit } = self.changes;
-        Some(v1::ClusterSettings { request_capacity, key_window_ms: key_window, key_capacity, scope_limit })
-            .filter(|asked| *asked != v1::ClusterSettings::default())
+        let Changes { request_capacity, key_window, key_capacity, scope_limit, hold_limit, accrual_batch } =
+            self.changes;
+        Some(v1::ClusterSettings {
+            request_capacity,
+            key_window_ms: key_window,
+            key_capacity,
+            scope_limit,
+            hold_limit,
+            accrual_batch,
+        })
+        .filter(|asked| *asked != v1::ClusterSettings::default())
     }
 
     pub(super) fn has_request_id(&self) -> bool {
@@ -78,13 +92,21 @@ impl SettingsArgs {
 
 /// The settings that a message has, by the names of their flags.
 fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
-    let v1::ClusterSettings { request_capacity, key_window_ms, key_capacity, scope_limit } =
-        settings.copied().unwrap_or_default();
+    let v1::ClusterSettings {
+        request_capacity,
+        key_window_ms,
+        key_capacity,
+        scope_limit,
+        hold_limit,
+        accrual_batch,
+    } = settings.copied().unwrap_or_default();
     let all = [
         ("request-capacity", request_capacity.map(|count| count.to_string())),
         ("key-window", key_window_ms.map(span_text)),
         ("key-capacity", key_capacity.map(|count| count.to_string())),
         ("scope-limit", scope_limit.map(|count| count.to_string())),
+        ("hold-limit", hold_limit.map(|count| count.to_string())),
+        ("accrual-batch", accrual_batch.map(|count| count.to_string())),
     ];
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }

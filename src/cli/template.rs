@@ -80,6 +80,9 @@ pub struct ApplyTemplateArgs {
     /// Only if the template is at this version
     #[arg(long, value_name = "N")]
     if_template_version: Option<u64>,
+    /// Lower limits even below those of children, and below what is booked
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     preview: Preview,
 }
@@ -177,13 +180,14 @@ impl ListTemplatesArgs {
 
 impl ApplyTemplateArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { scope, template, if_template_version, preview } = self;
+        let Self { scope, template, if_template_version, force, preview } = self;
         let what = format!("template {template}");
         let place = scope.clone();
         let message = v1::ApplyTemplateRequest {
             scope,
             template,
             if_template_version,
+            force,
             validate_only: preview.is_wanted(),
             ..Default::default()
         };

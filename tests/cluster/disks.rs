@@ -177,7 +177,8 @@ impl SmallDisk {
     }
 
     fn ballast(&self) -> PathBuf {
-        let path = self.path.join("ballast");
+        // A symbolic link would lead out of the namespace, and the ballast would fill the real disk.
+        let path = self.path.canonicalize().expect("the mount point is there").join("ballast");
         let within = path.strip_prefix("/").expect("an absolute path");
         PathBuf::from(format!("/proc/{}/root", self.holder.id())).join(within)
     }

@@ -2,7 +2,7 @@
 
 pub(crate) use quorate_ledger::access::Permission;
 use quorate_ledger::access::{
-    AccessChange, ApiKey, Assignment, NewKey, Permissions, Principal, PrincipalName, TokenHash,
+    AccessChange, ApiKey, Assignment, KeyOrigin, NewKey, Permissions, Principal, PrincipalName, TokenHash,
 };
 use quorate_ledger::{Malformed, Path, ScopeId};
 use quorate_proto::storage::v1 as storage;
@@ -78,6 +78,9 @@ pub(super) fn decode(change: &Change) -> Result<AccessChange, Malformed> {
         Change::RotateApiKey(rotate) => {
             AccessChange::RotateKey(new_key(&rotate.name, &rotate.token_hash, rotate.expires_at_ms)?)
         }
+        Change::RevokeApiKey(revoke) if revoke.cascade => {
+            AccessChange::RevokeKeyCascading(PrincipalName::of_key("name", &revoke.name)?)
+        }
         Change::RevokeApiKey(revoke) => AccessChange::RevokeKey(PrincipalName::of_key("name", &revoke.name)?),
         Change::GrantRole(grant) => {
             AccessChange::Grant(assignment(&grant.principal, &grant.role, &grant.scope)?)
@@ -120,8 +123,13 @@ pub(super) fn encode(change: &AccessChange) -> Change {
                 ..Default::default()
             })
         }
-        AccessChange::RevokeKey(name) => {
-            Change::RevokeApiKey(v1::RevokeApiKeyRequest { name: name.to_string(), ..Default::default() })
+        AccessChange::RevokeKey(name) | AccessChange::RevokeKeyCascading(name) => {
+            let cascade = matches!(change, AccessChange::RevokeKeyCascading(_));
+            Change::RevokeApiKey(v1::RevokeApiKeyRequest {
+                name: name.to_string(),
+                cascade,
+                ..Default::default()
+            })
         }
         AccessChange::Grant(grant) => {
             let v1::RoleGrant { principal, role, scope } = encode_assignment(grant);
@@ -155,11 +163,16 @@ pub(super) fn into_command(change: Change) -> Message {
 }
 
 pub(super) fn encode_row(principal: &Principal) -> storage::PrincipalRow {
+    let origin = principal.origin().cloned().unwrap_or_default();
     let key = principal.key.as_ref().map(|key| storage::ApiKeyRow {
         token_hash: key.hash.to_vec(),
         scope_id: key.home.map(|id| id.0),
         created_at_ms: key.created_at,
         expires_at_ms: key.expires_at.unwrap_or(0),
+        maker: origin.maker,
+        parent_principal_id: origin.parent,
+        tenant: origin.tenant,
+        tenant_scope_ids: origin.subtrees.iter().map(|id| id.0).collect(),
     });
     let grants = principal.grants.iter();
     let grants = grants
@@ -175,11 +188,21 @@ pub(super) fn encode_row(principal: &Principal) -> storage::PrincipalRow {
 pub(super) fn decode_row(row: storage::PrincipalRow) -> Result<Principal, Corrupt> {
     let malformed = Corrupt::from_malformed(WHAT);
     let key = |key: storage::ApiKeyRow| {
+        if key.parent_principal_id.is_some_and(|parent| parent >= row.principal_id) {
+            return Err(Corrupt::new(WHAT, "a key is older than its maker"));
+        }
+        let origin = KeyOrigin {
+            maker: key.maker,
+            parent: key.parent_principal_id,
+            tenant: key.tenant,
+            subtrees: key.tenant_scope_ids.into_iter().map(ScopeId).collect(),
+        };
         Ok::<_, Corrupt>(ApiKey::from_fields(
             array(&key.token_hash, WHAT, "token_hash")?,
             key.scope_id.map(ScopeId),
             key.created_at_ms,
             Some(key.expires_at_ms).filter(|ms| *ms > 0),
+            Some(origin).filter(|origin| !origin.maker.is_empty()),
         ))
     };
     let grant = |grant: &storage::GrantRow| Ok((grant.scope_id.map(ScopeId), name("role", &grant.role)?));

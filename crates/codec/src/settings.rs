@@ -11,6 +11,8 @@ fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64
         Setting::KeyWindow => &mut message.key_window_ms,
         Setting::KeyCapacity => &mut message.key_capacity,
         Setting::ScopeLimit => &mut message.scope_limit,
+        Setting::HoldLimit => &mut message.hold_limit,
+        Setting::AccrualBatch => &mut message.accrual_batch,
     }
 }
 

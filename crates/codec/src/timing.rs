@@ -86,6 +86,7 @@ pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
         period: meter.period.map(period),
         suspended: meter.suspended.map(period),
         first_spend_revision: meter.first_spend,
+        forfeited: meter.forfeited.map(|amount| amount.to_string()).unwrap_or_default(),
         deficit: if deficit == 0 { String::new() } else { deficit.to_string() },
         deficit_at_ms: at,
         denials: meter.denials,
@@ -114,6 +115,7 @@ pub(super) fn decode_meter(
     let mut meter = Meter::default();
     meter.period = row.period.map(period).transpose()?;
     meter.suspended = row.suspended.map(period).transpose()?;
+    meter.forfeited = said(&row.forfeited).map(amount).transpose()?;
     meter.first_spend = row.first_spend_revision;
     meter.bucket = Bucket { deficit, at: row.deficit_at_ms };
     (meter.denials, meter.exhausted) = (row.denials, row.exhausted);

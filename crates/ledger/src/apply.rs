@@ -1,22 +1,18 @@
 //! The one way in: log entries become outcomes and events.
 
-use std::collections::BTreeSet;
-
-use quorate_base::planted::{Bug, planted};
-
 use super::access::{Asker, IdSpaces, Remembered};
 use super::automation::{Reactor, auto_create};
 use super::command::Command;
 use super::decide::{Context, Decision};
-use super::event::{Body, Cause, Event, Part};
+use super::event::{Cause, Event, Part};
 use super::evolve::combined;
-use super::hold::{Hold, HoldId};
 use super::key::KeyedCause;
 use super::outcome::{Grant, Outcome, Verdict};
 use super::rejection::{Malformed, Rejection};
 use super::request::{AHEAD_MS, Request};
 use super::state::State;
-use super::warm::{TOGETHER, warm, warm_due};
+use super::sweep::{settle_first, sweep};
+use super::warm::{TOGETHER, warm};
 use super::{LogTime, bulk, decide};
 
 /// How many holds one entry lets expire. The others follow with the next entry, so that no entry
@@ -206,7 +202,7 @@ pub(super) fn carry_out(
     };
     state.notes.clear();
     let before = state.revision();
-    settle_moving(state, now, &request.command, events);
+    settle_first(state, now, &request.command, events);
     let decision = match bulk::parts(state, now, request, &cause) {
         Some(Ok(parts)) => {
             let grants: Vec<Grant> = parts
@@ -259,38 +255,9 @@ pub(super) fn carry_out(
     event.verdict().map(|grant| state.with_notes(grant, &request.command, event))
 }
 
-/// Charges the accruals below the scopes that a command moves, while their periods are still the old ones.
-#[inline]
-pub(super) fn settle_moving(state: &mut State, now: LogTime, command: &Command, events: &mut Vec<Event>) {
-    let commands = match command.unkeyed() {
-        _ if state.billings.is_empty() || !state.is_exact() => return,
-        // With its renames, since a later part can move a scope by its new name.
-        Command::Batch(batch) => batch.commands(),
-        command @ Command::MoveScope(moved) if moved.from.parent() != moved.to.parent() => {
-            std::slice::from_ref(command)
-        }
-        _ => return,
-    };
-    let moved = |command: &Command| match command.unkeyed() {
-        Command::MoveScope(moved) => Some(state.scope_at(&moved.from)?.id),
-        _ => None,
-    };
-    for scope in commands.iter().filter_map(moved).collect::<BTreeSet<_>>() {
-        let is_unsettled = |hold: &&Hold| {
-            !hold.is_expired(now)
-                && state.billing(hold.id).is_some_and(|billing| {
-                    billing.since < now && billing.lines.iter().any(|line| !line.hourly.is_zero())
-                })
-        };
-        for hold in state.holds_within(scope).filter(is_unsettled).cloned().collect::<Vec<_>>() {
-            by_time(state, now, &Default::default(), events, |cx| decide::bill::accrue(cx, &hold, now));
-        }
-    }
-}
-
 /// Makes a decision the next event, and folds it into the state.
 #[inline]
-fn happened<'a>(
+pub(super) fn happened<'a>(
     state: &mut State,
     now: LogTime,
     cause: Cause,
@@ -321,64 +288,6 @@ pub(super) fn happened_as<'a>(
     let event = events.last().expect("an event was pushed");
     state.fold(event);
     event
-}
-
-/// What time does by itself: first to quotas and transfers, then to holds.
-pub(super) fn sweep(
-    state: &mut State,
-    now: LogTime,
-    refused: Option<RefusedClock>,
-    events: &mut Vec<Event>,
-    hand_over: &mut dyn FnMut(&mut Vec<Event>),
-) {
-    if let Some(RefusedClock { clock, node }) = refused {
-        let decision = Decision { body: Body::TimeRefused { clock, node }, touched: Vec::new() };
-        happened(state, now, Cause::Time, decision, events);
-    }
-    let nobody = std::sync::Arc::from("");
-    // All of it: commands of this entry must not be decided under limits that have ended. Each was
-    // scheduled by a command of its own.
-    while let Some(due) = state.next_due(now) {
-        by_time(state, now, &nobody, events, |cx| decide::due(cx, due));
-    }
-    for expired in 0..SWEEP {
-        let Some(hold) = next_due(state, now) else {
-            break;
-        };
-        if expired % TOGETHER == 0 {
-            hand_over(events);
-            warm_due(state, now);
-        }
-        by_time(state, now, &nobody, events, |cx| decide::settle::expire(cx, hold));
-    }
-}
-
-/// Time cannot be refused. If a cost is uncountable, as one that cluster version 13 admitted can be, a rejection goes
-/// on record and the countable part is charged.
-fn by_time(
-    state: &mut State,
-    now: LogTime,
-    actor: &std::sync::Arc<str>,
-    events: &mut Vec<Event>,
-    decide: impl Fn(Context<'_>) -> decide::Decided,
-) {
-    let decide = |state: &State, force| decide(Context { state, now, actor, places_later: false, force });
-    let decision = decide(state, false).unwrap_or_else(|rejection| {
-        happened(state, now, Cause::Time, decide::rejected("Accrue", rejection), events);
-        decide(state, true).expect("a capped cost is countable")
-    });
-    happened(state, now, Cause::Time, decision, events);
-}
-
-/// The hold that expires next, if its time is up.
-fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
-    let is_due = |time: LogTime| time <= now && !(planted(Bug::ExpiredHoldLives) && now - time < 500);
-    if planted(Bug::OrderOfTheNode) && state.changed.len() % 2 == 1 {
-        let deadlines = state.hold_deadlines.iter().map(|(key, ())| key);
-        return deadlines.take_while(|(time, _)| is_due(*time)).last().map(|(_, hold)| hold);
-    }
-    let (_, hold) = state.hold_deadlines.first().map(|(key, ())| key).filter(|(time, _)| is_due(*time))?;
-    Some(hold)
 }
 
 /// First in the order of precedence: a repeat gets the first outcome, and an id that cannot be
@@ -438,6 +347,7 @@ fn admit(state: &State, now: LogTime, request: &Request, asker: Option<&Asker>) 
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
 
     use super::super::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
     use super::super::hold::CLOSED_HOLDS_KEPT;

@@ -56,7 +56,10 @@ pub(super) fn parts_up_to(
     cause: &Cause,
     most: usize,
 ) -> Option<Result<Vec<Event>, Box<Decision>>> {
-    let command = request.command.unkeyed();
+    let (command, force) = match request.command.unkeyed() {
+        Command::Forced(forced) => (forced.command(), true),
+        command => (command, false),
+    };
     let name = command.verb();
     let is_document = !matches!(command, Command::Batch(_));
     if !matches!(
@@ -81,6 +84,7 @@ pub(super) fn parts_up_to(
         cause,
         is_document,
         has_reshaped: false,
+        force,
         places: Vec::new(),
         events: Vec::new(),
         touched: 0,
@@ -135,6 +139,8 @@ struct Parts<'a> {
     is_document: bool,
     /// A part has made, moved or relabelled a scope.
     has_reshaped: bool,
+    /// Of a template: the limits below and bookings give way.
+    force: bool,
     places: Vec<Place>,
     events: Vec<Event>,
     /// How many accounts they touched, and scopes they moved along with others.
@@ -157,8 +163,8 @@ impl Parts<'_> {
             state: self.state,
             now: self.now,
             actor: self.actor,
-            places_later: self.is_document,
-            force: false,
+            places_later: self.is_document && !self.force,
+            force: self.force,
         }
     }
 
@@ -276,7 +282,7 @@ impl Parts<'_> {
     }
 
     fn check_places(&self) -> Done {
-        if !self.is_document {
+        if !self.is_document || self.force {
             return Ok(());
         }
         self.places.iter().try_for_each(|place| match place {

@@ -1,16 +1,54 @@
 //! The order and the time in which overdue deadlines take effect.
 
 use crate::quota::{Planned, Policy};
+use crate::settings::Setting;
 use crate::state::{Due, State};
-use crate::{HoldId, LogTime, ResourceId, ScopeId};
+use crate::{Event, HoldId, LogTime, ResourceId, ScopeId};
+
+/// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
+const MAX_BACKLOG_MS: u64 = 60_000;
 
 impl State {
-    /// The next deadline up to a time. Accruals go before a change of policy at the same time, which turns the period.
-    pub(crate) fn next_due(&self, now: LogTime) -> Option<Due> {
-        let &(time, first) = self.policy_deadlines.first().filter(|(time, _)| *time <= now)?;
-        let mut accruals =
-            self.policy_deadlines.range((time, Due::Billing(0))..=(time, Due::Billing(HoldId::MAX)));
-        Some(accruals.next().filter(|_| self.is_exact()).map_or(first, |(_, due)| *due))
+    /// The next deadline up to a time, after so many of cost in this entry. Accruals go before a change of policy at the
+    /// same time, which turns the period.
+    pub(crate) fn next_due(&self, now: LogTime, charged: u64) -> Option<Due> {
+        let defers = self.is_exact() && charged >= self.settings().get(Setting::AccrualBatch);
+        let horizon = if defers { now.saturating_sub(MAX_BACKLOG_MS) } else { now };
+        let cost = self.cost_deadlines.first().filter(|(time, _)| *time <= horizon);
+        let policy = self.policy_deadlines.first().filter(|(time, _)| *time <= now);
+        let order = |&&(time, due): &&(LogTime, Due)| {
+            (time, !(self.is_exact() && matches!(due, Due::Billing(_))), due)
+        };
+        cost.into_iter().chain(policy).min_by_key(order).map(|(_, due)| *due)
+    }
+
+    /// Whether accruals that were due by a time still wait.
+    #[inline]
+    pub(crate) fn has_backlog(&self, time: LogTime) -> bool {
+        self.cost_deadlines.first().is_some_and(|(due, _)| *due <= time) && self.is_exact()
+    }
+
+    pub(crate) fn is_in_backlog(&self, hold: HoldId, now: LogTime) -> bool {
+        self.has_backlog(now)
+            && self.billing(hold).and_then(|billing| billing.due).is_some_and(|due| due <= now)
+    }
+
+    /// The periods that an event turns may still get accruals from the backlog.
+    #[inline]
+    pub(crate) fn turn_before_backlog(&mut self, event: &Event, at: LogTime) {
+        if !self.has_backlog(at) {
+            return;
+        }
+        for touched in &event.touched {
+            let quota =
+                self.account(touched.scope, touched.resource).and_then(|account| account.quota.as_ref());
+            let turned = quota.filter(|quota| quota.has_turned(at)).and_then(|quota| quota.period_at(at));
+            if turned.is_some_and(|period| self.has_backlog(period.start)) {
+                self.change_account(touched.scope, touched.resource, |account| {
+                    account.quota.iter_mut().for_each(|quota| quota.turn_provisionally(at))
+                });
+            }
+        }
     }
 
     /// When the first deadline changes its quotas. With a period that is its own time, however late it is recorded:

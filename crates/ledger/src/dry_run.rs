@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use super::LogTime;
-use super::apply::sweep;
 use super::automation::{Reactor, auto_create};
 use super::command::{Command, Reserve};
 use super::decide::reserve::reserve_unexplained;
@@ -14,6 +13,7 @@ use super::event::{Cause, Event};
 use super::outcome::Verdict;
 use super::rejection::Rejection;
 use super::state::State;
+use super::sweep::sweep;
 
 /// The state in which a reservation was decided.
 #[derive(Clone, Copy)]
@@ -66,6 +66,12 @@ pub fn dry_run_each(
                 return DryRun { state, now, actor }.decide(reserve);
             }
             first
+        });
+        let decided = decided.and_then(|decision| {
+            asker
+                .iter()
+                .try_for_each(|asker| asker.permit(state, now)?.decision(&decision.body))
+                .map(|()| decision)
         });
         let revision = state.revision() + 1;
         let verdict = decided.map_err(Box::new).and_then(|Decision { body, touched }| {

@@ -99,6 +99,7 @@ pub mod rows;
 pub mod scope;
 pub mod settings;
 pub mod state;
+mod sweep;
 pub mod template;
 pub mod text;
 pub mod timing;

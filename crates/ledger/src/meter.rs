@@ -31,6 +31,9 @@ pub struct Meter {
     /// A period that was taken off the policy. It counts on until its end, in case it is put back.
     #[doc(hidden)]
     pub suspended: Option<PeriodUse>,
+    /// The balance of the last period that did not roll over, if accruals of that period were still to come.
+    #[doc(hidden)]
+    pub forfeited: Option<Amount>,
 }
 
 /// What is used in one period.
@@ -203,16 +206,48 @@ impl Quota {
         let timing = self.policy.timing();
         let Some(calendar) = timing.calendar() else { return last };
         let index = calendar.index_at(now);
-        let balance = self.effective().map_or(0, |limit| {
-            let left = limit.units() + last.rolled_over.units() - last.used.units();
-            let left = if timing.carry_overage { left } else { left.max(0) };
-            let idle = (index - calendar.index_at(last.end)).max(0);
-            let balance = left.saturating_add(limit.units().saturating_mul(idle.into()));
-            balance.min(timing.rollover.map_or(0, Amount::units))
-        });
+        let balance = self
+            .balance(last, index - calendar.index_at(last.end))
+            .min(timing.rollover.map_or(0, Amount::units));
         let window = calendar.period(index, now);
         let (used, rolled_over) = (last.used.total(-balance), last.used.total(balance));
         PeriodUse { start: window.start, end: window.end, used, rolled_over }
+    }
+
+    /// The units left of a period and of the idle ones after it.
+    fn balance(&self, last: PeriodUse, idle: i64) -> i128 {
+        self.effective().map_or(0, |limit| {
+            let left = limit.units() + last.rolled_over.units() - last.used.units();
+            let left = if self.policy.timing().carry_overage { left } else { left.max(0) };
+            left.saturating_add(limit.units().saturating_mul(idle.max(0).into()))
+        })
+    }
+
+    /// Turns the period so that [`Self::count_late`] can correct its balance.
+    pub(super) fn turn_provisionally(&mut self, now: LogTime) {
+        let (Some(period), Some(_)) = (self.period_at(now), self.effective()) else { return };
+        let Some(last) = self.period_at(period.start.saturating_sub(1)) else { return };
+        let forfeited = last.used.total(self.balance(last, 0) - period.rolled_over.units());
+        self.turn(now);
+        self.meter_mut().forfeited = Some(forfeited);
+    }
+
+    /// Takes a charge of the last period off the balance that it left.
+    #[cold]
+    fn count_late(&mut self, spent_at: LogTime, mut units: i128) {
+        let carries = self.policy.timing().carry_overage;
+        let Meter { period, suspended, forfeited: Some(forfeited), .. } = self.meter_mut() else { return };
+        let Some(period) = period.as_mut().or(suspended.as_mut()).filter(|period| spent_at < period.start)
+        else {
+            return;
+        };
+        for left in [forfeited, &mut period.rolled_over] {
+            let taken = units.min(left.units());
+            (*left, units) = (left.total(left.units() - taken), units - taken);
+        }
+        if carries {
+            period.used = period.used.total(period.used.units() + units);
+        }
     }
 
     /// Its token bucket at a time.
@@ -239,7 +274,7 @@ impl Quota {
         if self.has_turned(now) {
             let period = self.period_at(now);
             let meter = self.meter_mut();
-            (meter.period, meter.exhausted, meter.first_spend) = (period, false, 0);
+            (meter.period, meter.exhausted, meter.first_spend, meter.forfeited) = (period, false, 0, None);
             self.live_mut().clocks = Clocks::default();
         }
     }
@@ -254,6 +289,11 @@ impl Quota {
                 meter.period.iter_mut().chain(meter.suspended.iter_mut().filter(|it| metering.at < it.end))
             {
                 period.used = metering.used(period, used_change, width);
+            }
+            if meter.forfeited.is_some()
+                && let Some(spent_at) = metering.spent_at
+            {
+                self.count_late(spent_at, used_change.max(0));
             }
         }
         if metering.takes_tokens
@@ -280,6 +320,7 @@ impl Quota {
             let window = calendar.period_at(now);
             let kept = meter.period.filter(|_| old.period.is_some()).or(self.suspended_at(now));
             (meter.suspended, meter.first_spend) = (None, kept.map_or(0, |_| meter.first_spend));
+            meter.forfeited.take_if(|_| kept.is_none_or(|period| period.start != window.start));
             meter.period = Some(PeriodUse {
                 start: window.start,
                 end: window.end,

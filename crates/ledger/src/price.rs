@@ -1,5 +1,7 @@
 //! Prices: what a unit of a resource adds to a budget, by scope and by time.
 
+use std::collections::BTreeSet;
+
 use ethnum::I256;
 use rust_decimal::Decimal;
 
@@ -75,6 +77,18 @@ impl State {
     pub fn prices_from(&self, key: Option<PriceKey>) -> impl Iterator<Item = (PriceKey, &[PriceStep])> {
         let first = PriceKey { resource: ResourceId(0), scope: None, budget: ResourceId(0) };
         self.prices.range(key.unwrap_or(first)..).map(|(key, steps)| (*key, &steps[..]))
+    }
+
+    /// The resources whose cost depends on the price of one: itself, and the capacities that accrue it.
+    pub(super) fn priced_through(&self, resource: ResourceId) -> BTreeSet<ResourceId> {
+        let is_budget = self.resource(resource).kind == ResourceKind::Budget;
+        let accruing = self.prices.keys().take_while(|_| is_budget).filter(|key| key.budget == resource);
+        accruing.map(|key| key.resource).chain([resource]).collect()
+    }
+
+    pub(super) fn is_priced(&self, resource: ResourceId) -> bool {
+        let first = PriceKey { resource, scope: None, budget: ResourceId(0) };
+        self.prices.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
     }
 
     /// The keys of a scope's own prices.

@@ -359,6 +359,7 @@ const NO_METER: &Meter = &Meter {
     exhausted: false,
     first_spend: 0,
     suspended: None,
+    forfeited: None,
 };
 
 /// The ceiling at one time, and the rule it comes from.

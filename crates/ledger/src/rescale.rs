@@ -121,6 +121,7 @@ impl Scale {
         quota.policy = self.policy(&quota.policy);
         let meter = quota.meter_mut();
         meter.bucket.deficit = meter.bucket.deficit.saturating_mul(factor).min(MAX_DEFICIT);
+        meter.forfeited = meter.forfeited.map(|amount| self.nearest(amount));
         for period in meter.period.iter_mut().chain(&mut meter.suspended) {
             (period.used, period.rolled_over) = (self.nearest(period.used), self.nearest(period.rolled_over));
         }

@@ -398,6 +398,7 @@ impl State {
                     None => &mut self.trees,
                 };
                 siblings.insert(name.as_str().into(), id);
+                self.count_holds(*parent, self.hold_count(id));
                 self.load_scope(row).expect("the row was made of a scope");
                 self.paths.insert(&path, id);
                 self.scope_mut(id).path = path;

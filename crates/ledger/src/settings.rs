@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::rejection::Malformed;
 use super::request;
 use super::state::State;
+use super::version::Version;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
@@ -22,6 +23,10 @@ pub enum Setting {
     KeyCapacity,
     /// How many scopes a subtree may have before those with grants on it alone can make no more.
     ScopeLimit,
+    /// How many live holds and booked windows a tenant's subtree may have; 0 for any number.
+    HoldLimit,
+    /// How many holds one log entry charges for time or for a new price.
+    AccrualBatch,
 }
 
 /// A default is a rule: it never changes within a cluster version.
@@ -34,7 +39,14 @@ struct Bounds {
 
 impl Setting {
     /// Every setting.
-    pub const ALL: &[Self] = &[Self::RequestCapacity, Self::KeyWindow, Self::KeyCapacity, Self::ScopeLimit];
+    pub const ALL: &[Self] = &[
+        Self::RequestCapacity,
+        Self::KeyWindow,
+        Self::KeyCapacity,
+        Self::ScopeLimit,
+        Self::HoldLimit,
+        Self::AccrualBatch,
+    ];
 
     #[inline]
     const fn bounds(self) -> Bounds {
@@ -43,8 +55,19 @@ impl Setting {
             Self::KeyWindow => ("key_window_ms", 1_000, DAY_MS, 365 * DAY_MS),
             Self::KeyCapacity => ("key_capacity", 1, 20_000_000, 1_000_000_000),
             Self::ScopeLimit => ("scope_limit", 1, 10_000, 1_000_000_000),
+            Self::HoldLimit => ("hold_limit", 0, 0, 1_000_000_000),
+            Self::AccrualBatch => ("accrual_batch", 1, 8_192, 1_000_000_000),
         };
         Bounds { field, least, default, most }
+    }
+
+    /// The first cluster version that has it.
+    #[doc(hidden)]
+    pub const fn since(self) -> Version {
+        match self {
+            Self::HoldLimit | Self::AccrualBatch => 14,
+            _ => 13,
+        }
     }
 
     /// Its name in the protocol.
@@ -95,6 +118,11 @@ impl Settings {
     /// The values of exactly these settings, defaults included.
     pub fn only(&self, settings: impl IntoIterator<Item = Setting>) -> Self {
         Self(settings.into_iter().map(|setting| (setting, self.get(setting))).collect())
+    }
+
+    /// A default would also bind upgraded clusters.
+    pub(super) fn begin_new_ledger(&mut self) {
+        self.0.insert(Setting::HoldLimit, 100_000);
     }
 
     pub(super) fn update(&mut self, changed: &Self) {

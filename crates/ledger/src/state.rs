@@ -62,6 +62,8 @@ pub struct State {
     pub(super) holds: Rising<HoldId, Box<Hold>>,
     /// Follows from the holds, lazily.
     pub(super) hold_index: HoldIndex,
+    /// By scope number: the live holds and booked windows whose first line is at or below it.
+    pub(super) hold_counts: Vec<isize>,
     pub(super) closed: ClosedHolds,
     pub(super) requests: RequestTable,
     pub(super) keys: KeyTable,
@@ -92,6 +94,8 @@ pub struct State {
     pub(super) promised: BTreeMap<(ScopeId, ResourceId), i128>,
     /// When something is due on quotas and transfers; follows from their rows.
     pub(super) policy_deadlines: BTreeSet<(LogTime, Due)>,
+    /// The same for billings and exhaustions, which may have a backlog.
+    pub(super) cost_deadlines: BTreeSet<(LogTime, Due)>,
     /// When holds expire; follows from their rows.
     pub(super) hold_deadlines: Rising<(LogTime, HoldId), ()>,
     /// What the parts of a request did whose last part has not been folded yet.
@@ -195,6 +199,7 @@ impl State {
             loans: BTreeSet::new(),
             holds: Rising::default(),
             hold_index: HoldIndex::default(),
+            hold_counts: Vec::new(),
             closed: ClosedHolds::default(),
             requests: RequestTable::default(),
             keys: KeyTable::default(),
@@ -215,6 +220,7 @@ impl State {
             unrecorded_denials: BTreeMap::new(),
             promised: BTreeMap::new(),
             policy_deadlines: BTreeSet::new(),
+            cost_deadlines: BTreeSet::new(),
             hold_deadlines: Rising::default(),
             parts: Vec::new(),
             changed: Changed::default(),
@@ -269,9 +275,14 @@ impl State {
 
     /// When something next happens by itself; what is due already counts.
     pub fn next_deadline(&self) -> Option<LogTime> {
-        let policy = self.policy_deadlines.first().map(|(time, _)| *time);
+        let policy = self
+            .policy_deadlines
+            .first()
+            .into_iter()
+            .chain(self.cost_deadlines.first())
+            .map(|(time, _)| *time);
         let hold = self.hold_deadlines.first().map(|((time, _), ())| time);
-        policy.into_iter().chain(hold).chain(self.automation.next_deadline(self.time)).min()
+        policy.chain(hold).chain(self.automation.next_deadline(self.time)).min()
     }
 
     /// How many scopes there are.

@@ -140,6 +140,11 @@ impl Command {
             Self::CommitAndClose(_) => ("closing a hold by a commit".to_owned(), self.since()),
             Self::ReserveBooked(_) => ("drawing on a booking".to_owned(), self.since()),
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),
+            Self::Keyed(keyed) if keyed.command().since() > 13 => {
+                return keyed.command().upgrade_required(version);
+            }
+            Self::Access(_) if self.since() > 13 => ("a cascading revocation".to_owned(), self.since()),
+            Self::UpdateClusterSettings(_) if self.since() > 13 => ("this setting".to_owned(), self.since()),
             Self::Keyed(_) => ("an idempotency key".to_owned(), self.since()),
             Self::ByHoldKey(_) => ("naming a hold by its key".to_owned(), self.since()),
             Self::ApplyWithGrants(_) => ("a plan with grants or rules".to_owned(), self.since()),

@@ -87,6 +87,11 @@ fn visits(unrelated: usize, is_indexed: bool) -> Vec<usize> {
         reserve("t/a"),
         quota("t", "cost_usd", Some(Every::Day)),
         price(Some("t/b")),
+        Command::SetPrice(
+            SetPrice::new(name("api_calls"), None, None, Some(0.into()), false, None)
+                .expect("a price")
+                .into(),
+        ),
         Command::MoveScope(MoveScope::new(path("t/a"), path("t/b/a"), false).expect("a move")),
         Command::CreateBooking(
             CreateBooking::new(vec![line], None, 60_000, "", None, None).expect("a booking").into(),

@@ -76,6 +76,9 @@ pub(in crate::cli) fn change_text(change: &Change) -> String {
         }
         Change::CreateApiKey(key) => format!("created API key {} as {} on {}", key.name, key.role, key.scope),
         Change::RotateApiKey(key) => format!("rotated API key {}", key.name),
+        Change::RevokeApiKey(key) if key.cascade => {
+            format!("revoked API key {} and the keys that it made", key.name)
+        }
         Change::RevokeApiKey(key) => format!("revoked API key {}", key.name),
         Change::GrantRole(grant) => {
             format!("granted {} on {} to {}", grant.role, grant.scope, grant.principal)

@@ -69,6 +69,9 @@ pub(super) enum KeyCommand {
     Revoke {
         /// As `auth key list` shows it
         name: String,
+        /// Also the keys that it made, and theirs
+        #[arg(long)]
+        cascade: bool,
         #[command(flatten)]
         preview: Preview,
     },
@@ -193,10 +196,14 @@ impl KeyCommand {
                 let response = context.send(message, Client::rotate_api_key).await;
                 token.show(context, preview, "rotated: API key", response)
             }
-            Self::Revoke { name, preview } => {
-                let done = format!("revoked: API key {name}");
+            Self::Revoke { name, cascade, preview } => {
+                let done = format!(
+                    "revoked: API key {name}{}",
+                    if cascade { " and the keys that it made" } else { "" }
+                );
                 let message = v1::RevokeApiKeyRequest {
                     name,
+                    cascade,
                     validate_only: preview.is_wanted(),
                     ..Default::default()
                 };
@@ -233,10 +240,14 @@ async fn list(context: &mut Context<'_>, extent: Extent) -> Result<(), Failure> 
             utc(key.created_at_ms),
             expires,
             super::grants::summary(&key.grants),
+            if key.created_by.is_empty() { "-".to_owned() } else { key.created_by.clone() },
         ]
     };
     context.output.show(&response, |response| {
-        table(&["key", "credential", "created", "expires", "grants"], response.keys.iter().map(row))
+        table(
+            &["key", "credential", "created", "expires", "grants", "made by"],
+            response.keys.iter().map(row),
+        )
     })?;
     context.output.note_cut(cut);
     Ok(())

@@ -108,6 +108,43 @@ async fn a_tenant_has_only_its_own_channels_and_loses_them_when_it_moves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_manager_cannot_lift_an_alert_on_the_operators_channel() {
+    let receiver = Receiver::start(None, |_| 200).await;
+    let channels = [("ops", ""), ("own", "scopes = ['acme']")];
+    let (_cluster, open) =
+        cluster_with(1, &channels.map(|(name, keys)| webhook(name, &receiver.url, keys))).await;
+    let admin = open.with(open.ok("InitAuth", json!({})).await["token"].as_str().unwrap());
+    for path in ["acme/a", "acme/a/x"] {
+        admin.ok("CreateScope", json!({"path": path})).await;
+    }
+    let tenant = admin.key("tenant", "manager", "acme").await;
+    let ways = [
+        ("SilenceAlert", json!({"scope": "acme/a", "name": "full", "for_ms": 1000})),
+        ("DeleteAlert", json!({"scope": "acme/a", "name": "full"})),
+        ("PutAlert", alert("acme/a", &[], "")),
+        ("DeleteScope", json!({"path": "acme/a", "recursive": true})),
+        ("MoveScope", json!({"path": "acme/a", "to": "acme/b"})),
+        ("MoveScope", json!({"path": "acme/a/x", "to": "acme/x"})),
+        (
+            "ApplyAndPrune",
+            json!({"plan": {"scopes": [{"path": "acme", "quotas": [{"resource": "memory_gb", "policy": {"limit": "100"}}]}]}}),
+        ),
+        (
+            "Batch",
+            json!({"atomic": true, "commands": [{"delete_alert": {"scope": "acme/a", "name": "full"}}]}),
+        ),
+    ];
+    for (channel, code) in [("ops", Code::InvalidArgument), ("own", Code::Ok)] {
+        admin.ok("PutAlert", alert("acme/a", &[channel], "")).await;
+        for (rpc, mut request) in ways.clone() {
+            request["validate_only"] = (code == Code::Ok).into();
+            let answer = tenant.call(rpc, request).await;
+            assert_eq!(answer.code, code, "{rpc}: {answer:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_bad_channel_stops_the_start_without_showing_its_secret() {
     let (directory, receiver) = (Directory::new(), Receiver::start(None, |_| 200).await);
     for (section, problem) in [

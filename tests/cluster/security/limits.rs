@@ -80,3 +80,38 @@ async fn a_tenant_whose_plans_never_end_blocks_no_other() {
     }
     two.ok("PreparePlan", plan("two/a")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_keys_of_a_tenant_share_its_limits_and_go_with_it() {
+    let (_cluster, admin) = closed("[http]\nlisten = \"127.0.0.1:0\"\n[auth]\nmax_watches = 1\n").await;
+    admin
+        .batch(json!([{"create_scope": {"path": "one"}}, {"set_quota": set_quota("one", "memory_gb", 9)}]))
+        .await;
+    assert_eq!(admin.ok("GetClusterSettings", json!({})).await["settings"]["hold_limit"], 100_000);
+    admin.ok("UpdateClusterSettings", json!({"settings": {"hold_limit": 1}})).await;
+    let lead = admin.key("lead", "admin", "one").await;
+    let bot = lead.key("deputy", "admin", "one").await.key("bot", "admin", "one").await;
+    let listed = &lead.ok("ListApiKeys", json!({})).await["keys"][0];
+    assert_eq!(
+        ["name", "created_by", "tenant"].map(|field| text(&listed[field])),
+        ["bot@one", "deputy@one", "lead"]
+    );
+
+    let _watch = lead.stream("Watch", json!({"now": true})).await.unwrap();
+    let refused = bot.call("Watch", json!({"now": true})).await;
+    assert!(refused.body.to_string().contains("lead has 1 watches"), "{refused:?}");
+
+    // Idempotency keys stay those of each key.
+    let reserve = || json!({"lines": memory("one", 1), "key": "job"});
+    bot.ok("Reserve", reserve()).await;
+    assert_eq!(bot.ok("Reserve", reserve()).await["replayed"], true);
+    bot.ok("GetHold", json!({"hold_key": "job"})).await;
+    let refused = lead.call("Reserve", reserve()).await;
+    assert!(refused.body.to_string().contains("TOO_MANY_HOLDS"), "{refused:?}");
+
+    admin.ok("GrantRole", json!({"principal": "group:tenant:lead", "role": "viewer", "scope": "/"})).await;
+    assert_eq!(bot.call("Status", json!({})).await.code, Code::PermissionDenied);
+
+    admin.ok("RevokeApiKey", json!({"name": "lead", "cascade": true})).await;
+    assert_eq!(bot.call("GetTime", json!({})).await.code, Code::Unauthenticated);
+}

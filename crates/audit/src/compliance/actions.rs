@@ -110,6 +110,9 @@ fn access(query: &Query, event: &v1::Event, state: Option<&State>) -> Option<Fin
         Change::RotateApiKey(key) if may_reach(&key.name) => {
             ("rotate_api_key", TOP, format!("the key {} was rotated", key.name))
         }
+        Change::RevokeApiKey(key) if key.cascade && may_reach(&key.name) => {
+            ("revoke_api_key", TOP, format!("the key {} was revoked, with the keys that it made", key.name))
+        }
         Change::RevokeApiKey(key) if may_reach(&key.name) => {
             ("revoke_api_key", TOP, format!("the key {} was revoked", key.name))
         }

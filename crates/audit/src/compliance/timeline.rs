@@ -157,6 +157,10 @@ impl<'a> Timeline<'a> {
                 AccessChange::RevokeKey(name) => {
                     subjects.insert(principal(name.as_str()));
                 }
+                AccessChange::RevokeKeyCascading(_) => {
+                    let is_gone = |subject: &&Subject| matches!(subject, Subject::Principal(name) if state.principal(name).is_none());
+                    subjects.extend(self.tracked.keys().filter(is_gone).cloned());
+                }
                 AccessChange::Grant(grant) | AccessChange::Revoke(grant) => {
                     subjects.insert(principal(grant.principal.as_str()));
                 }

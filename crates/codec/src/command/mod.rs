@@ -151,6 +151,7 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
 fn force_mut(message: &mut Message) -> Option<&mut bool> {
     match message {
         Message::Commit(message) => Some(&mut message.force),
+        Message::ApplyTemplate(message) => Some(&mut message.force),
         Message::SetQuota(message) => Some(&mut message.force),
         Message::AdjustQuota(message) => Some(&mut message.force),
         Message::OverrideQuota(message) => Some(&mut message.force),

@@ -138,9 +138,7 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
             Cause::Request { id, fingerprint, actor }
         } else {
             let mut key = idempotency::key("key", &message.key).map_err(Corrupt::from_malformed(WHAT))?;
-            if !identity.principal.is_empty() {
-                key.own(identity.principal);
-            }
+            key.own(&identity);
             let key_fingerprint = array(&message.key_fingerprint, WHAT, "key_fingerprint")?;
             Cause::Keyed(Arc::new(KeyedCause::from_fields(id, fingerprint, actor, key, key_fingerprint)))
         }

@@ -67,6 +67,8 @@ pub enum AccessChange {
     PutRole(Name, Permissions),
     /// Removes a custom role.
     DeleteRole(Name),
+    /// Removes a key, and the keys that descend from it.
+    RevokeKeyCascading(PrincipalName),
 }
 
 impl AccessChange {
@@ -76,7 +78,7 @@ impl AccessChange {
             Self::Init { .. } => "InitAuth",
             Self::CreateKey(..) => "CreateApiKey",
             Self::RotateKey(_) => "RotateApiKey",
-            Self::RevokeKey(_) => "RevokeApiKey",
+            Self::RevokeKey(_) | Self::RevokeKeyCascading(_) => "RevokeApiKey",
             Self::Grant(_) => "GrantRole",
             Self::Revoke(_) => "RevokeRole",
             Self::PutRole(..) => "PutRole",
@@ -167,6 +169,15 @@ impl Permit<'_> {
             }
             AccessChange::RotateKey(key) => self.take_over(&key.name),
             AccessChange::RevokeKey(name) => self.take_over(name),
+            AccessChange::RevokeKeyCascading(name) => {
+                self.take_over(name)?;
+                // The descendant stays unnamed: it may be outside the caller's subtrees.
+                self.state.key_family(name).iter().try_for_each(|key| self.take_over(key)).map_err(|_| {
+                    permission_denied(format!(
+                        "a key that descends from {name} has grants that the caller could not give"
+                    ))
+                })
+            }
             AccessChange::Grant(grant) => self.assign(grant),
             AccessChange::Revoke(grant) if self.is_own_external(grant) => Ok(()),
             AccessChange::Revoke(grant) => self.administer(grant),
@@ -279,7 +290,12 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
         AccessChange::RotateKey(key) => check_rotation(cx, key).map(|()| true)?,
         AccessChange::RevokeKey(name) => {
             state.principal(name.as_str()).ok_or_else(|| unknown_key(name))?;
-            keep_an_administrator(cx, name).map(|()| true)?
+            keep_an_administrator(cx, |other| other == name).map(|()| true)?
+        }
+        AccessChange::RevokeKeyCascading(name) => {
+            state.principal(name.as_str()).ok_or_else(|| unknown_key(name))?;
+            let family = BTreeSet::from_iter(state.key_family(name));
+            keep_an_administrator(cx, |other| family.contains(other)).map(|()| true)?
         }
         AccessChange::Grant(grant) => !has_grant(state, grant)?,
         AccessChange::Revoke(grant) => {
@@ -290,7 +306,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
                 return Err(refusal(super::UNKNOWN_GRANT, violation));
             }
             if grant.scope.is_none() && grant.role.as_str() == ADMIN {
-                keep_an_administrator(cx, &grant.principal)?;
+                keep_an_administrator(cx, |other| *other == grant.principal)?;
             }
             true
         }
@@ -366,13 +382,16 @@ fn has_grant(state: &State, Assignment { principal, role, scope }: &Assignment) 
     }
 }
 
-fn keep_an_administrator(cx: Context<'_>, leaving: &PrincipalName) -> Allowed {
+fn keep_an_administrator(cx: Context<'_>, leaves: impl Fn(&PrincipalName) -> bool) -> Allowed {
     let is_administrator = |principal: &&Principal| {
         principal.grants.iter().any(|(scope, role)| scope.is_none() && role.as_str() == ADMIN)
             && principal.key.as_ref().and_then(|key| key.expires_at).is_none_or(|end| cx.now < end)
     };
     let mut administrators = cx.state.directory.iter().filter(is_administrator);
-    if administrators.next().is_some_and(|first| first.name == *leaving) && administrators.next().is_none() {
+    if let Some(Principal { name: leaving, .. }) = administrators.next()
+        && leaves(leaving)
+        && administrators.all(|other| leaves(&other.name))
+    {
         let violation = format!("{leaving} is the last administrator at the top; make another first");
         return Err(refusal("LAST_ADMINISTRATOR", violation));
     }
@@ -380,42 +399,49 @@ fn keep_an_administrator(cx: Context<'_>, leaving: &PrincipalName) -> Allowed {
 }
 
 impl State {
-    pub(crate) fn fold_access(&mut self, change: &AccessChange) {
+    pub(crate) fn fold_access(&mut self, change: &AccessChange, signed: &str) {
         let now = self.time;
         let stored = |state: &Self, role: &Name, scope: &Option<Path>| {
             grant_of(state, role, scope.as_ref()).expect("it was decided")
         };
-        let api_key =
-            |key: &NewKey, home| ApiKey { hash: key.hash, home, created_at: now, expires_at: key.expires_at };
+        let api_key = |key: &NewKey, home, origin| ApiKey {
+            origin,
+            hash: key.hash,
+            home,
+            created_at: now,
+            expires_at: key.expires_at,
+        };
         match change {
             AccessChange::Init { key, keep_open } => {
                 self.change_roles(|_| {});
                 let admin = Name::parse(ADMIN).expect("it is a name");
-                self.fold_access(&AccessChange::CreateKey(key.clone(), admin.clone(), None));
+                self.fold_access(&AccessChange::CreateKey(key.clone(), admin.clone(), None), signed);
                 if *keep_open {
                     let principal = PrincipalName::parse("", ANONYMOUS).expect("it is a principal");
-                    self.fold_access(&AccessChange::Grant(Assignment {
-                        principal,
-                        role: admin,
-                        scope: None,
-                    }));
+                    self.fold_access(
+                        &AccessChange::Grant(Assignment { principal, role: admin, scope: None }),
+                        signed,
+                    );
                 }
             }
             AccessChange::CreateKey(key, role, scope) => {
                 let grant = stored(self, role, scope);
+                let origin = self.is_exact().then(|| self.origin_of_new_key(signed));
                 self.change_principal(&key.name, |principal| {
-                    principal.key = Some(api_key(key, grant.0));
+                    principal.key = Some(api_key(key, grant.0, origin));
                     principal.grants.insert(grant);
                 });
             }
             AccessChange::RotateKey(key) => self.change_principal(&key.name, |principal| {
                 let old = principal.key.as_mut().expect("what is rotated is a key");
-                *old = ApiKey { expires_at: key.expires_at.or(old.expires_at), ..api_key(key, old.home) };
+                *old = ApiKey {
+                    expires_at: key.expires_at.or(old.expires_at),
+                    ..api_key(key, old.home, old.origin.take())
+                };
             }),
-            AccessChange::RevokeKey(name) => {
-                self.change_principal(name, |principal| {
-                    (principal.key, principal.grants) = (None, BTreeSet::new());
-                });
+            AccessChange::RevokeKey(name) => self.revoke_key(name),
+            AccessChange::RevokeKeyCascading(name) => {
+                self.key_family(name).iter().rev().for_each(|key| self.revoke_key(key))
             }
             AccessChange::Grant(Assignment { principal, role, scope }) => {
                 let grant = stored(self, role, scope);
@@ -444,7 +470,7 @@ impl State {
     }
 
     /// One without a key or a grant has no row.
-    fn change_principal(&mut self, name: &PrincipalName, change: impl FnOnce(&mut Principal)) {
+    pub(super) fn change_principal(&mut self, name: &PrincipalName, change: impl FnOnce(&mut Principal)) {
         let id = if name.as_str() == ANONYMOUS { 0 } else { self.revision };
         let new = || Principal { id, name: name.clone(), key: None, grants: BTreeSet::new() };
         let mut principal = self.principal(name.as_str()).cloned().unwrap_or_else(new);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::{Asker, PrincipalName};
+use super::{Asker, KeyOrigin, Permission, PrincipalName};
 use crate::rows::RowKey;
 use crate::{LogTime, Name, Path, ScopeId, State};
 
@@ -52,6 +52,9 @@ pub struct ApiKey {
     pub created_at: LogTime,
     /// From when on it is refused.
     pub expires_at: Option<LogTime>,
+    /// Unknown for a key from before cluster version 14.
+    #[doc(hidden)]
+    pub origin: Option<KeyOrigin>,
 }
 
 impl ApiKey {
@@ -61,8 +64,9 @@ impl ApiKey {
         home: Option<ScopeId>,
         created_at: LogTime,
         expires_at: Option<LogTime>,
+        origin: Option<KeyOrigin>,
     ) -> Self {
-        Self { hash, home, created_at, expires_at }
+        Self { hash, home, created_at, expires_at, origin }
     }
 }
 
@@ -72,6 +76,8 @@ pub(crate) struct Directory {
     by_name: BTreeMap<PrincipalName, PrincipalId>,
     by_hash: BTreeMap<TokenHash, PrincipalId>,
     by_home: BTreeSet<(Option<ScopeId>, PrincipalId)>,
+    by_parent: BTreeSet<(PrincipalId, PrincipalId)>,
+    by_grant: BTreeSet<(Option<ScopeId>, PrincipalId)>,
     /// Changes whenever somebody's rights may. It has no row, and serves caches only.
     pub(super) generation: u64,
     /// Of the last request, at a generation and a time.
@@ -91,6 +97,12 @@ impl Directory {
         self.invalidate();
         if let Some(before) = self.principals.remove(&id) {
             self.by_name.remove(&before.name);
+            for (scope, _) in &before.grants {
+                self.by_grant.remove(&(*scope, id));
+            }
+            if let Some(parent) = before.parent() {
+                self.by_parent.remove(&(parent, id));
+            }
             if let Some(key) = before.key {
                 self.by_hash.remove(&key.hash);
                 self.by_home.remove(&(key.home, id));
@@ -100,8 +112,14 @@ impl Directory {
             self.by_name.insert(principal.name.clone(), id);
             self.by_hash.extend(principal.key.as_ref().map(|key| (key.hash, id)));
             self.by_home.extend(principal.key.as_ref().map(|key| (key.home, id)));
+            self.by_parent.extend(principal.parent().map(|parent| (parent, id)));
+            self.by_grant.extend(principal.grants.iter().map(|(scope, _)| (*scope, id)));
             self.principals.insert(id, principal);
         }
+    }
+
+    pub(super) fn children(&self, id: PrincipalId) -> impl Iterator<Item = &Principal> {
+        self.by_parent.range((id, 0)..=(id, PrincipalId::MAX)).map(|(_, child)| &self.principals[child])
     }
 
     pub(crate) fn invalidate(&mut self) {
@@ -135,6 +153,13 @@ impl State {
             Some(id) => Some((Some(self.path_of(*id)?), role)),
             None => Some((None, role)),
         })
+    }
+
+    /// Whether a grant at exactly this scope has a permission.
+    pub(crate) fn is_granted_at(&self, scope: ScopeId, permission: Permission) -> bool {
+        let ids = self.directory.by_grant.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
+        ids.flat_map(|(_, id)| &self.directory.principals[id].grants)
+            .any(|(at, role)| *at == Some(scope) && self.role(role).is_some_and(|role| role.has(permission)))
     }
 
     /// Where a key is administered; `None` is the top.

@@ -20,6 +20,9 @@ pub const ANONYMOUS: &str = "anonymous";
 /// The leader, for the commands that it sends by itself.
 pub const SYSTEM: &str = "system:leader";
 
+/// Begins the one group of a tenant's API key. It carries the tenant to the queues and tables that have no ledger at hand.
+const TENANT: &str = "tenant:";
+
 /// The kinds of principals that a node vouches for, and that can have grants.
 const EXTERNAL: [&str; 3] = ["oidc", "group", "cert"];
 
@@ -139,6 +142,22 @@ impl<'a> Identity<'a> {
         }
     }
 
+    /// The group with which a key of a tenant signs.
+    #[doc(hidden)]
+    pub fn group_of_tenant(tenant: &str) -> String {
+        format!("{TENANT}{tenant}")
+    }
+
+    /// The principal whose limits it shares; mostly itself.
+    #[doc(hidden)]
+    pub fn tenant(&self) -> &'a str {
+        self.tenant_group().unwrap_or(self.principal)
+    }
+
+    pub(super) fn tenant_group(&self) -> Option<&'a str> {
+        self.groups.first()?.strip_prefix(TENANT).filter(|_| self.is_key())
+    }
+
     pub(super) fn is_key(&self) -> bool {
         is_key(self.principal)
     }
@@ -161,15 +180,15 @@ pub(super) fn is_signed(actor: &str) -> bool {
 }
 
 #[inline]
-pub(super) fn principal_of(signed: &str) -> Option<&str> {
-    is_signed(signed).then(|| signed.split(SEPARATOR).nth(1))?
+pub(super) fn identity_of(signed: &str) -> Option<Identity<'_>> {
+    is_signed(signed).then(|| Identity::of(signed).1)
 }
 
 impl Request {
-    /// Whose turn it is in a fair queue: the principal, or on an open cluster the actor.
+    /// Whose turn it is in a fair queue: the tenant, or on an open cluster the actor.
     #[doc(hidden)]
     pub fn queue_name(&self) -> Arc<str> {
-        principal_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), Arc::from)
+        identity_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), |identity| identity.tenant().into())
     }
 
     /// The same with the idempotency keys of its principal; `None` if that changes nothing.
@@ -179,9 +198,9 @@ impl Request {
         if !matches!(self.command, Command::Keyed(_) | Command::ByHoldKey(_) | Command::Batch(_)) {
             return None;
         }
-        let principal = principal_of(&self.actor)?;
+        let identity = identity_of(&self.actor)?;
         let mut request = self.clone();
-        request.command.own_keys(principal);
+        request.command.own_keys(&identity);
         Some(request)
     }
 }

@@ -32,6 +32,10 @@ impl Permit<'_> {
     pub(super) fn side_effects(self, body: &Body) -> Allowed {
         let state = self.state;
         match body {
+            Body::Reserved(reserved) => {
+                reserved.lines.iter().take(1).try_for_each(|line| self.check_hold_limit(&line.path, 1))
+            }
+            Body::BookingCreated { lines, windows, .. } => self.new_booking(lines, windows),
             Body::QuotaSet { scope, resource, policy, .. } => {
                 self.first_limit(*scope, *resource, policy.limit)
             }
@@ -53,6 +57,8 @@ impl Permit<'_> {
             }
             Body::ScopeDeleted { scope, .. } => state.subtree(*scope).try_for_each(|gone| self.shed(gone)),
             Body::ScopeMoved { scope, to, .. } => {
+                // A new scope at a vacated path has none of them.
+                state.subtree(*scope).try_for_each(|moved| self.shed(moved))?;
                 let Some(parent) = to.parent().and_then(|path| state.scope_at(&path)) else { return Ok(()) };
                 let mut left =
                     state.path_up(*scope).skip(1).filter(|above| !state.is_within(parent.id, above.id));

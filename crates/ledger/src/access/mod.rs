@@ -9,22 +9,29 @@
 //! | `directory` | the principals, with their API keys and grants |
 //! | `rights` | what a principal may do where |
 //! | `permit` | what each command needs |
+//! | `indirect`, `booking` | the side effects of commands; the limits on a tenant's bookings |
+//! | `tenant_limits` | how many scopes, rules, alerts and holds a tenant may have |
+//! | `origin` | the maker and the tenant of an API key |
 //! | `change` | the commands that change keys, grants and roles |
 
+mod booking;
 mod change;
 mod directory;
 mod identity;
 mod indirect;
+mod origin;
 mod own_ids;
 mod permission;
 mod permit;
 mod rights;
+mod tenant_limits;
 
 pub(super) use self::change::decide;
 pub use self::change::{AccessChange, Assignment, NewKey, PlanWithGrants};
 pub(super) use self::directory::Directory;
 pub use self::directory::{ApiKey, Principal, PrincipalId, TokenHash};
 pub use self::identity::{ANONYMOUS, Identity, PrincipalName, SYSTEM, credential_of, split_signed};
+pub use self::origin::KeyOrigin;
 pub(crate) use self::own_ids::Owner;
 pub(super) use self::own_ids::{IdSpaces, Remembered, owned, owner_of};
 pub use self::permission::{ADMIN, Permission, Permissions, SHIPPED_ROLES};

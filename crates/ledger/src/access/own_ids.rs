@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use sha2::{Digest as _, Sha256};
 
-use super::identity::principal_of;
+use super::identity::identity_of;
 use crate::request::{Fingerprint, Request, RequestId};
 
-/// A principal as the table of request ids knows it: 64 bits of the hash of its name.
+/// A tenant as the table of request ids knows it: 64 bits of the hash of its name.
 pub(crate) type Owner = u64;
 
 /// The last bits of a request id stay, so that the numbered ids of a batch stay neighbours.
@@ -69,9 +69,9 @@ impl IdSpaces {
         let (owner, hashed) = match self.last.as_ref().filter(|last| last.signed == *signed) {
             Some(last) if last.base == base => (last.owner, last.hashed),
             last => {
-                let Some(principal) = principal_of(signed) else { return Remembered { id, fingerprint } };
-                let owner = last.map_or_else(|| owner_of(principal), |last| last.owner);
-                let hashed = u128::from_be_bytes(owned(principal, &base.to_be_bytes())) & !NUMBERED;
+                let Some(identity) = identity_of(signed) else { return Remembered { id, fingerprint } };
+                let owner = last.map_or_else(|| owner_of(identity.tenant()), |last| last.owner);
+                let hashed = u128::from_be_bytes(owned(identity.principal, &base.to_be_bytes())) & !NUMBERED;
                 self.last = Some(Last { signed: Arc::clone(signed), owner, base, hashed });
                 (owner, hashed)
             }

@@ -2,17 +2,13 @@
 //!
 //! A refusal records nothing, so that it cannot differ between what is another's and what does not exist.
 
-use std::collections::BTreeMap;
-
 use quorate_base::planted::{Bug, planted};
 
 use super::rights::lacks;
 use super::{Permission, Permissions, PlanWithGrants, Rights, permission_denied};
-use crate::automation::AutomationEvent;
 use crate::booking::BookingId;
 use crate::command::{ByHoldKey, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject};
 use crate::event::OverrunReason;
-use crate::settings::Setting;
 use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, booking};
 
 pub(crate) type Allowed = Result<(), Rejection>;
@@ -218,7 +214,9 @@ impl<'a> Permit<'a> {
         command.permit(self)?;
         match command.subject() {
             Subject::Hold(id) => self.hold(Permission::Force, id, &[]),
-            Subject::Quota(path, _) => self.rights.require(Permission::Force, Some(path)),
+            Subject::Quota(path, _) | Subject::Scope(path) => {
+                self.rights.require(Permission::Force, Some(path))
+            }
             _ => self.top(Permission::Force),
         }
     }
@@ -242,42 +240,6 @@ impl<'a> Permit<'a> {
         self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
     }
 
-    /// A tenant has at most as many rules and alerts as it may have scopes.
-    #[cold]
-    fn automation(self, event: &AutomationEvent) -> Allowed {
-        let (AutomationEvent::RulePut(named, _) | AutomationEvent::AlertPut(named, _)) = event else {
-            return Ok(());
-        };
-        let limit = self.state.settings().get(Setting::ScopeLimit);
-        let root = self.rights.roots().find(|root| self.rights.is_confined() && named.scope.is_within(root));
-        if let Some(root) = root.filter(|root| self.state.has_definitions(root, named, limit)) {
-            let violation = format!(
-                "{root} has {limit} rules and alerts; an administrator can raise that: quorate cluster settings --scope-limit N"
-            );
-            return Err(super::refusal("TOO_MANY_RULES", violation));
-        }
-        match event {
-            AutomationEvent::RulePut(_, rule) if rule.auto_create > 0 => {
-                self.auto_create(&named.scope, rule.auto_create)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// A tenant's caps on auto-created scopes count against its limit of scopes, since no command makes those.
-    fn auto_create(self, parent: &Path, cap: u32) -> Allowed {
-        let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
-        let root = rights.roots().find(|root| parent.is_within(root)).filter(|_| rights.is_confined());
-        let Some(root) = root.and_then(|root| self.state.scope_at(root)) else { return Ok(()) };
-        let most = self.state.subtree(root.id).map(|scope| {
-            let caps = self.state.rules_at(scope.id).map(|rule| rule.value.auto_create);
-            let cap = caps.chain((scope.path == *parent).then_some(cap)).max().unwrap_or_default();
-            u64::from(cap).max(scope.children.len() as u64)
-        });
-        let limit = self.state.settings().get(Setting::ScopeLimit);
-        if most.sum::<u64>() < limit { Ok(()) } else { Err(too_many_scopes(&root.path, limit)) }
-    }
-
     pub(crate) fn batch(self, commands: &[Command]) -> Allowed {
         (0..).zip(commands).try_for_each(|(index, command)| {
             command.permit(self).map_err(|rejection| Rejection::PartFailed {
@@ -286,30 +248,6 @@ impl<'a> Permit<'a> {
                 rejection: Box::new(rejection),
             })
         })
-    }
-
-    /// A tenant's subtree is bounded, so that it cannot take the memory of all.
-    fn check_scope_limit(self, command: &Command) -> Allowed {
-        let mut new = Vec::new();
-        if !self.rights.top().has(Permission::Scopes) {
-            new_scopes(self.state, command, &mut new);
-        }
-        let limit = usize::try_from(self.state.settings().get(Setting::ScopeLimit)).unwrap_or(usize::MAX);
-        if new.is_empty() || self.state.scope_count() + new.len() <= limit {
-            return Ok(());
-        }
-        let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
-        let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
-        for root in new.iter().filter_map(|path| rights.roots().find(|root| path.is_within(root))) {
-            *counts.entry(root).or_default() += 1;
-        }
-        for (root, more) in counts {
-            let id = self.state.scope_at(root).expect("a grant ends with its scope").id;
-            if self.state.subtree(id).take(limit).count() + more > limit {
-                return Err(too_many_scopes(root, limit as u64));
-            }
-        }
-        Ok(())
     }
 }
 
@@ -322,25 +260,4 @@ fn hold_lines(command: &Command) -> &[HoldAmount] {
         Command::Forced(forced) => hold_lines(forced.command()),
         _ => &[],
     }
-}
-
-fn new_scopes<'a>(state: &State, command: &'a Command, new: &mut Vec<&'a Path>) {
-    let missing = |plan: &'a Plan| {
-        plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none())
-    };
-    match command.unkeyed() {
-        Command::CreateScope(command) => new.push(&command.path),
-        Command::ApplyPlan(plan) => new.extend(missing(plan)),
-        Command::ApplyAndPrune(command) => new.extend(missing(&command.plan)),
-        Command::ApplyWithGrants(command) => new_scopes(state, command.plan(), new),
-        Command::Batch(batch) => batch.commands().iter().for_each(|command| new_scopes(state, command, new)),
-        _ => {}
-    }
-}
-
-fn too_many_scopes(root: &Path, limit: u64) -> Rejection {
-    let violation = format!(
-        "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
-    );
-    super::refusal("TOO_MANY_SCOPES", violation)
 }

@@ -197,7 +197,11 @@ impl State {
     /// The principals whose grants count for an identity.
     pub fn principals_of<'a>(&'a self, identity: &'a Identity<'_>) -> impl Iterator<Item = &'a Principal> {
         let own = self.principal(if identity.principal.is_empty() { ANONYMOUS } else { identity.principal });
-        let groups = identity.groups.iter().filter_map(|group| self.principal(&format!("group:{group}")));
+        let groups = identity
+            .groups
+            .iter()
+            .filter(|_| identity.tenant_group().is_none())
+            .filter_map(|group| self.principal(&format!("group:{group}")));
         own.into_iter().chain(groups)
     }
 

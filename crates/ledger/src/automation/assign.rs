@@ -198,7 +198,7 @@ impl Recorder<'_> {
             None => (wanted, Source::Rule),
         };
         if scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
-            let Ok(decision) = automatic::set(self.context(), scope, resource, policy) else {
+            let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
                 return Source::Blocked;
             };
             self.record(decision);

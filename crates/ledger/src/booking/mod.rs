@@ -107,8 +107,9 @@ impl State {
 
     /// The bookings with a line of a resource at or below a scope.
     pub(super) fn bookings_at(&self, scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = &Booking> {
-        let is_here = move |line: &BookedLine| line.resource == resource && self.is_within(line.scope, scope);
-        self.bookings.values().filter(move |booking| booking.lines.iter().any(is_here))
+        let ids =
+            self.timelines.get(&(scope, resource)).into_iter().flat_map(|timeline| timeline.lines.keys());
+        ids.map(|id| &self.bookings[id])
     }
 
     /// Which line of a booking a line of a hold draws on: the nearest at or above its scope.

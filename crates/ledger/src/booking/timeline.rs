@@ -2,6 +2,7 @@
 //!
 //! Each term of a timeline depends on one booking, one hold, or a pair of both. So rows can come and go in any order.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use super::steps::Steps;
@@ -20,8 +21,8 @@ pub(crate) type Jump = (Place, LogTime, i128);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Timeline {
-    /// How many lines of bookings it counts.
-    lines: usize,
+    /// How many lines of each booking it counts.
+    pub(crate) lines: BTreeMap<BookingId, isize>,
     /// What is booked.
     pub(crate) booked: Steps,
     /// How much more than now is taken or promised: what is booked, less what has expired or is drawn.
@@ -148,6 +149,10 @@ impl State {
     }
 
     fn add_windows(&mut self, booking: &Booking, sign: isize) {
+        self.count_holds(
+            booking.lines.first().map(|line| line.scope),
+            sign * booking.windows.len().cast_signed(),
+        );
         for line in &booking.lines {
             let places: Vec<Place> =
                 self.path_up(line.scope).map(|scope| (scope.id, line.resource)).collect();
@@ -161,8 +166,9 @@ impl State {
                         steps.add(window.end, -units);
                     }
                 }
-                timeline.lines = timeline.lines.strict_add_signed(sign);
-                if timeline.lines > 0 {
+                let lines = timeline.lines.remove(&booking.id).unwrap_or(0) + sign;
+                timeline.lines.extend((lines > 0).then_some((booking.id, lines)));
+                if !timeline.lines.is_empty() {
                     self.timelines.insert(place, timeline);
                 }
             }

@@ -119,6 +119,7 @@ impl Forced {
             | Command::AdjustQuota(_)
             | Command::OverrideQuota(_)
             | Command::CancelSchedule(_)
+            | Command::ApplyTemplate(_)
             | Command::TransferQuota(_) => Ok(Self(command)),
             _ => Err(Malformed::new("force", "is for commits and changes of limits")),
         }

@@ -412,7 +412,7 @@ commands! {
     }
     /// A command that limits and bookings do not stop.
     Forced(forced: Box<Forced>) {
-        since: 13,
+        since: if matches!(forced.command(), Command::ApplyTemplate(_)) { 14 } else { 13 },
         subject: forced.command().subject(),
         permit: |may| may.forced(forced.command()),
         cost: forced.command().cost(),
@@ -440,7 +440,7 @@ commands! {
     }
     /// Changes cluster settings.
     UpdateClusterSettings(settings: Settings) {
-        since: 13,
+        since: settings.iter().map(|(setting, _)| setting.since()).fold(13, Version::max),
         subject: Subject::Ledger,
         permit: |may| may.top(Cluster),
         cost: Cost::Small,
@@ -459,13 +459,16 @@ commands! {
     }
     /// Changes an API key, a grant or a role.
     Access(change: Box<AccessChange>) {
-        since: 13,
+        since: if matches!(**change, AccessChange::RevokeKeyCascading(_)) { 14 } else { 13 },
         subject: Subject::Ledger,
         permit: |may| may.access(change),
         cost: Cost::Small,
         // A key can be revoked on a full disk.
         grows: match **change {
-            AccessChange::RevokeKey(_) | AccessChange::RotateKey(_) | AccessChange::Revoke(_) => Grows::Never,
+            AccessChange::RevokeKey(_)
+            | AccessChange::RevokeKeyCascading(_)
+            | AccessChange::RotateKey(_)
+            | AccessChange::Revoke(_) => Grows::Never,
             _ => Grows::Always,
         },
         decide: access::decide,

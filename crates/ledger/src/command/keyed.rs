@@ -1,6 +1,7 @@
 //! Commands that carry a key of the caller: their own idempotency key, or that of the hold they are about.
 
 use super::Command;
+use crate::access::Identity;
 use crate::hold::HoldId;
 use crate::key::{Key, KeyFingerprint};
 use crate::rejection::Malformed;
@@ -88,14 +89,14 @@ impl Command {
     }
 
     /// Makes its keys those of one principal.
-    pub(crate) fn own_keys(&mut self, principal: &str) {
+    pub(crate) fn own_keys(&mut self, identity: &Identity<'_>) {
         match self {
             Self::Keyed(keyed) => {
-                keyed.key.own(principal);
-                keyed.command.own_keys(principal);
+                keyed.key.own(identity);
+                keyed.command.own_keys(identity);
             }
-            Self::ByHoldKey(by_key) => by_key.key.own(principal),
-            Self::Batch(batch) => batch.commands.iter_mut().for_each(|command| command.own_keys(principal)),
+            Self::ByHoldKey(by_key) => by_key.key.own(identity),
+            Self::Batch(batch) => batch.commands.iter_mut().for_each(|command| command.own_keys(identity)),
             _ => {}
         }
     }

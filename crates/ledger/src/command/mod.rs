@@ -70,6 +70,7 @@ impl Batch {
             return Err(Malformed::new(format!("commands[{position}]"), problem));
         }
         let composed = |command: &Command| {
+            let command = if let Command::Forced(forced) = command { forced.command() } else { command };
             matches!(
                 command,
                 Command::Batch(_)
@@ -84,7 +85,7 @@ impl Batch {
                 format!("commands[{position}]"),
                 format!(
                     "is a {}, which is made of commands itself; send it on its own",
-                    commands[position].name()
+                    commands[position].verb()
                 ),
             ));
         }

@@ -4,12 +4,36 @@ use super::place::Limits;
 use super::quota::change_policy;
 use super::transfer::most;
 use super::{Context, Decided, booked, policy};
+use crate::access::Permission;
 use crate::quota::Terms;
+use crate::tree::ChildPolicy;
 use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
 
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;
     booked::guard(cx, change_policy(cx, scope, resource, new)?)
+}
+
+/// As [`set`], but the limits below give way: a tenant must not hold up its own downgrade.
+pub(crate) fn assign(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
+    if !cx.state.is_exact() {
+        return set(cx, scope, resource, new);
+    }
+    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check_above(scope)?;
+    set(Context { places_later: true, ..cx }, scope, resource, new)
+}
+
+/// Whether a principal that may put the rule of a scope may not read the limit above that scope.
+fn is_limit_hidden(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    let Some(rule) = state.winning_rule(scope).filter(|_| state.is_exact()) else { return false };
+    let has_none = |above: &&Scope| {
+        above.id == scope.id || above.quota(resource).and_then(|quota| quota.policy.effective()).is_none()
+    };
+    state
+        .path_up(scope.id)
+        .take_while(has_none)
+        .skip_while(|above| above.id != rule.scope)
+        .any(|above| state.is_granted_at(above.id, Permission::Quotas))
 }
 
 /// The policy with the highest limit that fits below the limits above, if its own does not.
@@ -25,6 +49,20 @@ pub(crate) fn clamped(state: &State, scope: &Scope, resource: ResourceId, wanted
         }
         Limit::Inherit => return None,
     };
+    if is_limit_hidden(state, scope, resource) {
+        // The most that fits would be that limit.
+        let inherited = wanted.with_limit(Limit::Inherit);
+        if state.rules(scope.id).child_policy != ChildPolicy::SumWithinParent
+            && policy::check(&inherited).is_ok()
+        {
+            return Some(inherited);
+        }
+        let present = scope.quota(resource).map(|quota| quota.policy.limit);
+        return Some(fitted(
+            wanted,
+            if let Some(Limit::Amount(present)) = present { present } else { limit.clamped(0) },
+        ));
+    }
     let fits = |units| limits.fits_above(scope, &wanted.with_limit(Limit::Amount(limit.clamped(units))));
     Some(fitted(wanted, limit.clamped(most(limit.units(), 1, fits))))
 }

@@ -231,7 +231,9 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
         .flat_map(|line| cx.state.path_up(line.key.scope).filter_map(|scope| scope.quota(line.key.budget)));
     let boundaries = quotas.filter_map(|quota| {
         let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());
-        Some(quota.period_at(since.max(oldest))?.end)
+        let period = quota.period_at(since.max(oldest))?;
+        // A command may have turned the period while this hold was in the backlog.
+        Some(if cx.state.is_exact() && since.max(oldest) < period.start { period.start } else { period.end })
     });
     boundaries.min()
 }
@@ -263,7 +265,7 @@ pub(crate) fn accrue(cx: Context<'_>, hold: &Hold, due: LogTime) -> Decided {
 /// Says that a budget is dry.
 pub(super) fn exhaust(cx: Context<'_>, scope: ScopeId, budget: ResourceId) -> Decision {
     let state = cx.state;
-    let &(mut at, due) = state.policy_deadlines.first().expect("it is due");
+    let &(mut at, due) = state.cost_deadlines.first().expect("it is due");
     assert_eq!(due, Due::Exhaustion(scope, budget), "deadlines are taken in order");
     let quota = state.scope(scope).quota(budget).expect("what runs dry has a quota");
     // Without any room, a command made it dry: the time of the accruals says nothing.

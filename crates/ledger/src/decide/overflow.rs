@@ -149,7 +149,7 @@ pub(super) fn check_repricing(
     cx: Context<'_>,
     tariff: Tariff<'_>,
     within: Option<ScopeId>,
-    is_affected: impl Fn(&HoldLine) -> bool,
+    is_affected: impl Fn(ResourceId) -> bool,
 ) -> Result<(), Rejection> {
     let state = cx.state;
     if state.width() == Width::Narrow {
@@ -162,7 +162,7 @@ pub(super) fn check_repricing(
         )
     };
     let (mut violations, mut growth) = (Vec::new(), Growth::default());
-    for hold in state.holds_with(within, is_affected) {
+    for hold in state.holds_with(within, is_affected, |_| true) {
         let [before, after] = [state.tariff(), tariff].map(|tariff| Exposure::of_hold(tariff, hold, cx.now));
         match after.excess() {
             None => growth.add(tariff, Some(&before), &after),

@@ -41,13 +41,12 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
         return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
     }
 
-    // A budget's price also bears on the capacities that accrue it.
-    let is_accrued = state.prices.keys().any(|key| key.budget == resource);
+    let affected = state.priced_through(resource);
     overflow::check_repricing(
         cx,
         Tariff { set: Some((key, &steps)), ..state.tariff() },
         key.scope,
-        |line| line.resource == resource || is_accrued,
+        |resource| affected.contains(&resource),
     )?;
     let tops: Vec<&Scope> = scope.map_or_else(|| state.trees().collect(), |scope| vec![scope]);
     let above = scope.into_iter().flat_map(|scope| state.path_up(scope.id).skip(1));

@@ -4,8 +4,9 @@ use quorate_base::planted::{Bug, planted};
 
 use crate::event::{Event, EventLine, HoldAfter, Reserved};
 use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState};
+use crate::name::MAX_DEPTH;
 use crate::rows::RowKey;
-use crate::scope::ScopeId;
+use crate::scope::{Scope, ScopeId};
 use crate::state::State;
 
 impl State {
@@ -75,14 +76,18 @@ impl State {
         }
         self.add_to_timelines(id, -1);
         let hold = self.holds.get_mut(id).expect("a changed hold is live");
-        let before = hold.expires_at;
+        let (before, home) = (hold.expires_at, home_of(hold));
         let indexed = self.hold_index.before_change(hold);
         change(hold);
         hold.revision = revision;
         if let Some(indexed) = indexed {
             self.hold_index.changed(&self.scopes, &indexed, hold);
         }
-        let after = hold.expires_at;
+        let (after, new_home) = (hold.expires_at, home_of(hold));
+        if new_home != home {
+            self.count_holds(home, -1);
+            self.count_holds(new_home, 1);
+        }
         self.add_to_timelines(id, 1);
         if before != after {
             if let Some(before) = before {
@@ -99,6 +104,7 @@ impl State {
             self.hold_deadlines.insert((end.get(), hold.id), ());
         }
         self.hold_index.set(&self.scopes, &hold, true);
+        self.count_holds(home_of(&hold), 1);
         let id = hold.id;
         self.holds.insert(id, Box::new(hold));
         self.add_to_timelines(id, 1);
@@ -108,10 +114,30 @@ impl State {
         self.add_to_timelines(id, -1);
         let hold = self.holds.remove(id).expect("a closed hold was live");
         self.hold_index.set(&self.scopes, &hold, false);
+        self.count_holds(home_of(&hold), -1);
         if let Some(end) = hold.expires_at {
             self.hold_deadlines.remove((end.get(), id));
         }
     }
+
+    pub(crate) fn hold_count(&self, scope: ScopeId) -> isize {
+        self.hold_counts.get(scope.0 as usize).copied().unwrap_or(0)
+    }
+
+    /// Adds to the counts of a scope and its ancestors.
+    pub(crate) fn count_holds(&mut self, mut next: Option<ScopeId>, more: isize) {
+        self.hold_counts.resize(self.scopes.len(), 0);
+        // Bounded: rows that are being loaded may have a cycle.
+        for _ in 0..MAX_DEPTH {
+            let Some(&Scope { id, parent, .. }) = next.and_then(|id| self.find_scope(id)) else { return };
+            self.hold_counts[id.0 as usize] += more;
+            next = parent;
+        }
+    }
+}
+
+fn home_of(hold: &Hold) -> Option<ScopeId> {
+    hold.lines.first().map(|line| line.scope)
 }
 
 fn lines(lines: &[EventLine]) -> HoldLines {

@@ -78,6 +78,7 @@ impl State {
         let settled = self.settled_by(event);
         let metering = self.metering(event);
         let spends = self.spends_of(event);
+        self.turn_before_backlog(event, metering.at);
         self.fold_body(event, metering.at);
         for touched in &event.touched {
             let offset = spends
@@ -207,11 +208,15 @@ impl State {
                 None => self.quota_deadlines.remove(&(resource, scope)),
             };
         }
+        let deadlines = match due {
+            Due::Billing(_) | Due::Exhaustion(..) => &mut self.cost_deadlines,
+            _ => &mut self.policy_deadlines,
+        };
         if let Some(before) = before {
-            self.policy_deadlines.remove(&(before, due));
+            deadlines.remove(&(before, due));
         }
         if let Some(after) = after {
-            self.policy_deadlines.insert((after, due));
+            deadlines.insert((after, due));
         }
     }
 
@@ -293,6 +298,9 @@ impl State {
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
                 self.globals.version = *version;
+                if *monthly_tiers && self.is_exact() {
+                    self.globals.settings.begin_new_ledger();
+                }
                 self.watch_all_exhaustions();
             }
             Body::ClusterSettingsUpdated { settings, .. } => {
@@ -309,7 +317,9 @@ impl State {
                 // As for hold ids, the range of the epoch lies above all numbers of the lost future.
                 self.skip_numbers_through(self.epoch().hold_offset().saturating_add(event.revision));
             }
-            Body::AccessChanged(change) => self.fold_access(change),
+            Body::AccessChanged(change) => {
+                self.fold_access(change, event.cause.request().map_or("", |(.., signed)| signed))
+            }
             Body::Automation(automation) => self.fold_automation(automation),
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
             _ => self.fold_policy(event, at),

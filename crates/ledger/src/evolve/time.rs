@@ -1,6 +1,6 @@
 //! Folding what concerns time: meters, prices, billings and bookings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::billing::Billing;
@@ -66,9 +66,15 @@ impl State {
                 self.mark(RowKey::Price(*key));
                 let steps = self.prices.entry(*key).or_default();
                 *steps = price::with_step(steps, *step);
-                self.settle_by(step.from, key.scope.filter(|_| self.is_exact()), |state, line| {
-                    state.tariff().next_change(line.scope, line.resource, step.from) == Some(step.from)
-                });
+                let affected = self.is_exact().then(|| self.priced_through(key.resource));
+                self.settle_by(
+                    step.from,
+                    key.scope.filter(|_| self.is_exact()),
+                    affected.as_ref(),
+                    |state, line| {
+                        state.tariff().next_change(line.scope, line.resource, step.from) == Some(step.from)
+                    },
+                );
             }
             Body::BookingCreated { id, lines, windows, purpose, lapse_after_ms } => {
                 let (.., actor) = event.cause.request().expect("nothing is booked by time");
@@ -202,6 +208,7 @@ impl State {
         &mut self,
         time: LogTime,
         within: Option<ScopeId>,
+        resources: Option<&BTreeSet<crate::ResourceId>>,
         is_affected: impl Fn(&Self, &HoldLine) -> bool,
     ) {
         // A billable line is counted in an account, so a new tenant needs no search.
@@ -211,7 +218,11 @@ impl State {
             return;
         }
         let holds = self
-            .holds_with(within, |line| self.is_billable(line) && is_affected(self, line))
+            .holds_with(
+                within,
+                |id| resources.is_none_or(|resources| resources.contains(&id)),
+                |line| self.is_billable(line) && is_affected(self, line),
+            )
             .filter(|hold| !hold.is_expired(time));
         for (id, prepaid) in holds.map(|hold| (hold.id, hold.expires_at.is_some())).collect::<Vec<_>>() {
             let unpriced = || Billing { since: self.time, due: None, prepaid, lines: Vec::new() };
@@ -225,7 +236,7 @@ impl State {
     /// A budget has new boundaries, at which what accrues below it must be settled.
     pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: crate::ResourceId, at: LogTime) {
         if self.prices.keys().any(|key| key.budget == budget) {
-            self.settle_by(at, Some(scope), |state, line| state.is_accruing(line, at));
+            self.settle_by(at, Some(scope), None, |state, line| state.is_accruing(line, at));
         }
     }
 
@@ -237,9 +248,7 @@ impl State {
     /// Other prices and periods may hold at a scope's new place.
     pub(crate) fn reprice_moved(&mut self, scope: ScopeId) {
         if !self.prices.is_empty() {
-            self.settle_by(self.time, Some(scope), |state, line| {
-                state.prices.keys().any(|key| key.resource == line.resource)
-            });
+            self.settle_by(self.time, Some(scope), None, |state, line| state.is_priced(line.resource));
         }
     }
 

@@ -58,6 +58,8 @@ impl State {
         self.scope_mut(id).parent = above;
         if let Some((from, to)) = parent.zip(above).filter(|(from, to)| from != to) {
             self.hold_index.scope_moved(&self.scopes, id, from, to);
+            self.count_holds(parent, -self.hold_count(id));
+            self.count_holds(above, self.hold_count(id));
         }
         self.promise_all(id, above, 1);
         self.add_timed_holds(&moved, 1);
@@ -105,6 +107,8 @@ impl State {
 
     pub(crate) fn drop_scope(&mut self, id: ScopeId) {
         self.hold_index.scope_deleted(id);
+        // Orphans count nowhere. The scope keeps their number, for a rollback.
+        self.count_holds(self.scope(id).parent, -self.hold_count(id));
         self.directory.invalidate();
         self.promise_all(id, self.scope(id).parent, -1);
         let scope = self.scopes[id.0 as usize].take().expect("a deleted scope is there");

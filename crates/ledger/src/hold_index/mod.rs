@@ -151,28 +151,33 @@ impl State {
 
     /// The live holds with a line at or below a scope, oldest first.
     pub(super) fn holds_within(&self, scope: ScopeId) -> impl Iterator<Item = &Hold> {
-        let Partial { index, end, .. } = &self.hold_index.by_size;
-        let resources = index.resources_within(scope).into_iter();
-        let indexed: BTreeSet<HoldId> =
-            resources.flat_map(|resource| index.largest(scope, resource, usize::MAX)).collect();
-        let later = self
-            .holds_from(*end)
-            .filter(move |hold| hold.lines.iter().any(|line| self.is_within(line.scope, scope)));
-        indexed.into_iter().map(|id| self.indexed(id)).chain(later)
+        self.holds_with(Some(scope), |_| true, |_| true)
     }
 
-    /// The live holds with a matching line at or below a scope, or anywhere; oldest first.
+    /// The live holds with a matching line at or below a scope, or anywhere; oldest first. Only lines of resources that
+    /// are `wanted` are looked at.
     pub(super) fn holds_with(
         &self,
         within: Option<ScopeId>,
+        wanted: impl Fn(ResourceId) -> bool,
         matches: impl Fn(&HoldLine) -> bool,
     ) -> impl Iterator<Item = &Hold> {
-        let all = within.is_none().then(|| self.holds_from(0)).into_iter().flatten();
-        let holds = within.into_iter().flat_map(|scope| self.holds_within(scope)).chain(all);
-        holds.filter(move |hold| {
-            hold.lines
-                .iter()
-                .any(|line| within.is_none_or(|top| self.is_within(line.scope, top)) && matches(line))
+        let Partial { index, end, .. } = &self.hold_index.by_size;
+        let roots = self.trees.values().copied().take_while(|_| within.is_none());
+        let places = within
+            .into_iter()
+            .chain(roots)
+            .flat_map(|top| index.resources_within(top).into_iter().map(move |resource| (top, resource)));
+        let indexed: BTreeSet<HoldId> = places
+            .filter(|(_, resource)| wanted(*resource))
+            .flat_map(|(top, resource)| index.largest(top, resource, usize::MAX))
+            .collect();
+        indexed.into_iter().map(|id| self.indexed(id)).chain(self.holds_from(*end)).filter(move |hold| {
+            hold.lines.iter().any(|line| {
+                wanted(line.resource)
+                    && self.path_up(line.scope).any(|above| within.is_none_or(|top| top == above.id))
+                    && matches(line)
+            })
         })
     }
 

@@ -20,6 +20,7 @@ pub(super) use self::holds::HoldKeys;
 pub(super) use self::table::KeyTable;
 pub use self::table::{KeyOutcome, KeySlot, KeyUsage};
 use super::LogTime;
+use super::access::Identity;
 use super::command::{Command, Keyed};
 use super::hold::HoldId;
 use super::outcome::{Granted, Outcome, Verdict};
@@ -70,8 +71,10 @@ impl Key {
 
     /// Makes it a key of one principal alone.
     #[doc(hidden)]
-    pub fn own(&mut self, principal: &str) {
-        self.hash = shares::own(&self.hash, principal);
+    pub fn own(&mut self, identity: &Identity<'_>) {
+        if !identity.principal.is_empty() {
+            self.hash = shares::own(&self.hash, identity);
+        }
     }
 
     /// As the caller gave it.

@@ -1,10 +1,10 @@
-//! How much of the table of keys each principal takes. A key's hash ends with a tag of its principal, so that the rows
+//! How much of the table of keys each tenant takes. A key's hash ends with a tag of its tenant, so that the rows
 //! need not name it.
 
 use std::collections::BTreeMap;
 
 use super::KeyHash;
-use crate::access::owned;
+use crate::access::{Identity, owned};
 
 type Tag = [u8; 3];
 
@@ -12,8 +12,8 @@ type Tag = [u8; 3];
 const MARK: [u8; 2] = *b"pr";
 
 /// The hash of a key as one principal's own.
-pub(super) fn own(hash: &KeyHash, principal: &str) -> KeyHash {
-    let (mut own, tag) = (owned(principal, hash), owned(principal, &[0; 16]));
+pub(super) fn own(hash: &KeyHash, identity: &Identity<'_>) -> KeyHash {
+    let (mut own, tag) = (owned(identity.principal, hash), owned(identity.tenant(), &[0; 16]));
     own[11..13].copy_from_slice(&MARK);
     own[13..].copy_from_slice(&tag[..3]);
     own

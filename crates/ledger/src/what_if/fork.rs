@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::apply::{carry_out, happened_as, settle_moving, sweep};
+use crate::apply::{carry_out, happened_as};
 use crate::automation::{AutomationEvent, Reactor, Source, auto_create};
 use crate::decide::{Context, Decision};
 use crate::outcome::Verdict;
+use crate::sweep::{settle_first, sweep};
 use crate::{
     Body, Cause, Command, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId, ScopeId, State,
     decide,
@@ -93,7 +94,7 @@ impl Fork {
 
     /// Carries out a change of configuration regardless of nesting and bookings. False if it is refused anyway.
     pub(super) fn force(&mut self, command: &Command) -> bool {
-        settle_moving(&mut self.state, self.now, command, &mut self.events);
+        settle_first(&mut self.state, self.now, command, &mut self.events);
         decide::command(self.context(), command).map(|decision| self.record(decision)).is_ok()
     }
 

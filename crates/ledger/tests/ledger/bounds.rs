@@ -200,10 +200,14 @@ fn a_commit_whose_cost_rose_cannot_run_up_a_debt_of_tokens_that_is_uncountable()
         ledger.grant(line);
     }
     let hold = ledger.grant("reserve acme@api_calls=10");
-    // In one entry, so that time does not settle the hold at its new price first.
-    let outcomes = ledger.ask_together(&[&format!("price api_calls {HUGE}"), &format!("commit {hold}")]);
-    assert!(outcomes[0].verdict.is_ok());
-    assert!(matches!(outcomes[1].verdict.as_ref().map_err(AsRef::as_ref), Err(Rejection::Uncountable(_))));
+    // In one batch, so that time does not settle the hold at its new price first.
+    let parts =
+        [format!("price api_calls {HUGE}"), format!("commit {hold}")].map(|line| ledger.command(&line));
+    let batch = Command::Batch(command::Batch::new(parts.into()).unwrap());
+    let refusal = *ledger.decide(vec![batch]).remove(0).verdict.unwrap_err();
+    assert!(
+        matches!(refusal, Rejection::PartFailed { index: 1, rejection, .. } if matches!(*rejection, Rejection::Uncountable(_)))
+    );
     ledger.grant(&format!("release {hold}"));
 }
 

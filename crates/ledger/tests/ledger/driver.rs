@@ -12,30 +12,37 @@ pub const MINUTE_MS: u64 = 60_000;
 pub struct Ledger {
     pub state: State,
     pub now: LogTime,
+    /// The signed actor of the next requests.
+    pub actor: std::sync::Arc<str>,
 }
 
 impl Ledger {
     pub fn at(version: u32) -> Self {
-        let mut ledger = Self { state: State::default(), now: BEGIN_MS };
+        let mut ledger = Self { state: State::default(), now: BEGIN_MS, actor: "".into() };
         ledger.grant(&format!("upgrade {version} new"));
         ledger.grant("scope acme");
         ledger
     }
 
-    /// Decides lines of a script in one entry.
-    pub fn ask_together(&mut self, lines: &[&str]) -> Vec<Outcome> {
-        let request = |(line, position): (&&str, u64)| {
-            let (name, rest) = line.split_once(' ').expect("a command with arguments");
-            let command = parse::command(name, &Arguments::of_text(rest), self.now).expect("a command");
+    pub fn command(&self, line: &str) -> Command {
+        let (name, rest) = line.split_once(' ').expect("a command with arguments");
+        parse::command(name, &Arguments::of_text(rest), self.now)
+            .expect("a command")
+            .expect("it is well-formed")
+    }
+
+    /// In one entry.
+    pub fn decide(&mut self, commands: Vec<Command>) -> Vec<Outcome> {
+        let request = |(command, position): (Command, u64)| {
             let id = request_id(self.now, self.state.revision() + position);
-            request(id, "", command.expect("it is well-formed"))
+            Request { actor: self.actor.clone(), ..request(id, "", command) }
         };
-        let requests: Vec<_> = lines.iter().zip(0..).map(request).collect();
+        let requests: Vec<_> = commands.into_iter().zip(0..).map(request).collect();
         apply(&mut self.state, self.now, &requests).outcomes
     }
 
     pub fn ask(&mut self, line: &str) -> Outcome {
-        self.ask_together(&[line]).remove(0)
+        self.decide(vec![self.command(line)]).remove(0)
     }
 
     pub fn grant(&mut self, line: &str) -> Revision {

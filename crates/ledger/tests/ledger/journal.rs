@@ -14,7 +14,7 @@ use super::driver::{Ledger, MINUTE_MS};
 
 /// The scopes with a budget of `cost_usd`, and the minutes of their periods.
 const BUDGETS: [(&str, u64); 3] = [("acme", 120), ("acme/a", 60), ("acme/b", 40)];
-const ROLLOVER: u64 = 100_000;
+const ROLLOVER: u64 = 700;
 
 #[derive(Default)]
 struct Budget {
@@ -221,8 +221,10 @@ impl Run {
     }
 
     fn compare(&mut self) -> Result<(), String> {
-        self.ledger.ask_together(&[]);
-        let Ledger { state, now } = &self.ledger;
+        while self.ledger.state.next_deadline().is_some_and(|due| due <= self.ledger.now) {
+            self.ledger.decide(Vec::new());
+        }
+        let Ledger { state, now, .. } = &self.ledger;
         let cost = state.resource_id(&Name::parse("cost_usd").unwrap()).unwrap();
         for (budget, (owner, _)) in BUDGETS.into_iter().enumerate() {
             let account = state.scope_at(&Path::parse(owner).unwrap()).unwrap().account(cost).unwrap();
@@ -259,6 +261,22 @@ fn run(version: u32, seed: u64) -> Result<(), String> {
 #[test]
 fn totals_periods_and_rollover_are_those_of_a_journal() {
     assert_eq!((0..200).try_for_each(|seed| run(quorate_ledger::version::NEWEST, seed)), Ok(()));
+}
+
+#[test]
+fn commands_may_overtake_a_backlog_of_accruals() {
+    for seed in 0..200 {
+        let mut run = Run::new(quorate_ledger::version::NEWEST, seed);
+        run.ledger.grant("settings accrual_batch=1");
+        for is_mover in [true, false, true, false] {
+            let hold = run.ledger.grant(&format!("reserve {}@vcpus=1", run.scope(is_mover)));
+            run.running.push((hold, is_mover, u64::MAX));
+        }
+        for round in 0..10 {
+            (0..6).for_each(|_| run.step());
+            assert_eq!(run.compare(), Ok(()), "seed {seed}, round {round}");
+        }
+    }
 }
 
 #[test]

@@ -24,7 +24,7 @@
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
-//! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N]
+//! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N] [hold_limit=N] [accrual_batch=N]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -35,7 +35,7 @@
 //! cancel PATH RESOURCE REVISION [if_version=N]
 //! transfer RESOURCE FROM TO AMOUNT [until_in=DURATION] [if_from_version=N] [if_to_version=N]
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
-//! apply_template PATH NAME [if_template_version=N]
+//! apply_template PATH NAME [if_template_version=N] [force]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //!   [booking=BOOKING]
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
@@ -53,7 +53,7 @@
 //! init_auth NAME [keep_open]
 //! api_key NAME ROLE SCOPE [token=TEXT] [expires_in=DURATION]   the token is NAME unless given; "/" is the top
 //! rotate_key NAME token=TEXT [expires_in=DURATION]
-//! revoke_key NAME
+//! revoke_key NAME [cascade]
 //! grant PRINCIPAL ROLE SCOPE; revoke PRINCIPAL ROLE SCOPE
 //! role NAME PERMISSION …; delete_role NAME
 //! rule PATH NAME TEMPLATE [kind=NAME] [path=PATTERN] [selector=TEXT] [priority=N] [auto_create=N]
@@ -109,6 +109,7 @@ mod bounds;
 mod check;
 mod coverage;
 mod driver;
+mod escalation;
 mod journal;
 mod much;
 mod parse;
@@ -249,6 +250,10 @@ scripts! {
     request_ids_and_keys_are_the_principals_own: "auth_own_ids",
     plans_and_batches_need_the_permission_of_each_part: "auth_plans",
     a_tenant_has_a_limit_on_scopes: "auth_scope_limit",
+    a_tenant_cannot_multiply_its_limits: "auth_tenant_limits",
+    a_tenant_books_within_its_ttl_and_budget: "auth_bookings",
+    downgrades_hold_and_reveal_nothing: "downgrades",
+    accruals_go_in_batches: "accrual_backlog",
     the_last_administrator_stays: "auth_last_admin",
     the_rule_with_precedence_wins_and_says_why: "rule_precedence",
     rules_follow_labels_and_moves: "rule_reshaping",

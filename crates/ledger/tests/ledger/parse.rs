@@ -63,12 +63,21 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "book" => parse_time::booking(arguments, now),
         "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
-            arguments.check_keys(&["request_capacity", "key_window", "key_capacity", "scope_limit"])?;
+            arguments.check_keys(&[
+                "request_capacity",
+                "key_window",
+                "key_capacity",
+                "scope_limit",
+                "hold_limit",
+                "accrual_batch",
+            ])?;
             let values = [
                 (Setting::RequestCapacity, arguments.number("request_capacity")?),
                 (Setting::KeyWindow, arguments.key("key_window").map(duration).transpose()?),
                 (Setting::KeyCapacity, arguments.number("key_capacity")?),
                 (Setting::ScopeLimit, arguments.number("scope_limit")?),
+                (Setting::HoldLimit, arguments.number("hold_limit")?),
+                (Setting::AccrualBatch, arguments.number("accrual_batch")?),
             ];
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))
@@ -88,11 +97,12 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "template" => Ok(template(arguments)?.map(Command::PutTemplate)),
         "apply_template" => {
             arguments.check_keys(&["if_template_version"])?;
-            Ok(Ok(Command::ApplyTemplate(command::ApplyTemplate {
-                scope: arguments.path(0)?,
-                template: arguments.name(1)?,
-                if_template_version: arguments.number("if_template_version")?,
-            })))
+            let (scope, template) = (arguments.path(0)?, arguments.name(1)?);
+            let if_template_version = arguments.number("if_template_version")?;
+            Ok(forced(
+                Command::ApplyTemplate(command::ApplyTemplate { scope, template, if_template_version }),
+                arguments,
+            ))
         }
         _ => Ok(quota(name, arguments, now)?.and_then(|command| forced(command, arguments))),
     }

@@ -19,6 +19,7 @@ pub fn change(name: &str, arguments: &Arguments, now: LogTime) -> Result<AccessC
         "init_auth" => AccessChange::Init { key: key()?, keep_open: arguments.has_word("keep_open") },
         "api_key" => AccessChange::CreateKey(key()?, arguments.name(1)?, scope(arguments)?),
         "rotate_key" => AccessChange::RotateKey(key()?),
+        "revoke_key" if arguments.has_word("cascade") => AccessChange::RevokeKeyCascading(key()?.name),
         "revoke_key" => AccessChange::RevokeKey(key()?.name),
         "grant" => AccessChange::Grant(assignment(arguments)?),
         "revoke" => AccessChange::Revoke(assignment(arguments)?),

@@ -1,7 +1,11 @@
 //! Who may use which channel, and how each is doing.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_codec::command::Message;
 use quorate_ledger::access::{Permission, Rights};
-use quorate_ledger::{Malformed, Name, Path, State};
+use quorate_ledger::automation::{Monitor, Placed};
+use quorate_ledger::{Malformed, Name, Path, Scope, State};
 use quorate_proto::v1;
 
 use super::{Caller, Failure, Service};
@@ -24,13 +28,104 @@ fn may_use_somewhere(rights: &Rights, channel: &Channel) -> bool {
         .any(|scope| may_use(rights, channel, scope))
 }
 
+fn find<'a>(state: &'a State, path: &str) -> Option<&'a Scope> {
+    state.scope_at(&Path::parse(path).ok()?)
+}
+
+/// The scopes whose alerts would stop watching something. A moved subtree counts too, or a later command that is
+/// checked before the move is applied could reach its alerts by their new path.
+fn shed_by<'a>(state: &'a State, rights: &Rights, message: &Message) -> Vec<&'a Scope> {
+    let own = |path: &str| find(state, path).filter(|_| rights.at(path).has(Permission::Scopes));
+    let subtree = |path: &str| own(path).into_iter().flat_map(|scope| state.subtree(scope.id));
+    match message {
+        Message::DeleteScope(delete) => subtree(&delete.path).collect(),
+        Message::MoveScope(moved) => {
+            let left =
+                ancestors(&moved.path).filter(|above| ancestors(&moved.to).all(|other| other != *above));
+            left.filter_map(own).chain(subtree(&moved.path)).collect()
+        }
+        Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
+            let named: BTreeMap<&str, bool> =
+                plan.scopes.iter().map(|scope| (scope.path.as_str(), scope.keep_unnamed)).collect();
+            let kept: BTreeSet<&str> = named.keys().flat_map(|path| ancestors(path).chain([*path])).collect();
+            let roots = named.keys().filter(|path| {
+                ancestors(path).all(|above| !named.contains_key(above) || own(above).is_none())
+            });
+            let is_pruned = |path: &str| {
+                !kept.contains(path) && ancestors(path).find_map(|above| named.get(above)) == Some(&false)
+            };
+            roots.flat_map(|root| subtree(root)).filter(|scope| is_pruned(scope.path.as_str())).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The nearest first.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.rmatch_indices('/').map(|(end, _)| &path[..end])
+}
+
 impl Service {
     pub(crate) fn with_channels(self, channels: Channels) -> Self {
         Self { channels, ..self }
     }
 
+    /// Channels are in the configuration, which the ledger does not know.
+    #[inline]
+    pub(super) fn check_alert(&self, caller: &Caller, message: &Message) -> Result<(), Malformed> {
+        match message {
+            Message::PutAlert(put) => put.alert.iter().try_for_each(|alert| {
+                self.check_channels(caller, alert)?;
+                self.check_stored(caller, &alert.scope, &alert.name)
+            }),
+            Message::TestAlert(v1::TestAlertRequest { scope, name, .. })
+            | Message::SilenceAlert(v1::SilenceAlertRequest { scope, name, .. })
+            | Message::DeleteAlert(v1::DeleteAlertRequest { scope, name, .. }) => {
+                self.check_stored(caller, scope, name)
+            }
+            _ if caller.session.rights.top().has(Permission::Alerts) => Ok(()),
+            Message::DeleteScope(_) | Message::MoveScope(_) | Message::ApplyAndPrune(_) => {
+                let state = self.node.state();
+                shed_by(&state, &caller.session.rights, message)
+                    .into_iter()
+                    .flat_map(|scope| state.alerts_at(scope.id))
+                    .try_for_each(|alert| self.check_owned(caller, &state, alert))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_stored(&self, caller: &Caller, scope: &str, name: &str) -> Result<(), Malformed> {
+        let state = self.node.state();
+        let alerts = find(&state, scope).into_iter().flat_map(|scope| state.alerts_at(scope.id));
+        alerts
+            .filter(|alert| {
+                alert.name.as_str() == name && caller.session.rights.at(scope).has(Permission::Alerts)
+            })
+            .try_for_each(|alert| self.check_owned(caller, &state, alert))
+    }
+
+    /// An alert on a channel that a tenant may not use is the operator's.
+    fn check_owned(&self, caller: &Caller, state: &State, alert: &Placed<Monitor>) -> Result<(), Malformed> {
+        let (rights, scope) = (&caller.session.rights, state.scope(alert.scope).path.as_str());
+        let mut channels =
+            alert.value.alert.channels.iter().filter_map(|name| self.channels.get(name.as_str()));
+        if rights.top().has(Permission::Alerts)
+            || channels.all(|channel| channel.scopes.is_some() && channel.covers(scope))
+        {
+            return Ok(());
+        }
+        Err(Malformed::new(
+            "alert.channels",
+            format!(
+                "of the alert {} at {scope} include one that the caller may not use, so this needs the permission alerts at the top (/)",
+                alert.name
+            ),
+        ))
+    }
+
     /// Refuses an alert that names a channel which is unknown or not the caller's, in the same words.
-    pub(super) fn check_channels(&self, caller: &Caller, alert: &v1::Alert) -> Result<(), Malformed> {
+    fn check_channels(&self, caller: &Caller, alert: &v1::Alert) -> Result<(), Malformed> {
         let is_usable = |channel: &Channel| may_use(&caller.session.rights, channel, &alert.scope);
         match alert.channels.iter().find(|name| !self.channels.get(name).is_some_and(is_usable)) {
             Some(name) => Err(Malformed::new(

@@ -32,7 +32,9 @@ impl Service {
         request: v1::GetClusterSettingsRequest,
     ) -> Result<v1::GetClusterSettingsResponse, Failure> {
         let state = self.view(caller, request.read).await?;
-        let settings = Some(settings::encode(&state.settings().only(Setting::ALL.iter().copied())));
+        // Without newer ones, so that the answer can be sent back as an update.
+        let known = Setting::ALL.iter().copied().filter(|setting| setting.since() <= state.version().max(13));
+        let settings = Some(settings::encode(&state.settings().only(known)));
         Ok(v1::GetClusterSettingsResponse {
             settings,
             revision: state.revision(),

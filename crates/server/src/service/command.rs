@@ -303,9 +303,7 @@ impl Extended {
     fn expiry(&self, state: &State, caller: &Caller) -> Option<ledger::LogTime> {
         let by_key = || {
             let mut key = quorate_codec::idempotency::key("hold_key", &self.1).ok()?;
-            if !caller.session.principal.is_empty() {
-                key.own(&caller.session.principal);
-            }
+            key.own(&caller.session.identity());
             state.hold(state.hold_with_key(&key, state.time()).ok()?)
         };
         Some(state.hold(self.0).or_else(by_key)?.expires_at?.get())

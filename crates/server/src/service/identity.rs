@@ -39,7 +39,7 @@ impl Service {
     /// Gives an id to each request that lacks one.
     pub(super) async fn identify(&self, requests: &mut [Prepared], deadline: Instant) -> Result<(), Error> {
         let times = self.recent_times(deadline).await?;
-        let principal = requests.first().map_or("", |first| Identity::of(&first.request.actor).1.principal);
+        let principal = requests.first().map_or("", |first| Identity::of(&first.request.actor).1.tenant());
         let time_ms = times.for_request_id(&self.node.state(), principal);
         // Consecutive ids share their records on the disk. The cleared bits leave room for counting.
         let first = self.node.random() & !(1 << 127 | 1 << 61);

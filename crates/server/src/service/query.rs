@@ -149,9 +149,7 @@ impl Service {
             (id, "") => id,
             (0, key) => {
                 let mut key = quorate_codec::idempotency::key("hold_key", key)?;
-                if !caller.session.principal.is_empty() {
-                    key.own(&caller.session.principal);
-                }
+                key.own(&caller.session.identity());
                 state
                     .hold_with_key(&key, state.time())
                     .map_err(|unknown| Failure::not_found(unknown, revision))?

@@ -17,7 +17,7 @@ impl Service {
         _: v1::GetTimeRequest,
     ) -> Result<v1::GetTimeResponse, Failure> {
         let times = self.leader_times(caller).await?;
-        let request_time_ms = times.for_request_id(&self.node.state(), &caller.session.principal);
+        let request_time_ms = times.for_request_id(&self.node.state(), caller.session.identity().tenant());
         Ok(v1::GetTimeResponse { request_time_ms, time_of_day_ms: times.day, log_time_ms: times.log })
     }
 

@@ -102,9 +102,13 @@ impl World<'_> {
         for (other, node) in self.nodes.iter().filter(|_| self.is_nested) {
             match node.limits.get(resource) {
                 Some(&limit) if is_below(other, path) => least = least.max(limit),
-                Some(&limit) if is_below(path, other) => most = most.min(limit),
+                Some(&limit) if is_below(path, other) => most = limit,
                 _ => {}
             }
+        }
+        if self.run.state.version() >= 14 {
+            // Limits below give way, and one that is over its parent's may stay so.
+            return (0, self.nodes[path].limits.get(resource).map_or(most, |own| most.max(*own)));
         }
         (least, most)
     }

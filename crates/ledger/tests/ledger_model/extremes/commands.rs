@@ -308,6 +308,7 @@ impl Draw<'_> {
             0 | 1 => AccessChange::Init { key, keep_open: self.chance(50) },
             2 => AccessChange::CreateKey(key, self.role(), self.maybe(80, Self::path)),
             3 => AccessChange::RotateKey(key),
+            4 if self.chance(50) => AccessChange::RevokeKeyCascading(key.name),
             4 => AccessChange::RevokeKey(key.name),
             5 | 6 => AccessChange::Grant(self.grant()),
             7 => AccessChange::Revoke(self.grant()),

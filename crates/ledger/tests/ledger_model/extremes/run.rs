@@ -2,6 +2,7 @@
 
 use quorate_codec::{batch, idempotency};
 use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::settings::{Setting, Settings};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster};
 use quorate_ledger::{Command, LogTime, Name, Path, Request, RequestId, State, command};
@@ -87,6 +88,9 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
             effective_at: None,
             if_version: None,
         })));
+    }
+    if draw.chance(30) {
+        commands.extend(Settings::new([(Setting::AccrualBatch, 1)]).map(Command::UpdateClusterSettings));
     }
     if draw.chance(15) {
         commands.extend(refunded_and_moved(draw).expect("well-formed commands"));

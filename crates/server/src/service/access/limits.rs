@@ -1,4 +1,4 @@
-//! What one principal may take of a node, and the backoff for failed sign-ins.
+//! How much one principal, with the keys that share its limits, may take of a node; the backoff for failed sign-ins.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -57,7 +57,10 @@ impl Service {
         let sees = |scope: Option<&Path>| caller.sight.sees(scope.map_or("", Path::as_str));
         let found = state.principals_after(&request.page_token).filter_map(|principal| {
             let key = principal.key.as_ref().filter(|_| sees(state.home_of(principal)))?;
+            let origin = principal.origin().cloned().unwrap_or_default();
             let key = v1::ApiKey {
+                created_by: origin.maker,
+                tenant: origin.tenant,
                 name: principal.name.to_string(),
                 credential: credential_of(&key.hash),
                 created_at_ms: key.created_at,

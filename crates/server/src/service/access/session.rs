@@ -58,7 +58,7 @@ pub(crate) struct Session {
     /// Empty for nobody.
     pub(in crate::service) principal: String,
     credential: String,
-    /// Only those that have grants.
+    /// Only those that have grants; of a tenant's key, that of the tenant.
     groups: Vec<String>,
     pub(super) expires_ms: Option<LogTime>,
     pub(in crate::service) rights: Arc<Rights>,
@@ -100,12 +100,16 @@ impl Session {
 
     /// Whose limits its calls count against; `None` on an open cluster.
     pub(super) fn account(&self) -> Option<&str> {
-        (self.generation > 0).then_some(if self.principal.is_empty() { ANONYMOUS } else { &self.principal })
+        (self.generation > 0).then_some(if self.principal.is_empty() {
+            ANONYMOUS
+        } else {
+            self.identity().tenant()
+        })
     }
 
     /// Whose turn it is in a fair queue.
     pub(crate) fn queue_name<'a>(&'a self, actor: &'a str) -> &'a str {
-        if self.principal.is_empty() { actor } else { &self.principal }
+        if self.principal.is_empty() { actor } else { self.identity().tenant() }
     }
 }
 
@@ -291,6 +295,11 @@ impl Service {
                     (session.principal, session.credential) =
                         (principal.name.to_string(), access::credential_of(hash));
                     session.expires_ms = principal.key.as_ref().and_then(|key| key.expires_at);
+                    let tenant = principal
+                        .origin()
+                        .map(|origin| origin.tenant.as_str())
+                        .filter(|name| !name.is_empty());
+                    session.groups.extend(tenant.map(Identity::group_of_tenant));
                 } else {
                     let until =
                         self.gate.data_dir.as_ref().and_then(|directory| recovery::expiry(directory, hash));

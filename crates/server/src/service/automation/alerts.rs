@@ -3,36 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorate_codec::automation::{encode_alert, encode_notice, encode_notification};
-use quorate_codec::command::Message;
-use quorate_ledger::access::Permission;
 use quorate_ledger::automation::{Named, Notice};
-use quorate_ledger::{Malformed, Path, Revision, State};
+use quorate_ledger::{Revision, State};
 use quorate_proto::v1;
 
 use super::Listing;
 use crate::service::{Caller, Failure, Service};
 
 impl Service {
-    /// Channels are in the configuration, which the ledger does not know.
-    #[inline]
-    pub(in crate::service) fn check_alert(
-        &self,
-        caller: &Caller,
-        message: &Message,
-    ) -> Result<(), Malformed> {
-        match message {
-            Message::PutAlert(put) => {
-                put.alert.iter().try_for_each(|alert| self.check_channels(caller, alert))
-            }
-            // Or a tenant could page at will through an alert that an operator has put at its scope.
-            Message::TestAlert(test) if caller.session.rights.at(&test.scope).has(Permission::Alerts) => {
-                let alert = stored(&self.node.state(), test);
-                alert.map_or(Ok(()), |alert| self.check_channels(caller, &alert))
-            }
-            _ => Ok(()),
-        }
-    }
-
     pub(in crate::service) async fn list_alerts(
         &self,
         caller: &Caller,
@@ -92,12 +70,6 @@ impl Service {
         );
         Ok(v1::ListUndeliveredResponse { notifications, next_page_token, revision: state.revision() })
     }
-}
-
-fn stored(state: &State, test: &v1::TestAlertRequest) -> Option<v1::Alert> {
-    let scope = state.scope_at(&Path::parse(&test.scope).ok()?)?;
-    let monitor = state.alerts_at(scope.id).find(|monitor| monitor.name.as_str() == test.name)?;
-    Some(encode_alert(&Named::of(state, monitor), &monitor.value.alert))
 }
 
 fn by_alert<'a>(notices: impl Iterator<Item = &'a Notice>) -> BTreeMap<Revision, u32> {

@@ -215,10 +215,8 @@ fn free_key(state: &State, caller: &Caller, drift: &Drift) -> Result<String, Mal
         let Ok(mut probe) = idempotency::keyed(&key, Command::Release(Release::all(1))) else {
             return Ok(key);
         };
-        if let Command::Keyed(keyed) = &mut probe
-            && !caller.session.principal.is_empty()
-        {
-            keyed.key.own(&caller.session.principal);
+        if let Command::Keyed(keyed) = &mut probe {
+            keyed.key.own(&caller.session.identity());
         }
         if !state.knows_key_of(&probe) {
             return Ok(key);

@@ -1,0 +1,163 @@
+//! A booking keeps others out as a hold does, so it is bound by the `max_ttl` and the budgets that its maker cannot
+//! change or force.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ethnum::I256;
+
+use super::{Allowed, Permission, Permit, refusal};
+use crate::billing::HOUR;
+use crate::booking::BookedLine;
+use crate::booking::timeline::Place;
+use crate::calendar::Window;
+use crate::decide::quota_name;
+use crate::event::EventLine;
+use crate::price::Flow;
+use crate::{LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
+
+impl<'a> Permit<'a> {
+    pub(super) fn new_booking(self, lines: &[EventLine], windows: &[Window]) -> Allowed {
+        let state = self.state;
+        lines.iter().take(1).try_for_each(|line| self.check_hold_limit(&line.path, windows.len()))?;
+        let lines: Vec<_> = lines
+            .iter()
+            .map(|line| BookedLine { scope: line.scope, resource: line.resource, amount: line.held })
+            .collect();
+        let asked_ms = windows.iter().map(|window| window.end - window.start).max().unwrap_or(0);
+        let mut budgets = BTreeMap::new();
+        for line in &lines {
+            for (scope, quota) in self.binding(line.scope, line.resource) {
+                if let Some(maximum_ms) = quota.policy.terms().max_ttl_ms.filter(|most| asked_ms > *most) {
+                    return Err(Rejection::TtlTooLong {
+                        quota: quota_name(state, scope, line.resource),
+                        maximum_ms,
+                        asked_ms,
+                    });
+                }
+            }
+            for budget in
+                flows(state, *line, windows, self.now).map(|(_, flow)| flow.budget).collect::<BTreeSet<_>>()
+            {
+                let enforced = self.binding(line.scope, budget).filter(|(_, quota)| quota.is_enforced());
+                budgets.extend(enforced.map(|(scope, quota)| ((scope.id, budget), quota)));
+            }
+        }
+        budgets.into_iter().try_for_each(|(place, quota)| self.check_budget(place, quota, &lines, windows))
+    }
+
+    /// The quotas on a path that the principal can neither change nor force.
+    fn binding(self, scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = (&'a Scope, &'a Quota)> {
+        let binds = move |path: &str| {
+            !self.rights.may_change(Permission::Quotas, path) && !self.rights.at(path).has(Permission::Force)
+        };
+        self.state.path_up(scope).filter_map(move |above| {
+            Some((above, above.quota(resource).filter(|_| binds(above.path.as_str()))?))
+        })
+    }
+
+    /// In each period that the new windows reach, a budget must cover all bookings below it.
+    fn check_budget(
+        self,
+        (scope, budget): Place,
+        quota: &Quota,
+        lines: &[BookedLine],
+        windows: &[Window],
+    ) -> Allowed {
+        let Self { state, now, .. } = self;
+        let timelines = state.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX)));
+        let ids: BTreeSet<_> = timelines.flat_map(|(_, timeline)| timeline.lines.keys()).collect();
+        let others =
+            ids.into_iter().map(|id| &state.bookings[id]).map(|other| (&other.lines[..], &other.windows[..]));
+        let all = others.chain([(lines, windows)]).flat_map(|(lines, windows)| {
+            lines
+                .iter()
+                .filter(|line| state.is_within(line.scope, scope))
+                .flat_map(move |line| flows(state, *line, windows, now))
+        });
+        let cost = Integral::of(all.filter(|(_, flow)| flow.budget == budget));
+        let period = |time: LogTime| {
+            quota.period_at(time).map_or((now, LogTime::MAX), |period| (period.start.max(now), period.end))
+        };
+        // The hourly cost is constant between two edges, so one whole period stands for the rest.
+        let next = |(_, end): (LogTime, LogTime)| (end < LogTime::MAX).then(|| period(end));
+        let periods: BTreeSet<_> = cost
+            .0
+            .keys()
+            .map(|edge| period(*edge))
+            .flat_map(|first| [Some(first), next(first)])
+            .flatten()
+            .collect();
+        let is_over = |(start, end): (LogTime, LogTime)| {
+            let room = match quota.lock {
+                Some(_) => Some(0),
+                None if start == now => state
+                    .room_for_accrual(scope, budget, now)
+                    .map(|room| room - state.accruing(scope, budget, now)),
+                // A later period may get no rollover.
+                None => quota.policy.effective().map(crate::Amount::units),
+            };
+            windows.iter().any(|window| window.start < end && start < window.end)
+                && room
+                    .is_some_and(|room| cost.until(end) - cost.until(start) > I256::new(room.max(0)) * HOUR)
+        };
+        if !periods.into_iter().any(is_over) {
+            return Ok(());
+        }
+        let (path, name) = (&state.scope(scope).path, &state.resource(budget).name);
+        Err(refusal(
+            "BOOKING_OVER_BUDGET",
+            format!("the {name} of {path} would not cover the bookings there; book less, or cancel another"),
+        ))
+    }
+}
+
+/// The hourly cost of a line from now on, for each span with one price.
+fn flows(
+    state: &State,
+    line: BookedLine,
+    windows: &[Window],
+    now: LogTime,
+) -> impl Iterator<Item = (Window, Flow)> {
+    let BookedLine { scope, resource, amount } = line;
+    let spans = windows.iter().flat_map(move |window| {
+        let span = move |start: LogTime| {
+            (start < window.end).then(|| Window {
+                start,
+                end: state
+                    .tariff()
+                    .next_change(scope, resource, start + 1)
+                    .map_or(window.end, |next| next.min(window.end)),
+            })
+        };
+        std::iter::successors(span(window.start.max(now)), move |last| span(last.end))
+    });
+    spans.flat_map(move |span| {
+        state.tariff().flows(scope, resource, amount, span.start).into_iter().map(move |flow| (span, flow))
+    })
+}
+
+/// At each edge, the cost so far in units × milliseconds, and the hourly units from then on.
+struct Integral(BTreeMap<LogTime, (I256, I256)>);
+
+impl Integral {
+    fn of(flows: impl Iterator<Item = (Window, Flow)>) -> Self {
+        let mut jumps: BTreeMap<LogTime, I256> = BTreeMap::new();
+        for (span, flow) in flows {
+            *jumps.entry(span.start).or_default() += flow.units;
+            *jumps.entry(span.end).or_default() -= flow.units;
+        }
+        let (mut integral, mut hourly) = (Self(BTreeMap::new()), I256::ZERO);
+        for (time, jump) in jumps {
+            hourly += jump;
+            integral.0.insert(time, (integral.until(time), hourly));
+        }
+        integral
+    }
+
+    fn until(&self, time: LogTime) -> I256 {
+        self.0
+            .range(..=time)
+            .next_back()
+            .map_or(I256::ZERO, |(edge, (sum, hourly))| sum + hourly * i128::from(time - edge))
+    }
+}
