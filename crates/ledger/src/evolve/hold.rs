@@ -120,7 +120,8 @@ impl State {
         }
     }
 
-    pub(crate) fn hold_count(&self, scope: ScopeId) -> isize {
+    #[doc(hidden)]
+    pub fn hold_count(&self, scope: ScopeId) -> isize {
         self.hold_counts.get(scope.0 as usize).copied().unwrap_or(0)
     }
 

@@ -162,6 +162,7 @@ const KINDS: &[&str] = &[
     "grown",
     "shrunk",
     "changed by schedule",
+    "cut below other limits",
     "override begun",
     "override ended",
     "grace ended",

@@ -371,7 +371,7 @@ impl World<'_> {
 fn every_scope_has_what_its_rule_says() {
     let mut tally = Tally::default();
     for seed in 0..40 {
-        let is_nested = seed % 2 == 0;
+        let is_nested = seed % 8 >= 3;
         let run = Run::new(
             seed,
             if is_nested { v1::ChildPolicy::EachWithinParent } else { v1::ChildPolicy::Unchecked },

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::access::{Identity, Permission, SYSTEM};
 use quorate_ledger::billing::CostKey;
 use quorate_ledger::quota::Planned;
 use quorate_ledger::rejection::Rule;
@@ -173,4 +173,38 @@ fn check_cut(state: &State, event: &Event) {
         limits.is_none_or(|(new, old)| new >= old) || matches!(**rejection, Rejection::Uncountable(_)),
         "a cut is dropped: {event:#?}"
     );
+}
+
+/// The event of a tenant leaves at their paths the prices, locks, alerts and limits that it may not change directly.
+pub fn keeping_terms(state: &mut State, event: &Event, fold: impl FnOnce(&mut State)) {
+    let rights = event
+        .cause
+        .request()
+        .and_then(|(.., actor)| state.rights_of(&Identity::of(actor).1, event.time).ok());
+    let Some(rights) = rights.filter(|rights| rights.is_confined() && state.version() >= 14) else {
+        return fold(state);
+    };
+    let terms = |state: &State| {
+        let mut terms = Vec::new();
+        for (key, steps) in
+            state.prices_from(None).filter(|(_, steps)| steps.last().unwrap().amount.is_some())
+        {
+            terms.push(format!("{:?} {steps:?}", key.scope.map(|id| &state.scope(id).path)));
+        }
+        for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
+            let path = scope.path.as_str();
+            let alerts = state.alerts_at(scope.id).filter(|_| !rights.at(path).has(Permission::Alerts));
+            terms.extend(alerts.map(|alert| format!("{path} {alert:?}")));
+            let quotas = scope.accounts().iter().filter_map(|account| account.quota.as_ref());
+            for quota in quotas.filter(|_| !rights.may_change(Permission::Quotas, path)) {
+                if quota.lock.is_some() || !rights.may_change(Permission::Scopes, path) {
+                    terms.push(format!("{path} {:?}", (&quota.policy, &quota.lock, quota.schedule())));
+                }
+            }
+        }
+        terms
+    };
+    let before = terms(state);
+    fold(state);
+    assert_eq!(before, terms(state), "{event:#?}");
 }

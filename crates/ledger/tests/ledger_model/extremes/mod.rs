@@ -70,11 +70,12 @@ fn run(seed: u64, coverage: &mut Coverage) {
         if let Some(restarted) = &mut restarted {
             for event in &events {
                 encoding::check_event(restarted, event).expect("an event reads back");
-                journal.follow(restarted, event);
+                laws::keeping_terms(restarted, event, |state| journal.follow(state, event));
             }
             journal.check_bookings(restarted, run.now);
         }
 
+        check_hold_counts(&state);
         let has_orphan = state.holds_from(0).any(|hold| state.lines_of(hold).count() < hold.lines.len());
         assert!(was_capping || !has_orphan, "the scope of a live hold was deleted");
         coverage.has_orphan |= has_orphan;
@@ -85,6 +86,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         coverage.has_wide_total |= touched.any(|touched| touched.used.units() >= 1 << 96);
     }
     let loaded = State::from_rows(state.rows()).expect("its rows load");
+    check_hold_counts(&loaded);
     assert_eq!(loaded.next_deadline(), state.next_deadline());
     if let Some(restarted) = restarted {
         assert_eq!(restarted.rows().zip(state.rows()).find(|(folded, live)| folded != live), None);
@@ -117,6 +119,16 @@ fn check_nothing_is_capped(state: &State) {
                 assert_eq!(quota.effective().map(Amount::units), Some(exact), "the limit at {place:?}");
             }
         }
+    }
+}
+
+fn check_hold_counts(state: &State) {
+    let booked = state.bookings_from(0).flat_map(|it| it.windows.iter().map(|_| it.lines[0].scope));
+    let homes: Vec<_> =
+        state.holds_from(0).filter_map(|hold| Some(hold.lines.first()?.scope)).chain(booked).collect();
+    for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
+        let within = homes.iter().filter(|home| state.is_within(**home, scope.id));
+        assert_eq!(state.hold_count(scope.id), within.count().cast_signed(), "holds at {}", scope.path);
     }
 }
 

@@ -1,7 +1,7 @@
 //! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
 
 use quorate_codec::{batch, idempotency};
-use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::access::{AccessChange, Assignment, Identity, NewKey, PrincipalName, SYSTEM};
 use quorate_ledger::settings::{Setting, Settings};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster};
@@ -52,7 +52,7 @@ impl Run {
         let commands =
             if state.revision() == 0 { first_commands(&mut draw) } else { draw.some(Draw::command) };
         let request = |command| {
-            let principal = if draw.chance(15) { "oidc:tenant" } else { SYSTEM };
+            let principal = if draw.chance(30) { "oidc:tenant" } else { SYSTEM };
             let actor = Identity::named(if state.has_auth() { principal } else { "" }).sign("");
             let id = RequestId::made_at(draw.now, draw.rng.random());
             Request { id, fingerprint: draw.rng.random(), actor, reason: "".into(), command }
@@ -70,6 +70,7 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
     let upgrade = UpgradeCluster::to(version).map(|to| if draw.chance(70) { to.of_new_ledger() } else { to });
     let mut commands: Vec<_> = upgrade.into_iter().map(Command::UpgradeCluster).collect();
     let path = |text| Path::parse(text).expect("a path");
+    let principal = |text| PrincipalName::parse("", text).expect("a principal");
     for scope in draw.profile.paths.iter().take(4) {
         let nesting = (*scope == "t" && draw.chance(50)).then_some(ChildPolicy::Unchecked);
         let create = command::CreateScope::new(path(scope), None, draw.labels(), None, nesting);
@@ -88,6 +89,24 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
             effective_at: None,
             if_version: None,
         })));
+    }
+    if draw.chance(30) {
+        commands.push(Command::Access(
+            AccessChange::Init {
+                key: NewKey { name: principal("root"), hash: [1; 32], expires_at: None },
+                keep_open: true,
+            }
+            .into(),
+        ));
+        let scope = Some(draw.path());
+        for role in ["manager", "consumer"] {
+            let grant = Assignment {
+                principal: principal("oidc:tenant"),
+                role: Name::parse(role).expect("a name"),
+                scope: scope.clone(),
+            };
+            commands.push(Command::Access(AccessChange::Grant(grant).into()));
+        }
     }
     if draw.chance(30) {
         commands.extend(Settings::new([(Setting::AccrualBatch, 1)]).map(Command::UpdateClusterSettings));
