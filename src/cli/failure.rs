@@ -37,6 +37,9 @@ pub(super) enum Failure {
     Usage(String),
     #[error("{0}")]
     File(String),
+    /// A file is missing, or its content is wrong.
+    #[error("{0}")]
+    BadFile(String),
     /// A command that makes a token has no outcome.
     #[error("no answer says whether the token is valid now ({last})")]
     UnknownToken { token: String, last: String },
@@ -64,7 +67,12 @@ pub(super) enum Failure {
 
 impl Failure {
     pub(super) fn file(path: &std::path::Path, error: &io::Error) -> Self {
-        Self::File(format!("{}: {error}", path.display()))
+        use io::ErrorKind::{InvalidData, InvalidInput, IsADirectory, NotADirectory, NotFound};
+        let problem = format!("{}: {error}", path.display());
+        match error.kind() {
+            InvalidData | InvalidInput | IsADirectory | NotADirectory | NotFound => Self::BadFile(problem),
+            _ => Self::File(problem),
+        }
     }
 
     /// Adds to a rejection the place that `find` knows for it.
@@ -87,7 +95,7 @@ impl Failure {
             Self::Output(_) | Self::Audit(_) | Self::Backup(_) | Self::Untried { .. } | Self::Bench(_) => {
                 ERROR
             }
-            Self::File(_) | Self::UnknownToken { .. } => ERROR,
+            Self::File(_) | Self::BadFile(_) | Self::UnknownToken { .. } => ERROR,
             Self::Answered(code) => *code,
             Self::Interrupted { cause, .. } => cause.exit_code(),
             Self::Located { failure, .. } => failure.exit_code(),
@@ -216,7 +224,9 @@ impl Failure {
             Self::Client(ClientError::Rejected { status, .. }) => code_name(status.code()),
             Self::Client(ClientError::Unknown { .. }) | Self::UnknownToken { .. } => "UNKNOWN_OUTCOME",
             Self::Client(ClientError::Unavailable { .. }) => code_name(Code::Unavailable),
-            Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => code_name(Code::InvalidArgument),
+            Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) | Self::BadFile(_) => {
+                code_name(Code::InvalidArgument)
+            }
             Self::Audit(_) | Self::Backup(BackupError::Damaged(_) | BackupError::Export(_)) => {
                 "DOES_NOT_VERIFY"
             }

@@ -108,3 +108,28 @@ async fn a_follower_recommends_plans_that_apply_takes() {
     apply("tier.yaml", &done("template recommend acme --plan").await).await;
     assert!(done("template recommend acme").await.contains("keep acme on developer"));
 }
+
+#[tokio::test]
+async fn several_series_need_a_flag_and_a_bad_file_is_no_internal_error() {
+    let directory = Directory::new();
+    let rows = (10..30).map(|day| format!("2026-03-{day},compute,$1.5K\n2026-03-{day},storage,$20\n"));
+    fs::write(
+        directory.path().join("cost.csv"),
+        "date,service,cost\n".to_owned() + &rows.collect::<String>(),
+    )
+    .unwrap();
+    let forecast = async |name: &str, flags: &[&str]| {
+        let file = directory.path().join(name);
+        let words = ["insight", "forecast", "--output", "json", "--csv", file.to_str().unwrap()];
+        let finished = run(&directory, &[&words, flags].concat()).await;
+        (finished.code, serde_json::from_str::<Value>(&finished.stdout).unwrap())
+    };
+    for (flag, value) in [("--sum", 1_520.0), ("--mean", 760.0), ("--series=storage", 20.0)] {
+        let (_, answer) = forecast("cost.csv", &[flag]).await;
+        assert_eq!((&answer["points"][0]["value"], &answer["unit"]), (&value.into(), &"$".into()));
+    }
+    for name in ["cost.csv", "missing.csv", "."] {
+        let (code, answer) = forecast(name, &[]).await;
+        assert_eq!((code, &answer["error"]["code"]), (Some(1), &"INVALID_ARGUMENT".into()), "{name}");
+    }
+}

@@ -82,6 +82,15 @@ struct Source {
     /// Its heading, or its number from 1 [default: the only one with numbers, or "value"]
     #[arg(long, value_name = "COLUMN", requires = "csv", conflicts_with = "scope")]
     value_column: Option<String>,
+    /// Read only this series: a heading, a label of rows, or COLUMN=LABEL; may be repeated
+    #[arg(long, value_name = "NAME", requires = "csv", conflicts_with = "scope")]
+    series: Vec<String>,
+    /// Add up the series at each time
+    #[arg(long, requires = "csv", conflicts_with_all = ["scope", "mean"])]
+    sum: bool,
+    /// Average the series at each time
+    #[arg(long, requires = "csv", conflicts_with = "scope")]
+    mean: bool,
     /// Of dates like 01/02/2026, where the file leaves it open
     #[arg(long, value_name = "ORDER", requires = "csv", conflicts_with = "scope")]
     date_order: Option<DateOrder>,
@@ -116,7 +125,7 @@ fn score(text: &str) -> Result<f64, String> {
 
 impl Source {
     fn failure(&self, problem: impl Into<String>) -> Failure {
-        Failure::file(&self.csv, &io::Error::other(problem.into()))
+        Failure::file(&self.csv, &io::Error::new(io::ErrorKind::InvalidData, problem.into()))
     }
 
     fn text(&self) -> io::Result<String> {
@@ -132,6 +141,8 @@ impl Source {
         let options = csv::Options {
             time_column: self.time_column.clone(),
             value_column: self.value_column.clone(),
+            series: self.series.clone(),
+            combine: self.sum.then_some(csv::Combine::Sum).or(self.mean.then_some(csv::Combine::Mean)),
             date_order: self.date_order.map(|order| match order {
                 DateOrder::Dmy => csv::DateOrder::DayFirst,
                 DateOrder::Mdy => csv::DateOrder::MonthFirst,
@@ -179,7 +190,7 @@ impl InsightCommand {
 
 impl ForecastArgs {
     fn run(&self, source: &Source, output: &mut Output) -> Result<(), Failure> {
-        let csv::Table { samples, mut warnings } = source.read()?;
+        let csv::Table { samples, unit, mut warnings } = source.read()?;
         let step_ms = self.step.or_else(|| series::usual_step_ms(&samples)).unwrap_or(1).max(1);
         let series = Series::resample(&samples, step_ms, MOST_STEPS);
         let (steps, least) = (series.values.len() - series.interpolated, forecast::LEAST_VALUES);
@@ -200,6 +211,7 @@ impl ForecastArgs {
             let answer = json!({
                 "method": made.method,
                 "step_ms": step_ms,
+                "unit": unit,
                 "coverage": forecast::COVERAGE,
                 "back_test": {"mean_absolute_error": made.error, "seasonal_naive_error": made.naive_error},
                 "reaches_limit": reaches.map(|[earliest, likely]| json!({"earliest": earliest.map(rfc_3339), "likely": likely.map(rfc_3339)})),
@@ -220,6 +232,7 @@ impl ForecastArgs {
                 ),
             ),
         ];
+        about.extend((!unit.is_empty()).then_some(("unit", unit)));
         about.extend(reaches.map(|reaches| {
             let [earliest, likely] =
                 reaches.map(|time| time.map_or_else(|| "not within the horizon".to_owned(), utc));
@@ -238,14 +251,15 @@ impl ForecastArgs {
 
 impl AnomaliesArgs {
     fn run(&self, source: &Source, output: &mut Output) -> Result<(), Failure> {
-        let csv::Table { samples, mut warnings } = source.read()?;
+        let csv::Table { samples, unit, mut warnings } = source.read()?;
         warnings.extend(anomalies::too_short(&samples));
         let found = anomalies::find(&samples, self.threshold);
         if output.is_json() {
             let anomaly = |anomalies::Anomaly { sample, score, reason }: &anomalies::Anomaly| json!({"time": rfc_3339(sample.time_ms), "value": sample.value, "score": score, "reason": reason});
             let all: Vec<_> = found.iter().map(anomaly).collect();
             return Ok(output.line(
-                &json!({"threshold": self.threshold, "anomalies": all, "warnings": warnings}).to_string(),
+                &json!({"threshold": self.threshold, "unit": unit, "anomalies": all, "warnings": warnings})
+                    .to_string(),
             )?);
         }
         let row = |found: &anomalies::Anomaly| {

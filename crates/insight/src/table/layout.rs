@@ -1,6 +1,6 @@
 //! Where in a file the times and the values stand.
 
-use super::{Options, numbers, times};
+use super::{Options, listed, numbers, times};
 
 /// The first of those that find the data wins: a file with semicolons may have decimal commas.
 const SEPARATORS: [u8; 4] = *b";\t|,";
@@ -8,13 +8,23 @@ const SEPARATORS: [u8; 4] = *b";\t|,";
 /// The data begins within so many rows.
 const TITLE_ROWS: usize = 50;
 
+/// A header of times has so many; a title may have two.
+const LEAST_DATES: usize = 3;
+
+/// Whether a heading or a label names a sum: `Total costs($)`, `Service total`, but not `requests_total`.
+pub(super) fn is_total(cell: &str) -> bool {
+    let mut words = cell.split(|c: char| c.is_whitespace() || "(:".contains(c));
+    words.any(|word| ["total", "totals", "subtotal"].iter().any(|total| word.eq_ignore_ascii_case(total)))
+}
+
 pub(super) struct Row {
+    /// In a file with a time in each column, the number of the column.
     pub line: u64,
     cells: Vec<String>,
 }
 
 impl Row {
-    fn cell(&self, column: usize) -> &str {
+    pub(super) fn cell(&self, column: usize) -> &str {
         self.cells.get(column).map_or("", String::as_str)
     }
 
@@ -26,6 +36,17 @@ impl Row {
     fn time_column(&self) -> Option<usize> {
         let times = (0..self.cells.len()).filter(|at| times::Written::parse(self.cell(*at)).is_some());
         times.min_by_key(|at| times::is_number(self.cell(*at)))
+    }
+
+    pub(super) fn is_total(&self) -> bool {
+        self.cells.iter().any(|cell| is_total(cell))
+    }
+
+    fn dates(&self) -> usize {
+        self.cells
+            .iter()
+            .filter(|cell| !times::is_number(cell) && times::Written::parse(cell).is_some())
+            .count()
     }
 
     /// A title may have a date, but no number beside it.
@@ -55,7 +76,45 @@ fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
     reader.into_records().map(row).filter(|row| row.width() > 0 && !row.cell(0).starts_with('#'))
 }
 
+/// The columns as rows, if the times are in the header, as cost explorers and pivot tables have them.
+fn transposed(text: &str, separator: u8) -> Option<Vec<Row>> {
+    let start = rows(text, separator).take(TITLE_ROWS).position(|row| row.dates() >= LEAST_DATES)?;
+    let table: Vec<Row> = rows(text, separator).skip(start).collect();
+    let width = table[0].width();
+    // Short rows under a long header must not multiply the size of the file.
+    let is_wide = table.get(1)?.dates() == 0 && width.saturating_mul(table.len()) <= text.len();
+    let first_date = table[0].cells.iter().position(|cell| times::Written::parse(cell).is_some())?;
+    let is_kept = |at: &usize| *at == 0 || *at >= first_date;
+    let column = |at: usize| Row {
+        line: at as u64 + 1,
+        cells: table.iter().map(|row| row.cell(at).to_owned()).collect(),
+    };
+    (is_wide && table.iter().all(|row| row.width() <= width))
+        .then(|| (0..width).filter(is_kept).map(column).collect())
+}
+
+/// The first row with its time where most have theirs: a sum above the data may look like a serial date.
+fn first_data(rows: &[Row]) -> Option<usize> {
+    let times: Vec<_> =
+        rows.iter().take(TITLE_ROWS).map(|row| row.time_column().filter(|_| row.is_data())).collect();
+    let data = (0..times.len()).filter(|at| times[*at].is_some());
+    data.min_by_key(|at| times.iter().filter(|time| **time != times[*at]).count())
+}
+
+/// The last title, unless that is a row of sums or units below the headings.
+fn header(mut titles: Vec<Row>, time: usize) -> Option<Row> {
+    while let [.., above, last] = &titles[..]
+        && above.width() >= last.width()
+        && !above.cell(time).is_empty()
+        && (numbers::is_missing(last.cell(time)) || last.cells.iter().any(|cell| numbers::is_number(cell)))
+    {
+        titles.pop();
+    }
+    titles.pop().filter(|header| header.width() > 1)
+}
+
 pub(super) struct Layout {
+    is_transposed: bool,
     pub separator: u8,
     /// From the first with a time on.
     pub rows: Vec<Row>,
@@ -63,36 +122,41 @@ pub(super) struct Layout {
     time: usize,
     /// Of a time of day that has a column of its own.
     clock: Option<usize>,
-    value: usize,
 }
 
 impl Layout {
     pub(super) fn find(text: &str, options: &Options) -> Result<Self, String> {
-        let start_of = |separator| {
-            Some((separator, rows(text, separator).take(TITLE_ROWS).position(|row| row.is_data())?))
+        let table = |separator| {
+            let columns = transposed(text, separator);
+            let is_transposed = columns.is_some();
+            let head = || first_data(&rows(text, separator).take(TITLE_ROWS).collect::<Vec<_>>());
+            let start = columns.as_deref().map_or_else(head, first_data)?;
+            Some((
+                separator,
+                is_transposed,
+                start,
+                columns.unwrap_or_else(|| rows(text, separator).collect()),
+            ))
         };
-        let (separator, start) = SEPARATORS.into_iter().find_map(start_of).ok_or(
+        let (separator, is_transposed, start, mut titles) = SEPARATORS.into_iter().find_map(table).ok_or(
             "no row has a time and a number; write rows like 2026-01-31T12:00:00Z,42, with an offset for any zone but UTC",
         )?;
-        let mut titles: Vec<Row> = rows(text, separator).collect();
         let time = titles[start].time_column().expect("it is data");
         // Values may be missing at first.
         let is_title = |row: &Row| times::Written::parse(row.cell(time)).is_none();
         let rows = titles.split_off(titles[..start].iter().rposition(is_title).map_or(0, |last| last + 1));
-        let header = titles.pop().filter(|header| header.width() > 1);
-        let mut layout = Self { separator, rows, header, time, clock: None, value: 0 };
+        let header = header(titles, time);
+        let mut layout = Self { separator, rows, header, time, clock: None, is_transposed };
         if let Some(name) = &options.time_column {
             layout.time = layout.column(name)?;
         }
         layout.clock = Some(layout.time + 1).filter(|next| times::is_clock(layout.rows[0].cell(*next)));
-        layout.value =
-            options.value_column.as_ref().map_or_else(|| layout.only_value(), |name| layout.column(name))?;
         layout.check_widths()?;
         Ok(layout)
     }
 
     /// Its heading, or else its number from 1.
-    fn name(&self, column: usize) -> String {
+    pub(super) fn name(&self, column: usize) -> String {
         let heading =
             self.header.as_ref().map(|header| header.cell(column)).filter(|heading| !heading.is_empty());
         heading.map_or_else(|| (column + 1).to_string(), str::to_owned)
@@ -102,36 +166,40 @@ impl Layout {
         0..self.header.iter().chain(self.rows.iter().take(TITLE_ROWS)).map(Row::width).max().unwrap_or(0)
     }
 
-    fn names(&self, columns: impl Iterator<Item = usize>) -> String {
-        columns.take(20).map(|column| format!("{:?}", self.name(column))).collect::<Vec<_>>().join(", ")
+    pub(super) fn names(&self, columns: impl Iterator<Item = usize>) -> String {
+        listed(columns.map(|column| self.name(column)))
     }
 
-    fn column(&self, name: &str) -> Result<usize, String> {
+    pub(super) fn column(&self, name: &str) -> Result<usize, String> {
         let named = self.columns().find(|column| self.name(*column).eq_ignore_ascii_case(name));
         named
             .or_else(|| self.columns().find(|column| (column + 1).to_string() == name))
             .ok_or_else(|| format!("there is no column {name:?}; there are {}", self.names(self.columns())))
     }
 
-    fn only_value(&self) -> Result<usize, String> {
-        let has_numbers = |column: &usize| {
-            let mut cells = self.rows.iter().take(TITLE_ROWS).map(|row| row.cell(*column));
-            *column != self.time
-                && Some(*column) != self.clock
-                && cells.any(|cell| numbers::Written::parse(cell).is_some())
-        };
-        let columns: Vec<usize> = self.columns().filter(has_numbers).collect();
-        let named = columns
-            .iter()
-            .find(|column| self.name(**column).trim_start_matches('_').eq_ignore_ascii_case("value"));
-        match (&columns[..], named) {
-            ([only], _) | (_, Some(only)) => Ok(*only),
-            ([], _) => Err("no column beside the time has numbers".to_owned()),
-            _ => Err(format!(
-                "several columns have numbers: {}; choose one with --value-column",
-                self.names(columns.into_iter())
-            )),
+    /// The columns beside the time that are not empty: those with mostly numbers, and those with text.
+    pub(super) fn numbers_and_labels(&self) -> (Vec<usize>, Vec<usize>) {
+        // Per column, its first cells that are present, and the numbers among them. A series may begin late.
+        let mut counts = vec![(0, 0); self.columns().end];
+        for row in self.rows.iter().filter(|row| !self.is_header(row)) {
+            for ((present, numeric), cell) in counts.iter_mut().zip(&row.cells) {
+                if *present < TITLE_ROWS && !numbers::is_missing(cell) {
+                    *present += 1;
+                    *numeric += usize::from(numbers::is_number(cell));
+                }
+            }
         }
+        let columns =
+            self.columns().filter(|at| *at != self.time && Some(*at) != self.clock && counts[*at].0 > 0);
+        columns.partition(|at| counts[*at].1 * 2 >= counts[*at].0)
+    }
+
+    pub(super) fn place(&self, row: &Row) -> String {
+        format!("{} {}", if self.is_transposed { "column" } else { "line" }, row.line)
+    }
+
+    pub(super) fn problem(&self, row: &Row, cell: &str, problem: &str) -> String {
+        format!("{}: {:?} {problem}", self.place(row), cell.chars().take(60).collect::<String>())
     }
 
     /// An unquoted comma in a number would cut it silently.
@@ -154,9 +222,5 @@ impl Layout {
     pub(super) fn time_of(&self, row: &Row) -> String {
         let date = row.cell(self.time);
         self.clock.map_or_else(|| date.to_owned(), |clock| format!("{date} {}", row.cell(clock)))
-    }
-
-    pub(super) fn value_of<'a>(&self, row: &'a Row) -> &'a str {
-        row.cell(self.value)
     }
 }

@@ -3,10 +3,20 @@
 /// Sums of larger values could overflow.
 const LARGEST: f64 = 1e100;
 
-const MISSING: [&str; 10] = ["", "-", "–", "—", "na", "n/a", "#n/a", "nan", "null", "undefined"];
+const MISSING: [&str; 13] =
+    ["", "-", "–", "—", "na", "n/a", "#n/a", "nan", "null", "undefined", "none", "no data", "--"];
 
 pub(super) fn is_missing(cell: &str) -> bool {
     MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing))
+}
+
+/// Stricter than [`Written::parse`], which takes the name `EC2` for an amount of a currency.
+pub(super) fn is_number(cell: &str) -> bool {
+    let is_name = cell.starts_with(char::is_alphabetic)
+        && cell.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
+    !is_name
+        && Written::parse(cell)
+            .is_some_and(|number| number.value('.').or_else(|| number.value(',')).is_some())
 }
 
 /// A number whose decimal mark is not known yet.
@@ -32,7 +42,10 @@ impl Written {
         let is_currency =
             before.chars().filter(|c| c.is_alphabetic()).all(char::is_uppercase) && !before.contains('#');
         (is_plain && is_currency).then(|| Self {
-            is_negative: around.contains(['-', '−']) || before.contains('(') && after.contains(')'),
+            // The hyphen of `GB-Mo` is no sign.
+            is_negative: before.contains(['-', '−'])
+                || after.trim().trim_matches(['-', '−']) != after.trim()
+                || before.contains('(') && after.contains(')'),
             digits,
             unit: around.chars().filter(|c| !is_sign(*c) && !c.is_whitespace()).collect(),
         })

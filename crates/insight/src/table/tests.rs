@@ -101,9 +101,83 @@ fn a_problem_names_its_line_and_the_remedy() {
         ("t,v\n2024-02-13,#DIV/0!\n2024-02-14,1\n", "line 2: \"#DIV/0!\" is no number"),
         ("t,v\n2024-02-13,1\n2024-02-14,many\n", "line 3: \"many\" is no number"),
         ("t,v\n2024-02-13,1\n2024-02-14,1e999\n", "line 3: \"1e999\" is no number up to"),
-        ("t,v\n2024-02-13,900 MiB\n2024-02-14,1.1 GiB\n", "line 3: \"1.1 GiB\" has another unit"),
+        ("t,v\n2024-02-13,900 MiB\n2024-02-14,1.1 Gb\n", "line 3: \"1.1 Gb\" has another unit"),
+        ("t,v\n2024-02-13,$5\n2024-02-14,€5\n", "another unit"),
+        ("t,v\n2024-02-13,$5\n2024-02-14,$1m\n", "another unit"),
+        ("t,RAM Total,RAM Used\n2024-02-13,8,2\n", "choose one with --value-column"),
+        (
+            "t,service,v\n2024-02-13,EC2,1\n2024-02-13,S3,2\n",
+            "\"service\" has several values: \"EC2\", \"S3\"",
+        ),
+        ("Service,2024-02-13,2024-02-14,2024-02-15\nS3,1,x,3\n", "column 3: \"x\" is no number"),
     ] {
         let problem = read(text, &Options::default()).expect_err(text);
         assert!(problem.contains(said), "{text}: {problem}");
     }
+}
+
+fn values(text: &str, series: &[&str], combine: Option<Combine>) -> Vec<f64> {
+    let options =
+        Options { series: series.iter().map(ToString::to_string).collect(), combine, ..Options::default() };
+    samples(text, &options).into_iter().map(|(_, value)| value).collect()
+}
+
+#[test]
+fn units_are_converted_to_the_smallest() {
+    for (first, second, expected) in [
+        ("1.5 GiB", "900 MiB", [1_536.0, 900.0]),
+        ("0 B", "2 GiB", [0.0, 2.0]),
+        ("900 kB/s", "1.5 MB/s", [900.0, 1_500.0]),
+        ("950", "1.5 Mil", [950.0, 1_500_000.0]),
+        ("950 req/s", "1.5K req/s", [950.0, 1_500.0]),
+        ("$950", "$1.5K", [950.0, 1_500.0]),
+        ("250 ms", "1.5 mins", [250.0, 90_000.0]),
+        ("500m", "2", [500.0, 2_000.0]),
+        ("5 GB-Mo", "6 GB-Mo", [5.0, 6.0]),
+        ("USD5", "USD6", [5.0, 6.0]),
+    ] {
+        assert_eq!(values(&format!("t,v\n2024-02-13,{first}\n2024-02-14,{second}\n"), &[], None), expected);
+    }
+}
+
+#[test]
+fn every_layout_of_several_series_gives_the_same_sum_mean_and_choice() {
+    let with_totals = [
+        "Total,EC2,S3,Day\n$,$,$,-\n45006,45000,6,Summe\n12,10,2,2024-02-13\n20,20,,2024-02-14\n34,30,4,2024-02-15\n",
+        "Service,EC2,S3,Total costs($)\nService total,45000,6,45006\n2024-02-13,10,2,12\n2024-02-14,20,,20\n2024-02-15,30,4,34\n",
+        "Service,Service total,2024-02-13,2024-02-14,2024-02-15\nTotal costs,66,12,20,34\nEC2,60,10,20,30\nS3,6,2,-,4\n",
+    ];
+    let others = [
+        "Time,EC2,S3\n2024-02-13,10,2\n2024-02-14,20,No data\nSubtotal week 7,30,2\n2024-02-15,30,4\n",
+        "Series;Time;Value\nEC2;20240213;10\nEC2;20240214;20\nEC2;20240215;30\nS3;20240213;2\nS3;20240215;4\nTotal;20240213;12\n",
+    ];
+    for text in with_totals.into_iter().chain(others) {
+        assert_eq!(values(text, &[], Some(Combine::Sum)), [12.0, 20.0, 34.0], "{text}");
+        assert_eq!(values(text, &["EC2", "S3"], Some(Combine::Mean)), [6.0, 20.0, 17.0], "{text}");
+        assert_eq!(values(text, &["s3"], None), [2.0, 4.0], "{text}");
+        let unknown = Options { series: vec!["RDS".to_owned()], ..Options::default() };
+        assert!(read(text, &unknown).expect_err(text).contains("\"EC2\", \"S3\""), "{text}");
+    }
+    for text in with_totals {
+        assert_eq!(values(text, &[], None), [12.0, 20.0, 34.0], "{text}");
+    }
+    for text in others {
+        assert!(read(text, &Options::default()).expect_err(text).contains("--sum"), "{text}");
+    }
+}
+
+#[test]
+fn ids_are_not_added_up_and_a_late_or_staggered_series_is_noticed() {
+    let accounts = "t,account,cost\n2024-02-13,7,1\n2024-02-13,8,2\n";
+    let sum = Options { combine: Some(Combine::Sum), ..Options::default() };
+    assert!(read(accounts, &sum).expect_err("two columns").contains("--value-column"));
+    assert_eq!(values(accounts, &["account=8"], None), [2.0]);
+
+    let rows = |row: fn(u64) -> &'static str| {
+        (0..60).map(|at| format!("{},{}\n", AT + at, row(at))).collect::<String>()
+    };
+    let late = format!("t,a,b\n{}", rows(|at| if at < 59 { "1," } else { "1,2" }));
+    assert!(read(&late, &Options::default()).expect_err("two columns").contains("--sum"));
+    let staggered = read(&rows(|at| if at % 2 == 0 { "a,1" } else { "b,9" }), &Options::default());
+    assert!(staggered.expect("it is read").warnings[0].contains("--series"));
 }
