@@ -78,6 +78,8 @@ pub(super) struct Timeline<'a> {
     /// With the revision of the state from which each follows.
     deadlines: BTreeMap<(LogTime, Subject), Revision>,
     had_scope: bool,
+    /// Whether the events so far have only set the cluster version.
+    is_pristine: bool,
 }
 
 impl<'a> Timeline<'a> {
@@ -88,6 +90,7 @@ impl<'a> Timeline<'a> {
             tracked: BTreeMap::new(),
             deadlines: BTreeMap::new(),
             had_scope: false,
+            is_pristine: true,
         }
     }
 
@@ -109,17 +112,32 @@ impl<'a> Timeline<'a> {
         for message in entry {
             self.had_scope = self.query.includes(now) && self.has_seen_scope();
             let (revision, author) = (message.revision, Author::of(&message));
+            let is_upgrade = matches!(message.body, Some(v1::event::Body::ClusterUpgraded(_)));
             let decimals =
                 |id: ResourceId| self.state.resources().get(id.0 as usize).map(|resource| resource.decimals);
             let event = codec::event::decode(message, &decimals)
                 .map_err(|corrupt| AuditError::event(revision, corrupt))?;
             self.state.follow(&event);
+            if self.is_pristine && self.state.has_auth() {
+                self.excuse_bootstrap();
+            }
+            self.is_pristine &= is_upgrade;
             let occasion = Occasion { time: now, revision, author, entry: Some(first) };
             for subject in self.subjects(&event) {
                 self.examine(subject, &occasion, findings);
             }
         }
         Ok(())
+    }
+
+    /// A cluster that is closed from the start must set its version before it can record its first key.
+    fn excuse_bootstrap(&mut self) {
+        let cluster = self.tracked.get_mut(&Subject::Cluster);
+        for interval in cluster.into_iter().flat_map(|tracked| tracked.intervals.values_mut()) {
+            let finding = &mut interval.last.finding;
+            (finding.kind, finding.violation) = ("bootstrap", false);
+            "the ledger was empty until authentication was turned on".clone_into(&mut finding.detail);
+        }
     }
 
     /// The subjects whose conditions an event may have changed.
