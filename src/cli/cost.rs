@@ -88,10 +88,18 @@ fn csv_of(by: &str, report: &v1::GetCostReportResponse) -> io::Result<Vec<u8>> {
 
 fn summary(report: &v1::GetCostReportResponse) -> String {
     let mut text = format!("total: {}", report.total);
-    if let Some(v1::CostProjection { start_ms, end_ms, spent, projected, limit }) = &report.period {
+    if let Some(v1::CostProjection { start_ms, end_ms, spent, projected, limit, uncharged, hourly_cost }) =
+        &report.period
+    {
         let limit = limit.as_ref().map(|limit| format!(", limit {limit}")).unwrap_or_default();
         let (start, end) = (utc(*start_ms), utc(*end_ms));
         text.push_str(&format!("\nperiod {start} to {end}: spent {spent}, projected {projected}{limit}"));
+        // An older node sends neither.
+        if !matches!(hourly_cost.as_str(), "" | "0") {
+            text.push_str(&format!(
+                "\nlive holds: {hourly_cost} per hour; {uncharged} is spent and not yet in the total"
+            ));
+        }
     }
     text
 }

@@ -264,7 +264,8 @@ fn hold_row(hold: &v1::Hold, now_ms: u64) -> Vec<String> {
     vec![
         hold.hold_id.to_string(),
         hold_state(hold.state()).to_owned(),
-        utc(hold.created_at_ms),
+        // The ledger forgets when a closed hold was created.
+        if hold.created_at_ms == 0 { "-".to_owned() } else { utc(hold.created_at_ms) },
         expires,
         text_or_dash(&hold.actor),
         hold.revision.to_string(),

@@ -3,8 +3,8 @@
 //! Knows nothing of how they are changed.
 
 use clap::Args;
-use quorate_client::v1;
 use quorate_client::v1::scheduled::Plan;
+use quorate_client::{ClientError, v1};
 use quorate_describe::{lock_text, rule_text};
 
 use super::automation::text::autoscale_text;
@@ -39,7 +39,21 @@ pub struct ListQuotasArgs {
 impl GetQuotaArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { name: QuotaName { scope, resource }, read } = self;
-        let response = read.client(context).get_quota(&scope, &resource).await?;
+        let client = read.client(context);
+        let response = client.get_quota(&scope, &resource).await;
+        if let Err(ClientError::Rejected { rejection: Some(rejection), .. }) = &response
+            && matches!(rejection.reason, Some(v1::rejection::Reason::UnknownQuotas(_)))
+            && !context.output.is_json()
+            && let Ok(view) = client
+                .get_consumer_view(v1::GetConsumerViewRequest { scope: scope.clone(), ..Default::default() })
+                .await
+            && view.quotas.iter().any(|quota| quota.resource == resource)
+        {
+            context
+                .output
+                .note(&format!("note: a quota above {scope} applies; see: quorate usage view {scope}"));
+        }
+        let response = response?;
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match &response.quota {
             Some(quota) => read.told(&details(quota, now_ms), response.revision),
@@ -84,6 +98,7 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
         ("ceiling", ceiling_row(&counters)),
         ("used", counters.used.clone()),
         ("held", counters.held.clone()),
+        ("obtainable", obtainable_row(&counters)),
         ("available", or_dash(counters.available.as_ref())),
         ("over by", or_dash(counters.over_by.as_ref())),
     ];
@@ -129,6 +144,20 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
     said("version", Some(quota.version.to_string()));
     said("sequence", Some(quota.sequence.to_string()));
     fields(&rows)
+}
+
+/// Under a hidden limit the amount is an upper bound.
+pub(super) fn obtainable_text(amount: Option<&str>, hidden_limit: bool) -> String {
+    match (amount, hidden_limit) {
+        (Some(amount), true) if amount != "0" => format!("≤{amount}"),
+        (None, true) => "unknown".to_owned(),
+        _ => or_dash(amount),
+    }
+}
+
+fn obtainable_row(counters: &v1::Counters) -> String {
+    let why = if counters.hidden_limit { " (a limit above your subtree applies too)" } else { "" };
+    obtainable_text(counters.obtainable.as_deref(), counters.hidden_limit) + why
 }
 
 fn limit_row(policy: &v1::Policy, counters: &v1::Counters) -> String {
@@ -202,6 +231,7 @@ fn quotas(quotas: &[v1::Quota], now_ms: u64) -> String {
         "#ceiling",
         "#used",
         "#held",
+        "#obtainable",
         "#available",
         "#over by",
         "#version",
@@ -220,6 +250,9 @@ fn quota_row(quota: &v1::Quota, now_ms: u64) -> Vec<String> {
         or_dash(counters.and_then(|counters| counters.ceiling.as_ref())),
         or_dash(counters.map(|counters| &counters.used)),
         or_dash(counters.map(|counters| &counters.held)),
+        or_dash(
+            counters.map(|counters| obtainable_text(counters.obtainable.as_deref(), counters.hidden_limit)),
+        ),
         or_dash(counters.and_then(|counters| counters.available.as_ref())),
         or_dash(counters.and_then(|counters| counters.over_by.as_ref())),
         quota.version.to_string(),
@@ -285,7 +318,7 @@ mod tests {
                 effective_limit: available.map(|_| "20".to_owned()),
                 ceiling: available.map(|_| "20".to_owned()),
                 ceiling_rule: v1::Rule::HardLimit.into(),
-                accruing: None,
+                ..Default::default()
             }),
             ..Default::default()
         }
@@ -299,7 +332,7 @@ mod tests {
     #[test]
     fn a_quota_without_a_limit_of_its_own_shows_no_room_of_its_own() {
         let row = quota_row(&quota(Some(inherit_limit()), None), 0);
-        assert_eq!(row, ["acme/ml", "gpu", "inherit", "-", "1.5", "0", "-", "-", "2", "9", "-"]);
+        assert_eq!(row, ["acme/ml", "gpu", "inherit", "-", "1.5", "0", "-", "-", "-", "2", "9", "-"]);
         assert_eq!(value(&details(&quota(Some(inherit_limit()), None), 0), "ceiling"), "none here");
     }
 

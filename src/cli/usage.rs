@@ -230,11 +230,12 @@ fn usage_text(response: &v1::GetUsageResponse) -> String {
             or_dash(usage.effective_limit.as_ref()),
             usage.used.clone(),
             usage.held.clone(),
+            super::quota_view::obtainable_text(usage.obtainable.as_deref(), usage.hidden_limit),
             or_dash(usage.available.as_ref()),
             or_dash(usage.utilisation.as_deref().map(percent)),
         ]
     });
-    let headers = ["scope", "resource", "#limit", "#used", "#held", "#available", "#taken"];
+    let headers = ["scope", "resource", "#limit", "#used", "#held", "#obtainable", "#available", "#taken"];
     let mut text = table(&headers, rows);
     for sum in &response.sums {
         text.push_str(&format!("\n{}: used {}, held {}", sum.resource, sum.used, sum.held));

@@ -23,6 +23,8 @@ pub mod digest;
 pub mod event;
 pub mod familiar;
 pub mod fields;
+#[doc(hidden)]
+pub mod headroom;
 mod hold;
 pub mod idempotency;
 pub mod json;

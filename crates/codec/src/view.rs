@@ -14,6 +14,7 @@ use quorate_ledger::{Hold, Limit, LogTime, Policy, Quota, Resource, ResourceId, 
 use quorate_proto::v1;
 
 use super::command::{encode_child_policy, encode_labels, encode_resource};
+use super::headroom::Headroom;
 use super::{hold, number, policy, rejection};
 
 /// A resource.
@@ -47,6 +48,18 @@ pub fn quota(state: &State, scope: &Scope, resource: ResourceId) -> Option<v1::Q
 
 /// The same with its period, its rate and what is accruing as of a later time.
 pub fn quota_at(state: &State, scope: &Scope, resource: ResourceId, now: LogTime) -> Option<v1::Quota> {
+    quota_for(state, scope, resource, now, |_| true)
+}
+
+/// The same for a reader that may view only some of the scopes above.
+#[doc(hidden)]
+pub fn quota_for(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    now: LogTime,
+    is_visible: impl Fn(&str) -> bool,
+) -> Option<v1::Quota> {
     let now = now.max(state.time());
     let account = scope.account(resource)?;
     let quota = account.quota.as_ref()?;
@@ -60,7 +73,11 @@ pub fn quota_at(state: &State, scope: &Scope, resource: ResourceId, now: LogTime
         version: account.version,
         sequence: account.sequence,
         lock: quota.lock.as_deref().map(policy::encode_lock),
-        counters: Some(counters(&standing, ceiling(state, quota, now))),
+        counters: Some(counters(
+            &standing,
+            ceiling(state, quota, now),
+            &Headroom::of(state, scope, resource, now, is_visible),
+        )),
         grace: clock(clocks.grace, ClockKind::Grace),
         burst: clock(clocks.burst, ClockKind::Burst),
         schedule: quota.schedule().iter().map(policy::encode_scheduled).collect(),
@@ -94,7 +111,7 @@ pub fn lasting_limit(state: &State, scope: &Scope, resource: ResourceId, policy:
     }
 }
 
-fn counters(standing: &Standing, ceiling: Option<Ceiling>) -> v1::Counters {
+fn counters(standing: &Standing, ceiling: Option<Ceiling>, headroom: &Headroom) -> v1::Counters {
     v1::Counters {
         used: standing.used.to_string(),
         held: standing.held.to_string(),
@@ -106,6 +123,8 @@ fn counters(standing: &Standing, ceiling: Option<Ceiling>) -> v1::Counters {
         ceiling_rule: ceiling
             .map_or(v1::Rule::Unspecified, |ceiling| rejection::encode_rule(ceiling.rule))
             .into(),
+        obtainable: headroom.text(),
+        hidden_limit: headroom.hidden_limit,
     }
 }
 

@@ -104,7 +104,10 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
         Some(Reason::UnknownQuotas(unknown)) => {
             let none = |quota| {
                 let quota = name(Some(quota));
-                format!("{quota} has no quota, nor is there one above: set one, unlimited if that is meant")
+                // The rejection does not say whether a quota above would have served.
+                format!(
+                    "{quota} has no quota of its own (using it takes one here or above, which may be unlimited)"
+                )
             };
             unknown.quotas.iter().map(none).collect()
         }

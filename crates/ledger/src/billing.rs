@@ -11,7 +11,7 @@ use super::LogTime;
 use super::amount::Amount;
 use super::bounds::{CENTURY_HOURS, MAX_TOTAL};
 use super::calendar::HOUR_MS;
-use super::hold::{HoldId, HoldLine, Tags};
+use super::hold::{Hold, HoldId, HoldLine, Tags};
 use super::quota::Enforcement;
 use super::resource::{ResourceId, ResourceKind};
 use super::scope::ScopeId;
@@ -106,6 +106,13 @@ impl State {
     /// What a live hold costs, if anything.
     pub fn billing(&self, hold: HoldId) -> Option<&Billing> {
         self.billings.get(&hold)
+    }
+
+    /// The live holds with a line at or below a scope that cost something.
+    #[doc(hidden)]
+    pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&Hold, &Billing)> {
+        let holds = (!self.billings.is_empty()).then(|| self.holds_within(scope));
+        holds.into_iter().flatten().filter_map(|hold| Some((hold, self.billing(hold.id)?)))
     }
 
     /// Whether a line can cost something from now on.

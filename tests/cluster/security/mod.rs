@@ -5,6 +5,7 @@
 //! | `api` | any RPC and any route by its descriptor, in JSON |
 //! | `matrix`, `matrix.txt` | every operation, by every kind of caller |
 //! | `tenants` | a tenant's answers do not depend on its neighbour |
+//! | `figures` | a figure is the same on every interface, and gives no hidden limit away |
 //! | `past` | what a tenant reads of the past |
 //! | `streams` | watches and streams of commands while identities change |
 //! | `limits` | limits per principal; failed sign-ins |
@@ -14,6 +15,7 @@
 //! | `migration` | the steps of docs/security.md from an open cluster to a closed one |
 
 pub mod api;
+mod figures;
 mod insight;
 mod keys;
 mod limits;

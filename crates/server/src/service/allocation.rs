@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use quorate_codec::command::Message;
+use quorate_codec::headroom::room;
 use quorate_codec::{command, number};
 use quorate_describe as describe;
 use quorate_ledger as ledger;
@@ -16,7 +17,6 @@ use super::command::CommandResult;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::rates::quotas_on;
-use super::usage::room;
 use super::{Caller, Failure, Service};
 
 /// The lines of a request that may give its only line as three fields of its own.

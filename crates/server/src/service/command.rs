@@ -191,7 +191,7 @@ impl Service {
             let before = if replayed { revision } else { before };
             match verdict {
                 Ok(grant) => {
-                    let mut preview = preview(state, applied, &request.command, id);
+                    let mut preview = preview(state, &caller.session.rights, applied, &request.command, id);
                     caller.sight.events(&mut preview.events);
                     preview.quota = preview.quota.map(|quota| caller.sight.quota(quota));
                     Ok(CommandResult {
@@ -235,7 +235,13 @@ pub(super) fn add_lasting_limits(state: &State, event: &ledger::Event, message: 
     }
 }
 
-fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Option<RequestId>) -> Preview {
+fn preview(
+    state: &State,
+    rights: &Rights,
+    applied: &ledger::Applied,
+    command: &Command,
+    id: Option<RequestId>,
+) -> Preview {
     let events = applied.events.iter().map(|happened| {
         let mut message = event::encode(happened, event::Position::default());
         if id.is_none() {
@@ -249,7 +255,11 @@ fn preview(state: &State, applied: &ledger::Applied, command: &Command, id: Opti
     let quota = match command.subject() {
         Subject::Quota(scope, resource) => {
             let found = state.scope_at(scope).zip(state.resource_id(resource));
-            found.and_then(|(scope, resource)| view::quota(state, scope, resource))
+            // The sight of a command includes scopes that its caller may not view.
+            let is_visible = |path: &str| path == scope.as_str() || rights.at(path).has(Permission::View);
+            found.and_then(|(scope, resource)| {
+                view::quota_for(state, scope, resource, state.time(), is_visible)
+            })
         }
         _ => None,
     };

@@ -18,6 +18,7 @@
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `bookings`, `prices`, `rates`, `cost` | reads of bookings, prices and token buckets; the cost report |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
+//! | `cost_projection` | the projected cost, for the cost report and the analytics |
 //! | `placement/` | one reservation, judged at many scopes |
 //! | `insight/` | forecasts, anomalies, trends, recommendations and analytics |
 //! | `envoy/` | Envoy's rate limit service |
@@ -46,6 +47,7 @@ mod channels;
 mod cluster;
 mod command;
 mod cost;
+mod cost_projection;
 mod envoy;
 mod events;
 mod export;

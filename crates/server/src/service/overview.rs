@@ -15,6 +15,7 @@ use quorate_proto::v1;
 use quorate_proto::v1::QuotaStatus;
 use quorate_proto::v1::read::Kind;
 
+use super::access::Sight;
 use super::normalize::text::nfc;
 use super::summary::has_status;
 use super::{Caller, Failure, Service, page, summary};
@@ -85,10 +86,10 @@ impl Fullest {
     }
 
     /// Without those that were deleted since an earlier step saw them.
-    fn summaries(self, state: &State, now: LogTime) -> Vec<v1::QuotaSummary> {
+    fn summaries(self, state: &State, sight: &Sight, now: LogTime) -> Vec<v1::QuotaSummary> {
         let summary = |Rank(_, scope, resource)| {
             let account = state.account(scope, resource)?;
-            summary::of(state, state.scope(scope), account, now)
+            summary::of(state, sight, state.scope(scope), account, now)
         };
         self.ranks.into_sorted_vec().into_iter().filter_map(summary).collect()
     }
@@ -152,7 +153,7 @@ impl Service {
         let finish = |(overview, counts, fullest): Folded, state: &State, now| {
             Ok(v1::GetOverviewResponse {
                 resources: totals(state, &request.scope, &counts, now)?,
-                fullest: fullest.summaries(state, now),
+                fullest: fullest.summaries(state, &caller.sight, now),
                 revision: state.revision(),
                 ..overview
             })
@@ -193,7 +194,7 @@ impl Service {
         let finish = |(total, fullest): (u64, Fullest), state: &State, now| {
             Ok(v1::ListUtilizationResponse {
                 next_page_token: fullest.next_page_token(),
-                quotas: fullest.summaries(state, now),
+                quotas: fullest.summaries(state, &caller.sight, now),
                 total,
                 revision: state.revision(),
             })
@@ -219,7 +220,7 @@ impl Service {
         let (entries, next_page_token) = page::take(
             scopes,
             size,
-            |scope| is_found(scope).then(|| entry(&state, scope, now)),
+            |scope| is_found(scope).then(|| entry(&state, &caller.sight, scope, now)),
             |scope| scope.path.to_string(),
         );
         Ok(v1::ListTreeResponse { entries, next_page_token, revision: state.revision() })
@@ -263,10 +264,10 @@ fn children<'a>(
     })
 }
 
-fn entry(state: &State, scope: &Scope, now: LogTime) -> v1::TreeEntry {
+fn entry(state: &State, sight: &Sight, scope: &Scope, now: LogTime) -> v1::TreeEntry {
     let mut accounts = scope.accounts().iter().filter(|account| account.quota.is_some());
     let shown = accounts.by_ref().take(MAX_ENTRY_QUOTAS);
-    let quotas = shown.filter_map(|account| summary::of(state, scope, account, now)).collect();
+    let quotas = shown.filter_map(|account| summary::of(state, sight, scope, account, now)).collect();
     let quotas_omitted = u32::try_from(accounts.count()).unwrap_or(u32::MAX);
     v1::TreeEntry { scope: Some(view::scope(scope)), quotas, quotas_omitted }
 }

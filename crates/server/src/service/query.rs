@@ -89,7 +89,7 @@ impl Service {
         let resource = state
             .resource_id(&name)
             .ok_or_else(|| rejected(Rejection::UnknownResources(vec![name.clone()])))?;
-        match view::quota_at(&state, scope, resource, now) {
+        match view::quota_for(&state, scope, resource, now, |path| caller.sight.sees(path)) {
             Some(quota) => Ok(v1::GetQuotaResponse { quota: Some(caller.sight.quota(quota)), revision }),
             None => {
                 let quota = QuotaName { scope: path, resource: name };
@@ -122,11 +122,12 @@ impl Service {
             rest.chain(scopes.flat_map(|scope| looked_at(scope, None))),
             size,
             |(scope, account)| {
-                let quota = view::quota_at(
+                let quota = view::quota_for(
                     &state,
                     scope,
                     account.filter(|account| passes(scope, account))?.resource,
                     now,
+                    |path| caller.sight.sees(path),
                 );
                 quota.map(|quota| caller.sight.quota(quota))
             },
@@ -199,7 +200,7 @@ impl Service {
         request: v1::GetUsageRequest,
     ) -> Result<v1::GetUsageResponse, Failure> {
         let (state, now) = self.view_and_time(caller, request.read).await?;
-        usage::usage(&state, &request, now)
+        usage::usage(&state, &caller.sight, &request, now)
     }
 
     pub(super) async fn get_consumer_view(

@@ -1,6 +1,7 @@
 //! Quotas in brief: their status and their utilization.
 
 use quorate_base::values::quota_id;
+use quorate_codec::headroom::Headroom;
 use quorate_ledger::meter::Standing;
 use quorate_ledger::scope::Account;
 use quorate_ledger::{LogTime, Name, Path, Scope, State};
@@ -9,6 +10,7 @@ use quorate_proto::v1::QuotaStatus;
 use rust_decimal::Decimal;
 
 use super::Service;
+use super::access::Sight;
 
 /// Cut to two decimals, so that only a full quota shows 100.
 pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {
@@ -32,10 +34,17 @@ pub(super) fn has_status(account: &Account, standing: &Standing, status: QuotaSt
 }
 
 /// `None` without a quota.
-pub(super) fn of(state: &State, scope: &Scope, account: &Account, now: LogTime) -> Option<v1::QuotaSummary> {
+pub(super) fn of(
+    state: &State,
+    sight: &Sight,
+    scope: &Scope,
+    account: &Account,
+    now: LogTime,
+) -> Option<v1::QuotaSummary> {
     let quota = account.quota.as_ref()?;
     let standing = state.standing(scope.id, account, now);
     let resource = state.resource(account.resource);
+    let headroom = Headroom::of(state, scope, account.resource, now, |path| sight.sees(path));
     let statuses = [QuotaStatus::Locked, QuotaStatus::Exceeded, QuotaStatus::Active];
     Some(v1::QuotaSummary {
         id: quota_id::of(scope.path.as_str(), resource.name.as_str()),
@@ -48,6 +57,8 @@ pub(super) fn of(state: &State, scope: &Scope, account: &Account, now: LogTime) 
         used: standing.used.to_string(),
         held: standing.held.to_string(),
         available: standing.available().map(|available| available.to_string()),
+        obtainable: headroom.text(),
+        hidden_limit: headroom.hidden_limit,
         utilization: standing.limit.and_then(|limit| percent(standing.taken().number(), limit.number())),
         status: statuses.into_iter().find(|status| has_status(account, &standing, *status))?.into(),
     })
@@ -62,6 +73,7 @@ pub(crate) struct QuotaContext {
     pub limit: Option<Decimal>,
     /// What the lifetime total of an event has beyond the use of the current period.
     pub spent_before: Decimal,
+    pub accruing: Decimal,
 }
 
 impl Service {
@@ -81,6 +93,7 @@ impl Service {
             kind: scope.map(|scope| scope.kind.to_string()).unwrap_or_default(),
             unit: resource.map(|id| state.resource(id).unit.clone()).unwrap_or_default(),
             limit: counted.and_then(|(_, standing)| Some(standing.limit?.number())),
+            accruing: counted.map_or(Decimal::ZERO, |(_, standing)| standing.accruing.number()),
             spent_before: counted
                 .map_or(Decimal::ZERO, |(lifetime, standing)| lifetime.number() - standing.used.number()),
         }

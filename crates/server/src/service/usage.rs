@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_codec::headroom::Headroom;
+use quorate_codec::number;
 use quorate_codec::sum::Sum;
-use quorate_codec::{number, view};
 use quorate_ledger::meter::Standing;
 use quorate_ledger::quota::Quota;
 use quorate_ledger::scope::Account;
-use quorate_ledger::{Amount, LogTime, Path, ResourceId, Scope, State};
+use quorate_ledger::{LogTime, Path, ResourceId, Scope, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
@@ -53,6 +54,7 @@ impl Position {
 /// A page of what is taken at and below a scope.
 pub(super) fn usage(
     state: &State,
+    sight: &Sight,
     request: &v1::GetUsageRequest,
     now: LogTime,
 ) -> Result<v1::GetUsageResponse, Failure> {
@@ -82,8 +84,9 @@ pub(super) fn usage(
             let is_shown =
                 |account: &&Account| Some(account.resource) > *last && is_wanted(account, resource);
             let accounts = scope.accounts().iter().filter(is_shown);
-            let usages: Vec<_> =
-                accounts.map(|account| row(state, scope, account, depth(&scope.path) - top, now)).collect();
+            let usages: Vec<_> = accounts
+                .map(|account| row(state, sight, scope, account, depth(&scope.path) - top, now))
+                .collect();
             (!usages.is_empty()).then_some(v1::GetUsageResponse { usages, ..Default::default() })
         },
         |(scope, _)| format!("{}{}", scope.path, if scope.path.as_str().contains(':') { ":" } else { "" }),
@@ -115,8 +118,16 @@ fn is_wanted(account: &Account, resource: Option<ResourceId>) -> bool {
     resource.is_none_or(|resource| account.resource == resource)
 }
 
-fn row(state: &State, scope: &Scope, account: &Account, depth: usize, now: LogTime) -> v1::Usage {
+fn row(
+    state: &State,
+    sight: &Sight,
+    scope: &Scope,
+    account: &Account,
+    depth: usize,
+    now: LogTime,
+) -> v1::Usage {
     let standing = state.standing(scope.id, account, now);
+    let headroom = Headroom::of(state, scope, account.resource, now, |path| sight.sees(path));
     v1::Usage {
         scope: scope.path.to_string(),
         depth: u32::try_from(depth).unwrap_or(u32::MAX),
@@ -125,6 +136,8 @@ fn row(state: &State, scope: &Scope, account: &Account, depth: usize, now: LogTi
         held: standing.held.to_string(),
         effective_limit: standing.limit.map(|limit| limit.to_string()),
         available: standing.available().map(|available| available.to_string()),
+        obtainable: headroom.text(),
+        hidden_limit: headroom.hidden_limit,
         utilisation: utilisation(&standing).map(number::write),
     }
 }
@@ -209,19 +222,6 @@ fn counted(
     Some(counts.into_iter().map(complete).collect())
 }
 
-/// How much more is admitted at an account; `None` when nothing stands against it there.
-pub(super) fn room(state: &State, scope: &Scope, resource: ResourceId, now: LogTime) -> Option<Amount> {
-    let account = scope.account(resource)?;
-    let quota = account.quota.as_ref()?;
-    let taken = state.standing(scope.id, account, now).taken();
-    if quota.lock.is_some() {
-        return Some(taken.saturating_sub(taken));
-    }
-    let below_ceiling = view::ceiling(state, quota, now).map(|ceiling| ceiling.amount.saturating_sub(taken));
-    let tokens = quota.tokens_at(now).map(|tokens| tokens.available());
-    below_ceiling.into_iter().chain(tokens).min().filter(|_| quota.is_enforced())
-}
-
 /// What a client of a scope may know.
 pub(super) fn consumer_view(
     state: &State,
@@ -239,21 +239,19 @@ pub(super) fn consumer_view(
         .collect();
     resources.sort_unstable();
     resources.dedup();
-    let unseen = || lineage().filter(|scope| !sight.sees(scope.path.as_str()));
     let lineage = || lineage().filter(|scope| sight.sees(scope.path.as_str()));
     let quotas = resources.into_iter().map(|id| {
         let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
-        let least =
-            |amounts: &mut dyn Iterator<Item = Amount>| amounts.min().map(|amount| amount.to_string());
+        let headroom = Headroom::of(state, scope, id, now, |path| sight.sees(path));
         let taken = standing(scope).map_or_else(Sum::default, |own| own.taken().into());
         let resource = state.resource(id);
         v1::ConsumerQuota {
             resource: resource.name.to_string(),
             unit: resource.unit.clone(),
-            limit: least(&mut lineage().filter_map(|scope| standing(scope)?.limit)),
+            limit: lineage().filter_map(|scope| standing(scope)?.limit).min().map(|limit| limit.to_string()),
             used: taken.to_string(),
-            available: least(&mut lineage().filter_map(|scope| room(state, scope, id, now))),
-            hidden_limit: unseen().any(|scope| room(state, scope, id, now).is_some()),
+            available: headroom.text(),
+            hidden_limit: headroom.hidden_limit,
         }
     });
     Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })

@@ -116,6 +116,7 @@ impl Days {
         let request = v1::SetPriceRequest {
             request_id: self.id(),
             resource: resource.into(),
+            per_hour: resource == "instances",
             amount: amount.into(),
             ..Default::default()
         };
@@ -454,4 +455,62 @@ async fn on_demand_the_time_of_the_analytics_of_100_and_of_1000_quotas_with_30_d
         large.div_duration_f64(small)
     );
     days.end().await;
+}
+
+impl Days {
+    /// The spend and the projection of the cost report, which the analytics must share, and the hours that are left.
+    async fn month(&mut self, scope: &str) -> [f64; 3] {
+        let mut query = QueryClient::new(self.channel.clone());
+        let request = v1::GetCostReportRequest { scope: scope.into(), ..Default::default() };
+        let mut report = async || {
+            query
+                .get_cost_report(request.clone())
+                .await
+                .expect("a report")
+                .into_inner()
+                .period
+                .expect("a period")
+        };
+        let (before, analytics, after) =
+            (report().await, self.analytics(scope, 0, 0).await.expect("analytics"), report().await);
+        let [spent, first, between, last] =
+            [&before.spent, &before.projected, analytics.projected_monthly_cost(), &after.projected]
+                .map(|text| text.parse::<f64>().expect("a number"));
+        assert!(
+            first.min(last) - 0.01 <= between && between <= first.max(last) + 0.01,
+            "{first} {between} {last}"
+        );
+        [spent, first, (before.end_ms - self.clock.now_ms()) as f64 / HOUR_MS as f64]
+    }
+}
+
+#[tokio::test]
+async fn one_spend_has_one_projection_and_its_share_of_the_budget_as_efficiency() {
+    let mut acme = scope("acme", "cost_usd", v1::Policy { period: "month".into(), ..policy("100") });
+    acme.quotas.extend(scope("acme", "api_calls", policy("100")).quotas);
+    let mut days = Days::new(vec![acme]).await;
+    days.price("api_calls", "1").await;
+    days.spend("acme", 10).await;
+    for hour in [0, 5] {
+        days.go_to(hour);
+        assert_eq!(days.analytics("acme", 0, 0).await.expect("analytics").efficiency, Some(10.0));
+        days.month("acme").await;
+    }
+}
+
+#[tokio::test]
+async fn live_holds_are_spent_before_their_charge_and_projected_to_their_end() {
+    let mut days =
+        Days::new(["open", "leased"].map(|path| scope(path, "instances", policy("64"))).into()).await;
+    days.price("instances", "2.5").await;
+    days.go_to(1);
+    for (scope, ttl_ms) in [("open", None), ("leased", Some(10 * HOUR_MS))] {
+        let request = v1::ReserveRequest { request_id: days.id(), ..instances(scope, 64, ttl_ms) };
+        days.ledger().reserve(request).await.expect("room");
+    }
+    days.clock.0.fetch_add(30_000, Ordering::Relaxed);
+    let [spent, projected, hours] = days.month("open").await;
+    assert!(spent > 1.3 && (projected / 160.0 - hours).abs() < 0.5, "{spent} {projected} {hours}");
+    let [spent, projected, hours] = days.month("leased").await;
+    assert!(spent > 1.3 && (1_599.99..160.0 * hours).contains(&projected), "{spent} {projected}");
 }

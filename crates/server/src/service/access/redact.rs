@@ -31,8 +31,14 @@ impl Sight {
     pub(super) fn snapshot(&self, part: v1::Snapshot) -> v1::Snapshot {
         let v1::Snapshot { resources, mut scopes, quotas, holds } = part;
         scopes.retain(|scope| self.sees(&scope.path));
-        let quotas =
-            quotas.into_iter().filter(|quota| self.sees(&quota.scope)).map(|quota| self.quota(quota));
+        let quotas = quotas.into_iter().filter(|quota| self.sees(&quota.scope)).map(|mut quota| {
+            // Watchers share a snapshot, so its headroom includes the limits of all ancestors.
+            let root = quota.scope.split('/').next().unwrap_or_default();
+            if let Some(counters) = quota.counters.as_mut().filter(|_| !self.sees(root)) {
+                (counters.obtainable, counters.hidden_limit) = (None, true);
+            }
+            self.quota(quota)
+        });
         let holds = holds.into_iter().map(|hold| self.hold(hold)).filter(|hold| !hold.lines.is_empty());
         v1::Snapshot { resources, scopes, quotas: quotas.collect(), holds: holds.collect() }
     }

@@ -7,8 +7,9 @@ use quorate_codec::{command, number};
 use quorate_engine::projection::costs;
 use quorate_engine::projection::costs::Grouping;
 use quorate_insight::anomalies::MEMORY_MS;
-use quorate_insight::series::HOUR_MS;
+use quorate_insight::series::{DAY_MS, HOUR_MS};
 use quorate_insight::statistics::{mean, rounded};
+use quorate_ledger::calendar::Every;
 use quorate_ledger::price::COST;
 use quorate_ledger::{LogTime, Path};
 use quorate_proto::v1;
@@ -18,7 +19,26 @@ use super::patterns::{Anomalies, Trends};
 use super::recommend::per_month;
 use super::survey::{MOST_QUOTAS, Selection, Subject, Survey, period_ms};
 use super::{MOST_FINDINGS, bounded, float};
+use crate::service::cost_projection::CostPeriod;
 use crate::service::{Caller, Failure, Service, cost, page};
+
+/// The mean spend per period in `length` hours; `None` without a period.
+fn spend_per_period(subject: &Subject, hours: &[Hour], length: f64, now: LogTime) -> Option<f64> {
+    let policy = subject.policy.as_ref()?;
+    let calendar = policy.timing().calendar()?;
+    let accruing = float(subject.standing.accruing.number());
+    let spend = |hour: &Hour| hour.value + if now - hour.start < HOUR_MS { accruing } else { 0.0 };
+    let (mut rest, mut sum, mut highest) = (hours, 0.0, 0.0_f64);
+    while let Some(first) = rest.first() {
+        let end = calendar.period_at(first.start).end;
+        let (period, later) = rest.split_at(rest.partition_point(|hour| hour.start < end).max(1));
+        let spent: f64 = period.iter().map(spend).sum();
+        (rest, sum, highest) = (later, sum + spent, highest.max(spent));
+    }
+    let periods = length.max(1.0) * HOUR_MS as f64 / period_ms(policy, now)? as f64;
+    // Without the cap, a part of a period would be extrapolated to a spend that never happened.
+    Some((sum / periods).clamp(0.0, highest))
+}
 
 fn usage(subject: &Subject, hours: &[Hour], denials: u64, now: LogTime) -> v1::QuotaAnalytics {
     let (mut sum, mut length) = (0.0, 0.0_f64);
@@ -30,8 +50,8 @@ fn usage(subject: &Subject, hours: &[Hour], denials: u64, now: LogTime) -> v1::Q
     // The first seconds of a budget are no pace.
     let average = sum / length.max(if subject.is_budget() { 1.0 } else { f64::MIN_POSITIVE });
     let standing = subject.standing;
-    let load = match subject.policy.as_ref().and_then(|policy| period_ms(policy, now)) {
-        Some(period) => average * period as f64 / HOUR_MS as f64,
+    let load = match spend_per_period(subject, hours, length, now) {
+        Some(spend) => spend,
         None if subject.is_budget() => float(standing.taken().number()),
         None => average,
     };
@@ -72,6 +92,12 @@ impl Service {
         Ok(Some(cost::ranked(&self.node.state(), sums)))
     }
 
+    async fn projected_month(&self, survey: &Survey, path: &Path) -> Result<String, Failure> {
+        let month = CostPeriod::of(&self.node.state(), path, survey.now, |every| every == Every::Month)?;
+        let read = |store: &_| month.project(&costs::Report::open(store, path)?);
+        Ok(self.read_views(costs::ABOUT, survey.wanted, read).await?.0.projected)
+    }
+
     pub(in crate::service) async fn get_analytics(
         &self,
         caller: &Caller,
@@ -106,6 +132,14 @@ impl Service {
         let recommendations = self.advise(sight, &mut survey, &adviser).await?;
         let costs = self.cost_by_resource(&survey, &path, span).await?;
         let cost = costs.as_deref().map(cost::sum);
+        let projected_monthly_cost = match cost {
+            Some(_) if end == now || end > now / HOUR_MS * HOUR_MS => {
+                Some(self.projected_month(&survey, &path).await?)
+            }
+            _ => {
+                cost.map(|cost| number::write(per_month(cost.approximate(), (end - first_spend).max(DAY_MS))))
+            }
+        };
         let rows =
             costs.into_iter().flatten().map(|(group, cost)| v1::CostRow { group, cost: cost.to_string() });
         let efficiencies: Vec<f64> = quotas.iter().filter_map(|quota| quota.efficiency).collect();
@@ -118,8 +152,7 @@ impl Service {
             efficiency: (!efficiencies.is_empty()).then(|| rounded(mean(&efficiencies))),
             cost: cost.map(|cost| cost.to_string()),
             cost_by_resource: bounded(rows.collect(), MOST_FINDINGS, "costs", &mut warnings),
-            projected_monthly_cost: cost
-                .map(|cost| number::write(per_month(cost.approximate(), (end - first_spend).max(HOUR_MS)))),
+            projected_monthly_cost,
             trends: trends.finish(&mut warnings),
             anomalies: anomalies.finish(&mut warnings),
             recommendations,

@@ -7,6 +7,7 @@ mod count;
 use std::collections::BTreeSet;
 
 use quorate_codec::command::Message;
+use quorate_codec::headroom::Headroom;
 use quorate_codec::{command, number, rejection};
 use quorate_describe as describe;
 use quorate_ledger::amount::MAX_AMOUNT;
@@ -22,7 +23,6 @@ use super::access::Sight;
 use super::command::CommandResult;
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
-use super::usage::room;
 use super::{Caller, Failure, Service, abbreviate};
 
 const MAX_CANDIDATES: usize = 1_000;
@@ -161,8 +161,7 @@ impl Finding {
 
 fn headroom(run: DryRun<'_>, sight: &Sight, line: &Line) -> Option<Decimal> {
     let (scope, resource) = (run.state.scope_at(&line.scope)?, run.state.resource_id(&line.resource)?);
-    let levels = run.state.path_up(scope.id).filter(|level| sight.sees(level.path.as_str()));
-    Some(levels.filter_map(|level| room(run.state, level, resource, run.now)).min()?.number())
+    Some(Headroom::of(run.state, scope, resource, run.now, |path| sight.sees(path)).obtainable?.number())
 }
 
 /// Decides a multiple of a reservation. Hidden limits are ignored, or the count would give their figures away.

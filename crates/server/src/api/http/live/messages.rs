@@ -129,7 +129,7 @@ pub(super) fn add_limit(service: &Service, message: &mut rest::LiveMessage) {
     let used = used.saturating_sub(context.spent_before).max(Decimal::ZERO);
     data.used = Some(number::write(used));
     let Some(limit) = context.limit else { return };
-    let taken = used.saturating_add(held);
+    let taken = used.saturating_add(held).saturating_add(context.accruing);
     data.limit = Some(number::write(limit));
     data.available = Some(number::write(limit.saturating_sub(taken).max(Decimal::ZERO)));
     data.utilization = percent(taken, limit);

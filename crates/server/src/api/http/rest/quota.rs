@@ -21,7 +21,7 @@ pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {
     quota_id::parse(id).map(|(scope, resource)| v1::QuotaName { scope, resource }).ok_or_else(unknown)
 }
 
-/// The ledger's words for a missing quota are those for a reservation, which one above would serve.
+/// Words a missing quota without the advice that is meant for reservations.
 pub(super) fn missing(failure: Failure, name: &v1::QuotaName) -> Problem {
     match Problem::from(failure) {
         problem if problem.reason() == "UNKNOWN_QUOTA" => {
@@ -36,8 +36,9 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
     let (policy, counters) = (quota.policy.unwrap_or_default(), quota.counters.unwrap_or_default());
     let context = service.quota_context(&quota.scope, &quota.resource);
     let number = |text: &str| text.parse::<Decimal>().ok();
+    let parts = [&counters.used, &counters.held].into_iter().chain(&counters.accruing);
     let taken =
-        number(&counters.used).zip(number(&counters.held)).map(|(used, held)| used.saturating_add(held));
+        parts.map(|part| number(part)).try_fold(Decimal::ZERO, |sum, part| Some(sum.saturating_add(part?)));
     let limit = counters.effective_limit.as_deref().and_then(number);
     let status = match (&quota.lock, counters.over_by.as_deref().and_then(number)) {
         (Some(_), _) => v1::QuotaStatus::Locked,
@@ -78,6 +79,8 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         held: counters.held,
         effective_limit: counters.effective_limit,
         available: counters.available,
+        obtainable: counters.obtainable,
+        hidden_limit: counters.hidden_limit,
         utilization: taken.zip(limit).and_then(|(taken, limit)| percent(taken, limit)),
         lock: quota.lock,
         grace_clock: quota.grace,
@@ -139,6 +142,9 @@ pub(super) async fn usage(call: Call) -> Answer {
         used,
         held,
         available,
+        obtainable: quota.obtainable,
+        hidden_limit: quota.hidden_limit,
+        accruing: quota.accruing,
         utilization,
         status,
         revision,
