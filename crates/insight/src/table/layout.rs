@@ -103,9 +103,8 @@ fn first_data(rows: &[Row]) -> Option<usize> {
 
 /// The last title, unless that is a row of sums or units below the headings.
 fn header(mut titles: Vec<Row>, time: usize) -> Option<Row> {
-    while let [.., above, last] = &titles[..]
-        && above.width() >= last.width()
-        && !above.cell(time).is_empty()
+    while let [above @ .., last] = &titles[..]
+        && above.iter().any(|row| row.width() >= last.width() && !row.cell(time).is_empty())
         && (numbers::is_missing(last.cell(time)) || last.cells.iter().any(|cell| numbers::is_number(cell)))
     {
         titles.pop();

@@ -143,7 +143,7 @@ fn units_are_converted_to_the_smallest() {
 #[test]
 fn every_layout_of_several_series_gives_the_same_sum_mean_and_choice() {
     let with_totals = [
-        "Total,EC2,S3,Day\n$,$,$,-\n45006,45000,6,Summe\n12,10,2,2024-02-13\n20,20,,2024-02-14\n34,30,4,2024-02-15\n",
+        "Total,EC2,S3,Day\n$,$,$,\n45006,45000,6,Summe\n12,10,2,2024-02-13\n20,20,,2024-02-14\n34,30,4,2024-02-15\n",
         "Service,EC2,S3,Total costs($)\nService total,45000,6,45006\n2024-02-13,10,2,12\n2024-02-14,20,,20\n2024-02-15,30,4,34\n",
         "Service,Service total,2024-02-13,2024-02-14,2024-02-15\nTotal costs,66,12,20,34\nEC2,60,10,20,30\nS3,6,2,-,4\n",
     ];
