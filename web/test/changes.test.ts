@@ -150,3 +150,24 @@ scenario("a template is previewed and applied, and drift from it shows", {}, asy
   await button(page, "Apply").click();
   await sees(card(page, "Drift"), "No scope has drifted");
 });
+
+scenario("notes are shown in the preview, or afterwards if they are new", {}, async (page, node) => {
+  await acme(node);
+  await allocate(node, "acme", "97", "fills-the-parent");
+  await page.goto(quotaPage("acme/ml"));
+  await sees(page.getByRole("main"), /Obtainable\s*3\s*vCPU\s*Available\s*20/);
+  await button(page, "Change limit").click();
+  await field(page, "Limit").fill("60");
+  await sees(card(page, "Preview"), /Limit\s*20\s*60/);
+  const tomorrow = new Date(Date.now() + 86_400_000).toISOString();
+  await node.call("PUT", "/scopes/acme/quotas/vcpus", { policy: { limit: "50" }, effective_at: tomorrow });
+  await button(page, "Apply").click();
+  await sees(page.getByRole("dialog"), "The quota was changed", "takes effect anyway");
+  await button(page, "Close").click();
+
+  await button(page, "Change limit").click();
+  await field(page, "Limit").fill("70");
+  await sees(card(page, "Preview"), "takes effect anyway");
+  await button(page, "Apply").click();
+  await gone(page.getByRole("dialog"));
+});

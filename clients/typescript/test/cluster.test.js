@@ -30,6 +30,14 @@ describe("three real nodes", () => {
     assert.deepEqual(stdout.trim().split("\n"), readFileSync("examples/guide.ts", "utf8").match(/(?<=\); \/\/ ).*/g));
   });
 
+  test("a change has its notes", async (t) => {
+    const { client } = await budget(t, "noted", "8");
+    const limit = { limit: { case: "amount", value: "8" } };
+    const set = (soft) => client.quotas.setQuota({ scope: "noted", resource: "cost_usd", policy: { limit, soft } });
+    await set("4");
+    assert.match((await set("")).notes[0], /lost these settings: soft/);
+  });
+
   test("the gateway holds the estimate and commits the real cost, even above the limit", async (t) => {
     const { client, usage } = await budget(t, "gateway", "0.02");
     const inputs = [2, 10_000];

@@ -99,11 +99,11 @@ export const ask = <T>(path: string, body: Change["body"], signal: AbortSignal) 
 export const dryRun = <T>(change: Change, signal: AbortSignal) =>
   request<T>(change.path, { ...withBody({ ...change, body: { ...change.body, validate_only: true } }, {}), signal });
 
-export async function send(change: Change, by: { key: string; actor: string; reason: string }): Promise<void> {
+export async function send(change: Change, by: { key: string; actor: string; reason: string }): Promise<unknown> {
   const headers: Record<string, string> = { "Idempotency-Key": by.key, "Quorate-Actor-Bin": base64(by.actor) };
   if (by.reason) headers["Quorate-Reason-Bin"] = base64(by.reason);
   try {
-    await request(change.path, withBody(change, headers));
+    return await request(change.path, withBody(change, headers));
   } finally {
     lastChange = performance.now();
     invalidated.emit();

@@ -56,6 +56,8 @@ export interface QuotaSummary {
   used: Amount;
   held: Amount;
   available?: Amount;
+  obtainable?: Amount;
+  hidden_limit: boolean;
   utilization?: number;
   status?: QuotaStatus;
 }
@@ -93,6 +95,9 @@ export interface Quota {
   held: Amount;
   effective_limit?: Amount;
   available?: Amount;
+  notes: string[];
+  obtainable?: Amount;
+  hidden_limit: boolean;
   utilization?: number;
   lock?: Lock;
   grace_clock?: Clock;
@@ -153,6 +158,7 @@ export interface CostProjection {
   end?: Time;
   spent: Amount;
   projected: Amount;
+  hourly_cost: Amount;
   limit?: Amount;
 }
 
@@ -416,11 +422,13 @@ export interface ListEventsResponse {
 }
 
 export interface ChangeResponse {
+  notes: string[];
   would_write: Event[];
   would_write_omitted: number;
 }
 
 export interface ApplyTemplateResponse {
+  notes: string[];
   changed: number;
   would_write: Event[];
 }

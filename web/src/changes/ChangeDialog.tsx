@@ -2,11 +2,12 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Change, dryRun } from "../api/http";
 import { principal } from "../auth/rights";
-import { closeDialog, Dialog } from "../components/Dialog";
+import { closeDialog, Dialog, openDialog } from "../components/Dialog";
 import { Field } from "../components/Fields";
 import { Loading, Notice } from "../components/States";
 import { toast } from "../components/Toast";
 import { preference, useStore } from "../lib/store";
+import { Notes, NotesDialog, notesOf } from "./Notes";
 import { usePreview } from "./usePreview";
 import { useSend } from "./useSend";
 
@@ -42,9 +43,13 @@ export function ChangeDialog<T>(props: Props<T>) {
   useLayoutEffect(() => () => void (open.current = false), []);
   // Following a link closes the dialog, and the outcome must still be told.
   const { sending, unresolved, submit } = useSend((outcome) => {
-    if (outcome.state === "done" && open.current) closeDialog();
-    if (outcome.state === "done") toast(props.done);
-    else if (open.current) return;
+    if (outcome.state === "done") {
+      // A toast is gone too soon for a side effect that the preview did not show.
+      const notes = notesOf(outcome.answer).filter((note) => !notesOf(preview.data).includes(note));
+      if (open.current && notes.length > 0) return openDialog(<NotesDialog title={props.done} notes={notes} />);
+      if (open.current) closeDialog();
+      toast([props.done, ...notes].join(" "));
+    } else if (open.current) return;
     else if (outcome.state === "refused") toast(`${props.title}: nothing was changed. ${outcome.error.message}`);
     else toast(`${props.title}: the outcome is unknown. See the events before you try again.`);
   });
@@ -101,6 +106,7 @@ export function ChangeDialog<T>(props: Props<T>) {
           {!change && <p class="muted">{props.hint}</p>}
           {preview.loading && <Loading />}
           {preview.data !== undefined && props.preview(preview.data)}
+          <Notes notes={notesOf(preview.data)} />
           {preview.error && (
             <Notice tone="danger">
               {preview.error.message}{" "}

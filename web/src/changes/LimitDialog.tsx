@@ -6,7 +6,7 @@ import { Table } from "../components/Layout";
 import { Meter } from "../components/Meter";
 import { Notice } from "../components/States";
 import { summarize } from "../hooks/useLive";
-import { amount, duration, words } from "../lib/format";
+import { amount, duration, obtainable, words } from "../lib/format";
 import { settings } from "../lib/policy";
 import { ChangeDialog } from "./ChangeDialog";
 import { useBase } from "./useBase";
@@ -76,7 +76,10 @@ function Comparison({ before, after }: { before: Quota; after: Quota }) {
   const old = new Map(rowsOf(before));
   // Usage has moved on since `before` was read, so both bars take it from the dry run.
   const limit = Number(before.effective_limit);
-  const utilization = limit > 0 ? ((Number(after.used) + Number(after.held)) * 100) / limit : before.utilization;
+  const utilization =
+    limit > 0
+      ? ((Number(after.used) + Number(after.held) + Number(after.accruing ?? 0)) * 100) / limit
+      : before.utilization;
   const present = { ...summarize(before), used: after.used, held: after.held, utilization };
   const enforced = (after.enforcement ?? "enforce") === "enforce";
   return (
@@ -106,6 +109,7 @@ function Comparison({ before, after }: { before: Quota; after: Quota }) {
       {after.available !== undefined && (
         <p>
           {amount(after.available)} {after.unit} would be available under this quota.
+          {after.obtainable !== after.available && ` Obtainable, by all limits on its path: ${obtainable(after)}.`}
         </p>
       )}
       {(after.utilization ?? 0) > 100 && (

@@ -2,7 +2,8 @@ import { useRef, useState } from "preact/hooks";
 import { ApiError, type Change, send } from "../api/http";
 import { idempotencyKey } from "../lib/encoding";
 
-export type Outcome = { state: "done" | "unknown" } | { state: "refused"; error: ApiError; change: Change };
+export type Outcome =
+  { state: "done"; answer: unknown } | { state: "unknown" } | { state: "refused"; error: ApiError; change: Change };
 export type Sending = { state: "idle" | "sending" } | Outcome;
 
 /** Whether the command certainly had no effect. After an unknown outcome, only the ledger's own decision says so. */
@@ -22,9 +23,9 @@ export function useSend(onOutcome: (outcome: Outcome) => void) {
     const retry = unresolved.current !== null;
     const attempt = (unresolved.current ??= [change, { ...by, key: idempotencyKey() }]);
     setSending({ state: "sending" });
-    let outcome: Outcome = { state: "done" };
+    let outcome: Outcome;
     try {
-      await send(...attempt);
+      outcome = { state: "done", answer: await send(...attempt) };
     } catch (thrown) {
       const error = ApiError.from(thrown);
       const refused = isRefusal(error, retry);

@@ -13,8 +13,10 @@ interface Usage {
 
 /** Used in a solid colour, held in a lighter one, and a tick at the soft limit. */
 export function Bar({ usage, label }: { usage: Usage; label: string }) {
-  const [used, held, limit, soft] = [Number(usage.used), Number(usage.held), Number(usage.limit), Number(usage.soft)];
+  const [held, limit, soft] = [Number(usage.held), Number(usage.limit), Number(usage.soft)];
   const utilization = usage.utilization ?? 0;
+  // The utilization includes accruing cost, which `used` lacks.
+  const used = Math.max(Number(usage.used), (limit * utilization) / 100 - held || 0);
   const scale = Math.max(limit, used + held);
   const share = (part: number) => `${scale > 0 ? (part / scale) * 100 : 0}%`;
   const tone = utilization >= 100 ? "danger" : utilization >= 80 || used + held > soft ? "warning" : "info";

@@ -1,7 +1,7 @@
 import type { At } from "../api/reads";
 import type { QuotaSummary } from "../api/types";
 import { useLiveUsage } from "../hooks/useLive";
-import { amount } from "../lib/format";
+import { amount, obtainable } from "../lib/format";
 import { Table } from "./Layout";
 import { QuotaLink } from "./Links";
 import { Meter, StatusBadge } from "./Meter";
@@ -14,7 +14,9 @@ interface Props {
 
 export function QuotaTable({ quotas, brief }: Props) {
   return (
-    <Table columns={["Quota", "Utilisation", ...(brief ? [] : [">Used", ">Held", ">Available", ">Limit"])]}>
+    <Table
+      columns={["Quota", "Utilisation", ...(brief ? [] : [">Used", ">Held", ">Obtainable", ">Available", ">Limit"])]}
+    >
       {quotas.map((quota) => (
         <Row key={quota.id} read={quota} brief={brief} />
       ))}
@@ -37,6 +39,7 @@ function Row({ read, brief }: { read: At<QuotaSummary>; brief?: boolean }) {
         <>
           <td class="number">{amount(quota.used)}</td>
           <td class="number">{amount(quota.held)}</td>
+          <td class="number">{obtainable(quota)}</td>
           <td class="number">{amount(quota.available)}</td>
           <td class="number">
             {amount(quota.limit)} <span class="muted">{quota.limit && quota.unit}</span>

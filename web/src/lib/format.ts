@@ -64,3 +64,12 @@ export const dayAndTime = (time: string | number) =>
     minute: "2-digit",
     hourCycle: "h23",
   });
+
+/** Under a limit that the user may not see, the amount is an upper bound. */
+export function obtainable(quota: { obtainable?: string; hidden_limit: boolean }): string {
+  if (quota.obtainable === undefined) return quota.hidden_limit ? "unknown" : amount("unlimited");
+  return (quota.hidden_limit && quota.obtainable !== "0" ? "≤ " : "") + amount(quota.obtainable);
+}
+
+/** An estimate of money, cut to two decimals. */
+export const cents = (value: string | undefined) => amount(value?.replace(/(\.\d\d)\d+/, "$1"));

@@ -7,7 +7,7 @@ import { Empty, List, Loaded } from "../components/States";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
 import { now } from "../lib/clock";
-import { amount, dateTime, words } from "../lib/format";
+import { amount, cents, dateTime, words } from "../lib/format";
 
 const GROUPS = ["scope", "resource", "consumer", "label"].map((name): [string, string] => [name, words(name)]);
 const SPANS: [string, string][] = [
@@ -94,17 +94,18 @@ function Report({ scope, by }: { scope: string; by: string }) {
   );
 }
 
-function Projection({ period: { spent, projected, limit, end } }: { period: CostProjection }) {
+function Projection({ period: { spent, projected, limit, end, hourly_cost } }: { period: CostProjection }) {
   const over = Number(projected) > Number(limit);
   return (
     <div class="stats">
       <Stat label="Spent this period" value={amount(spent)} unit="USD" />
       <Stat
         label="Projected"
-        value={amount(projected.replace(/(\.\d\d)\d+/, "$1"))}
+        value={cents(projected)}
         unit={over ? "USD, over the limit" : "USD"}
         tone={over ? "danger" : undefined}
       />
+      {Number(hourly_cost) > 0 && <Stat label="Live holds" value={amount(hourly_cost)} unit="USD per hour" />}
       <Stat label="Limit" value={amount(limit)} unit={limit && "USD"} />
       <Stat
         label="Period ends"

@@ -1,7 +1,7 @@
 """Exact amounts, and their conversion from and to the protocol's text."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Self, TypeVar
 
@@ -33,17 +33,24 @@ def _optional(text: str) -> Decimal | None:
 
 @dataclass(frozen=True)
 class Usage:
-    """The counters of a quota. `limit` and `available` are None if it has no limit of its own."""
+    """The counters of a quota. `limit` and `available` are None if it has no limit of its own.
+
+    `obtainable` is the headroom under the quotas above too, or None if none limits. With `hidden_limit`, it leaves out
+    one that the caller may not view. Neither takes part in comparisons.
+    """
 
     used: Decimal
     held: Decimal
     limit: Decimal | None
     available: Decimal | None
+    obtainable: Decimal | None = field(default=None, compare=False)
+    hidden_limit: bool = field(default=False, compare=False)
 
     @classmethod
     def decode(cls, counters: v1.Counters) -> Self:
         limit, available = _optional(counters.effective_limit), _optional(counters.available)
-        return cls(Decimal(counters.used), Decimal(counters.held), limit, available)
+        used, held = Decimal(counters.used), Decimal(counters.held)
+        return cls(used, held, limit, available, _optional(counters.obtainable), counters.hidden_limit)
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ import { Card, PageHeader, Stat } from "../../components/Layout";
 import { Empty, Loaded, Warnings } from "../../components/States";
 import { useList } from "../../hooks/useList";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, count, percent } from "../../lib/format";
+import { amount, cents, count, percent } from "../../lib/format";
 import { isWithin } from "../../lib/paths";
 import { Forecast, RunningOut } from "./Forecast";
 import { Recommendations } from "./Recommendations";
@@ -87,7 +87,7 @@ function Totals({ scope, report }: { scope: string; report: GetAnalyticsResponse
           unit={cost && "USD"}
           href={cost && href("cost", { scope, by: "resource", days: days() })}
         />
-        <Stat label="Projected monthly cost" value={amount(projected)} unit={projected && "USD"} />
+        <Stat label="Projected monthly cost" value={cents(projected)} unit={projected && "USD"} />
         <Stat label="Anomalies" value={count(report.anomalies.length)} />
         <Stat label="Recommendations" value={count(report.recommendations.length)} />
       </div>

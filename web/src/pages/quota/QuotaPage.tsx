@@ -11,7 +11,7 @@ import { Bar, StatusBadge } from "../../components/Meter";
 import { Loaded, Notice } from "../../components/States";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, percent } from "../../lib/format";
+import { amount, obtainable, percent } from "../../lib/format";
 import { BurnDown } from "./BurnDown";
 import { Clocks } from "./Clocks";
 import { OverTime } from "./OverTime";
@@ -89,6 +89,7 @@ function Details({ quota }: { quota: Quota }) {
         </div>
         <Stat label="Used" value={amount(usage.used)} unit={quota.unit} />
         <Stat label="Held" value={amount(usage.held)} unit={quota.unit} />
+        <Stat label="Obtainable" value={obtainable(quota)} unit={quota.obtainable && quota.unit} />
         <Stat label="Available" value={amount(usage.available)} unit={usage.available && quota.unit} />
         <Stat
           label="Effective limit"

@@ -1,0 +1,37 @@
+import { closeDialog, Dialog } from "../components/Dialog";
+import { Notice } from "../components/States";
+
+/** The side effects that the answer to a change or a dry run names. */
+export const notesOf = (answer: unknown) => (answer as { notes?: string[] } | undefined)?.notes ?? [];
+
+export function Notes({ notes }: { notes: string[] }) {
+  return (
+    <>
+      {notes.map((note) => (
+        <Notice key={note} tone="warning">
+          {note}
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+export function NotesDialog({ title, notes }: { title: string; notes: string[] }) {
+  return (
+    <Dialog title={title} onClose={closeDialog}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          closeDialog();
+        }}
+      >
+        <Notes notes={notes} />
+        <footer>
+          <button type="submit" class="primary">
+            Close
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  );
+}
