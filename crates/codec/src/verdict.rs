@@ -59,8 +59,10 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
     };
     let Details { granted, warnings, parts } = grant.details();
-    let note =
-        |note: &Note| storage::verdict::Note { scope: note.scope.to_string(), text: note.text.clone() };
+    let note = |note: &Note| storage::verdict::Note {
+        scope: note.scope.as_ref().map(ToString::to_string).unwrap_or_default(),
+        text: note.text.clone(),
+    };
     storage::Verdict {
         verdict: Some(what),
         expires_at_ms,
@@ -85,7 +87,10 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
         parts: message.parts.into_iter().map(decode_grant).collect::<Result<_, _>>()?,
     };
     let note = |note: storage::verdict::Note| {
-        Ok(Note { scope: rejection::decode_path(&note.scope)?, text: note.text })
+        Ok(Note {
+            scope: (!note.scope.is_empty()).then(|| rejection::decode_path(&note.scope)).transpose()?,
+            text: note.text,
+        })
     };
     Ok(Grant::new(what, details)
         .with_notes(message.notes.into_iter().map(note).collect::<Result<_, Corrupt>>()?))

@@ -6,7 +6,7 @@ use crate::state::{Due, State};
 use crate::{Event, HoldId, LogTime, ResourceId, ScopeId};
 
 /// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
-const MAX_BACKLOG_MS: u64 = 60_000;
+pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;
 
 impl State {
     /// The next deadline up to a time, after so many of cost in this entry. Accruals go before a change of policy at the

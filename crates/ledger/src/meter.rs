@@ -350,6 +350,7 @@ impl Quota {
         let meter = self.meter_mut();
         (meter.period, meter.first_spend) = (Some(PeriodUse { used: zero, ..running.unwrap_or(endless) }), 0);
         meter.suspended.iter_mut().for_each(|period| period.used = zero);
+        meter.forfeited.take_if(|_| running.is_none_or(|period| period.rolled_over.is_zero()));
     }
 }
 

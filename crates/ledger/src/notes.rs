@@ -2,6 +2,7 @@
 //!
 //! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
 
+use crate::access::PrincipalName;
 use crate::decide::pending;
 use crate::quota::PolicyField;
 use crate::{Body, Command, Event, Grant, Labels, Limit, Path, Policy, ResourceId, ScopeId, State};
@@ -14,8 +15,8 @@ const MAX_CHECKED: u32 = 32;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
-    /// The only scope that the text reveals anything of.
-    pub scope: Path,
+    /// The only scope that the text reveals anything of, if any.
+    pub scope: Option<Path>,
     pub text: String,
 }
 
@@ -23,7 +24,7 @@ impl State {
     /// Adds a note to the event that is being folded.
     pub(crate) fn note(&mut self, scope: ScopeId, text: String) {
         if self.notes.len() < MAX_NOTES {
-            self.notes.push((self.revision, Note { scope: self.scope(scope).path.clone(), text }));
+            self.notes.push((self.revision, Note { scope: Some(self.scope(scope).path.clone()), text }));
         }
     }
 
@@ -50,6 +51,22 @@ impl State {
         }
         let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
         grant.with_notes(own.map(|(_, note)| note.clone()).collect())
+    }
+
+    /// The caller administers all of them.
+    pub(crate) fn note_revoked(&mut self, keys: &[PrincipalName]) {
+        let names: Vec<&str> = keys.iter().take(MAX_NOTES).map(PrincipalName::as_str).collect();
+        let more = if keys.len() > names.len() {
+            format!(", and {} more", keys.len() - names.len())
+        } else {
+            String::new()
+        };
+        if !names.is_empty() && self.notes.len() < MAX_NOTES {
+            self.notes.push((
+                self.revision,
+                Note { scope: None, text: format!("these keys go with it: {}{more}", names.join(", ")) },
+            ));
+        }
     }
 
     pub(crate) fn note_lost_labels(&mut self, id: ScopeId, new: &Labels) {
@@ -108,7 +125,7 @@ impl State {
                 self.resource(resource).name,
                 names.join(", ")
             );
-            self.add_note(event, Note { scope, text });
+            self.add_note(event, Note { scope: Some(scope), text });
         }
     }
 }

@@ -7,18 +7,22 @@ use ethnum::I256;
 
 use super::{Allowed, Permission, Permit, refusal};
 use crate::billing::HOUR;
-use crate::booking::BookedLine;
 use crate::booking::timeline::Place;
+use crate::booking::{BookedLine, Booking};
 use crate::calendar::Window;
 use crate::decide::quota_name;
 use crate::event::EventLine;
 use crate::price::Flow;
-use crate::{LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::quota::Planned;
+use crate::{Amount, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
 impl<'a> Permit<'a> {
     pub(super) fn new_booking(self, lines: &[EventLine], windows: &[Window]) -> Allowed {
         let state = self.state;
-        lines.iter().take(1).try_for_each(|line| self.check_hold_limit(&line.path, windows.len()))?;
+        lines
+            .iter()
+            .take(1)
+            .try_for_each(|line| self.check_hold_limit(&line.path, windows.len() * lines.len()))?;
         let lines: Vec<_> = lines
             .iter()
             .map(|line| BookedLine { scope: line.scope, resource: line.resource, amount: line.held })
@@ -64,40 +68,38 @@ impl<'a> Permit<'a> {
         windows: &[Window],
     ) -> Allowed {
         let Self { state, now, .. } = self;
-        let timelines = state.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX)));
-        let ids: BTreeSet<_> = timelines.flat_map(|(_, timeline)| timeline.lines.keys()).collect();
-        let others =
-            ids.into_iter().map(|id| &state.bookings[id]).map(|other| (&other.lines[..], &other.windows[..]));
-        let all = others.chain([(lines, windows)]).flat_map(|(lines, windows)| {
-            lines
-                .iter()
-                .filter(|line| state.is_within(line.scope, scope))
-                .flat_map(move |line| flows(state, *line, windows, now))
-        });
-        let cost = Integral::of(all.filter(|(_, flow)| flow.budget == budget));
         let period = |time: LogTime| {
             quota.period_at(time).map_or((now, LogTime::MAX), |period| (period.start.max(now), period.end))
         };
-        // The hourly cost is constant between two edges, so one whole period stands for the rest.
-        let next = |(_, end): (LogTime, LogTime)| (end < LogTime::MAX).then(|| period(end));
-        let periods: BTreeSet<_> = cost
-            .0
-            .keys()
-            .map(|edge| period(*edge))
-            .flat_map(|first| [Some(first), next(first)])
-            .flatten()
-            .collect();
+        let (Some(first), Some(last)) = (windows.first(), windows.last()) else { return Ok(()) };
+        let (from, until) = (period(first.start).0, period(last.end - 1).1);
+        let timelines = state.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX)));
+        let ids: BTreeSet<_> = timelines.flat_map(|(_, timeline)| timeline.lines.keys()).collect();
+        let others = ids.into_iter().flat_map(|id| undrawn(state, &state.bookings[id]));
+        let all = others
+            .chain(lines.iter().map(|line| (*line, windows)))
+            .filter(|(line, _)| state.is_within(line.scope, scope));
+        let all = all.flat_map(|(line, windows)| flows(state, line, overlapping(windows, from, until), now));
+        let cost = Integral::of(all.filter(|(_, flow)| flow.budget == budget));
+        // Cost and limit are constant between two edges, so one whole period stands for the rest.
+        let changes = quota.schedule().iter().flat_map(|item| match item.plan {
+            Planned::Override { end, .. } => [item.start, end],
+            Planned::Change { .. } => [item.start; 2],
+        });
+        let edges = cost.0.keys().copied().chain(changes).filter(|edge| (from..until).contains(edge));
+        let next = |(_, end): (LogTime, LogTime)| (end < until).then(|| period(end));
+        let periods: BTreeSet<_> =
+            edges.map(period).flat_map(|first| [Some(first), next(first)]).flatten().collect();
+        let standing = state.account(scope, budget).map(|account| state.standing(scope, account, now));
+        let taken = standing
+            .map_or(0, |it| it.taken().units() - it.period.map_or(0, |period| period.rolled_over.units()));
         let is_over = |(start, end): (LogTime, LogTime)| {
-            let room = match quota.lock {
-                Some(_) => Some(0),
-                None if start == now => state
-                    .room_for_accrual(scope, budget, now)
-                    .map(|room| room - state.accruing(scope, budget, now)),
-                // A later period may get no rollover.
-                None => quota.policy.effective().map(crate::Amount::units),
-            };
-            windows.iter().any(|window| window.start < end && start < window.end)
-                && room
+            let Some(window) = overlapping(windows, start, end).last() else { return false };
+            // A later period may get no rollover.
+            let room = limit_at(quota, window.end.min(end) - 1)
+                .map(|limit| limit.units() - if start == now { taken } else { 0 });
+            quota.lock.is_some()
+                || room
                     .is_some_and(|room| cost.until(end) - cost.until(start) > I256::new(room.max(0)) * HOUR)
         };
         if !periods.into_iter().any(is_over) {
@@ -109,6 +111,39 @@ impl<'a> Permit<'a> {
             format!("the {name} of {path} would not cover the bookings there; book less, or cancel another"),
         ))
     }
+}
+
+fn overlapping(windows: &[Window], from: LogTime, until: LogTime) -> &[Window] {
+    let later = &windows[windows.partition_point(|window| window.end <= from)..];
+    &later[..later.partition_point(|window| window.start < until)]
+}
+
+/// The lines of a booking with their windows. A hold that ends with the window holds its cost already.
+fn undrawn<'a>(
+    state: &State,
+    booking: &'a Booking,
+) -> impl Iterator<Item = (BookedLine, &'a [Window])> + use<'a> {
+    let (open, later) = booking.windows.split_at(1);
+    let holds = booking.holds.iter().filter_map(|id| state.hold(*id));
+    let prepaid = holds.filter(|hold| hold.expires_at.is_some_and(|end| end.get() >= open[0].end));
+    booking.lines.iter().zip(state.drawn_by(booking, prepaid.flat_map(|hold| &hold.lines))).flat_map(
+        move |(line, drawn)| {
+            [(BookedLine { amount: line.amount.saturating_sub(drawn), ..*line }, open), (*line, later)]
+        },
+    )
+}
+
+/// The effective limit at a time, as far as it is scheduled.
+fn limit_at(quota: &Quota, time: LogTime) -> Option<Amount> {
+    let (mut lasting, mut overridden) = (quota.policy.clone(), None);
+    for item in quota.schedule().iter().filter(|item| item.start <= time) {
+        match &item.plan {
+            Planned::Change { policy, fields } => lasting = lasting.changed(policy, fields.as_deref()),
+            Planned::Override { limit, end, .. } if time < *end => overridden = Some(*limit),
+            Planned::Override { .. } => {}
+        }
+    }
+    lasting.effective_of(overridden.unwrap_or(lasting.limit))
 }
 
 /// The hourly cost of a line from now on, for each span with one price.

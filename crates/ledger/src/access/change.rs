@@ -441,7 +441,9 @@ impl State {
             }),
             AccessChange::RevokeKey(name) => self.revoke_key(name),
             AccessChange::RevokeKeyCascading(name) => {
-                self.key_family(name).iter().rev().for_each(|key| self.revoke_key(key))
+                let family = self.key_family(name);
+                self.note_revoked(&family[1..]);
+                family.iter().rev().for_each(|key| self.revoke_key(key));
             }
             AccessChange::Grant(Assignment { principal, role, scope }) => {
                 let grant = stored(self, role, scope);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use super::permission::shipped;
 use super::{Asker, KeyOrigin, Permission, PrincipalName};
 use crate::rows::RowKey;
 use crate::{LogTime, Name, Path, ScopeId, State};
@@ -155,11 +156,11 @@ impl State {
         })
     }
 
-    /// Whether a grant at exactly this scope has a permission.
+    /// Whether a grant at exactly this scope may have a permission. Custom roles count: a what-if fork has none.
     pub(crate) fn is_granted_at(&self, scope: ScopeId, permission: Permission) -> bool {
         let ids = self.directory.by_grant.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
         ids.flat_map(|(_, id)| &self.directory.principals[id].grants)
-            .any(|(at, role)| *at == Some(scope) && self.role(role).is_some_and(|role| role.has(permission)))
+            .any(|(at, role)| *at == Some(scope) && shipped(role).is_none_or(|role| role.has(permission)))
     }
 
     /// Where a key is administered; `None` is the top.

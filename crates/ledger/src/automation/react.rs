@@ -7,6 +7,7 @@ use quorate_base::planted::{Bug, planted};
 
 use super::EntryKey;
 use crate::apply::happened_as;
+use crate::deadlines::MAX_BACKLOG_MS;
 use crate::decide::{Context, Decision};
 use crate::{Body, Cause, Event, LogTime, ScopeId, State};
 
@@ -56,9 +57,9 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    fn decide_due(&mut self, budget: &mut usize) {
+    fn decide_due(&mut self, budget: &mut usize, lag_ms: u64) {
         while *budget > 0
-            && let Some(key) = self.state.automation.due_by(self.now)
+            && let Some(key) = self.state.automation.due_by(self.now.saturating_sub(lag_ms))
         {
             *budget -= 1;
             match key {
@@ -74,23 +75,29 @@ impl<'a> Recorder<'a> {
 pub(crate) struct Reactor {
     scan: usize,
     due: usize,
+    /// Alerts and autoscaling wait for a backlog of accruals, which overstates the use of a new period.
+    lag_ms: u64,
 }
 
 impl Reactor {
     /// Does what is due at the start of an entry.
     pub(crate) fn begin(state: &mut State, now: LogTime, events: &mut Vec<Event>) -> Self {
-        let mut reactor = Self { scan: SCAN_BUDGET, due: DUE_BUDGET };
+        let mut reactor = Self {
+            scan: SCAN_BUDGET,
+            due: DUE_BUDGET,
+            lag_ms: if state.has_backlog(now) { MAX_BACKLOG_MS } else { 0 },
+        };
         if state.automation.is_active() {
             let mut recorder = Recorder::new(state, now, events);
             recorder.scan(0, &mut { SCAN_BUDGET });
-            recorder.decide_due(&mut reactor.due);
+            recorder.decide_due(&mut reactor.due, reactor.lag_ms);
         }
         reactor
     }
 
     /// Shows what rules would do, and no alerts.
     pub(crate) fn for_preview() -> Self {
-        Self { scan: PREVIEW_BUDGET, due: 0 }
+        Self { scan: PREVIEW_BUDGET, due: 0, lag_ms: 0 }
     }
 
     /// Follows up a request, whose events are those from `first` on. One without events has no consequences, since
@@ -106,7 +113,7 @@ impl Reactor {
             let mut recorder = Recorder::new(state, now, events);
             recorder.assign_reshaped(first);
             recorder.scan(since, &mut self.scan);
-            recorder.decide_due(&mut self.due);
+            recorder.decide_due(&mut self.due, self.lag_ms);
         }
     }
 }

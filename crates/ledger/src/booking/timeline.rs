@@ -151,7 +151,7 @@ impl State {
     fn add_windows(&mut self, booking: &Booking, sign: isize) {
         self.count_holds(
             booking.lines.first().map(|line| line.scope),
-            sign * booking.windows.len().cast_signed(),
+            sign * (booking.windows.len() * booking.lines.len()).cast_signed(),
         );
         for line in &booking.lines {
             let places: Vec<Place> =

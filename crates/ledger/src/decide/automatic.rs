@@ -19,8 +19,16 @@ pub(crate) fn assign(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: 
     if !cx.state.is_exact() {
         return set(cx, scope, resource, new);
     }
-    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check_above(scope)?;
+    if !may_exceed(cx.state, scope, resource) {
+        Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check_above(scope)?;
+    }
     set(Context { places_later: true, ..cx }, scope, resource, new)
+}
+
+/// A hidden limit caps the scope anyway. Only a share of a sum would be taken from others.
+fn may_exceed(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    state.rules(scope.id).child_policy != ChildPolicy::SumWithinParent
+        && is_limit_hidden(state, scope, resource)
 }
 
 /// Whether a principal that may put the rule of a scope may not read the limit above that scope.
@@ -39,7 +47,7 @@ fn is_limit_hidden(state: &State, scope: &Scope, resource: ResourceId) -> bool {
 /// The policy with the highest limit that fits below the limits above, if its own does not.
 pub(crate) fn clamped(state: &State, scope: &Scope, resource: ResourceId, wanted: &Policy) -> Option<Policy> {
     let limits = Limits { state, resource, replaced: &[] };
-    if limits.fits_above(scope, wanted) {
+    if limits.fits_above(scope, wanted) || may_exceed(state, scope, resource) {
         return None;
     }
     let limit = match wanted.limit {
@@ -51,12 +59,6 @@ pub(crate) fn clamped(state: &State, scope: &Scope, resource: ResourceId, wanted
     };
     if is_limit_hidden(state, scope, resource) {
         // The most that fits would be that limit.
-        let inherited = wanted.with_limit(Limit::Inherit);
-        if state.rules(scope.id).child_policy != ChildPolicy::SumWithinParent
-            && policy::check(&inherited).is_ok()
-        {
-            return Some(inherited);
-        }
         let present = scope.quota(resource).map(|quota| quota.policy.limit);
         return Some(fitted(
             wanted,

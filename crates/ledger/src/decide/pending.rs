@@ -92,7 +92,7 @@ pub(crate) fn conflicts(state: &State, changed: ScopeId, resource: ResourceId) -
                 "this conflicts with change {} of {} {name}, scheduled for {time}, which {fate}",
                 item.id, scope.path
             );
-            notes.push(Note { scope: scope.path.clone(), text });
+            notes.push(Note { scope: Some(scope.path.clone()), text });
         }
     }
     notes

@@ -289,8 +289,8 @@ impl State {
                 self.count_overruns(overruns);
             }
             Body::EventsCompacted { through, .. } => self.compacted_at = *through,
-            Body::ClusterUpgraded { version, reopened_from_ms, raised, monthly_tiers, .. } => {
-                if *monthly_tiers {
+            Body::ClusterUpgraded { version, reopened_from_ms, raised, monthly_tiers: is_new, .. } => {
+                if *is_new {
                     self.make_tiers_monthly();
                 }
                 raised.iter().for_each(|raised| self.rescale(raised));
@@ -298,7 +298,7 @@ impl State {
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
                 self.globals.version = *version;
-                if *monthly_tiers && self.is_exact() {
+                if *is_new && self.is_exact() {
                     self.globals.settings.begin_new_ledger();
                 }
                 self.watch_all_exhaustions();

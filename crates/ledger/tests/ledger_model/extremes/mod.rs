@@ -123,7 +123,8 @@ fn check_nothing_is_capped(state: &State) {
 }
 
 fn check_hold_counts(state: &State) {
-    let booked = state.bookings_from(0).flat_map(|it| it.windows.iter().map(|_| it.lines[0].scope));
+    let booked =
+        state.bookings_from(0).flat_map(|it| vec![it.lines[0].scope; it.windows.len() * it.lines.len()]);
     let homes: Vec<_> =
         state.holds_from(0).filter_map(|hold| Some(hold.lines.first()?.scope)).chain(booked).collect();
     for scope in state.trees().flat_map(|root| state.subtree(root.id)) {

@@ -64,7 +64,12 @@ impl Sight {
             let mut details: Details = grant.details().clone();
             details.warnings.iter_mut().for_each(|warning| self.blocking(warning));
             details.parts.iter_mut().for_each(|part| self.grant(part));
-            let notes = grant.notes().iter().filter(|note| self.sees(note.scope.as_str())).cloned().collect();
+            let notes = grant
+                .notes()
+                .iter()
+                .filter(|note| note.scope.as_ref().is_none_or(|scope| self.sees(scope.as_str())))
+                .cloned()
+                .collect();
             *grant = Grant::new(grant.what, details).with_notes(notes);
         }
     }
