@@ -1,6 +1,7 @@
 """The amounts that `quorate kube` counts, and the scopes that it counts them in."""
 
 import json
+from pathlib import Path
 
 import pytest
 from harness import eventually
@@ -179,3 +180,28 @@ def test_a_new_quota_counts_what_exists(kube: Kube, node: Nodes) -> None:
     eventually(lambda: refusal(namespace.try_create(pod("5"), "?dryRun=All")))
     refusal(namespace.try_create(pod("5")))
     settles(node, vcpus=3)
+
+
+def test_imported_object_counts_are_enforced(kube: Kube, node: Nodes, tmp_path: Path) -> None:
+    hard = {"count/pods": 1, "count/persistentvolumeclaims": 0, "services": 1, "services.nodeports": 1}
+    file = tmp_path / "quota.json"
+    file.write_text(json.dumps({"apiVersion": "v1", "kind": "ResourceQuota", "spec": {"hard": hard}}))
+    set_quotas(node, "acme", vcpus=4)
+    node.run("apply", "-f", str(file), "--under", "acme")
+    kube.enforce()
+    namespace = kube.namespace()
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1G"}}}
+    assert "count/persistentvolumeclaims" in refusal(namespace.try_create(manifest("PersistentVolumeClaim", claim)))
+    ports = [{"name": "a", "port": 80}, {"name": "b", "port": 81}]
+    for kind in ["NodePort", "LoadBalancer"]:
+        assert "nodeports" in refusal(namespace.try_create(manifest("Service", {"type": kind, "ports": ports})))
+    direct = {"type": "LoadBalancer", "allocateLoadBalancerNodePorts": False, "ports": ports}
+    namespace.create(manifest("Service", direct))
+    assert "services" in refusal(namespace.try_create(manifest("Service", {"ports": ports})))
+    first = namespace.create(pod("1"))
+    settles(node, vcpus=1)
+    kube.server.call("PATCH", f"{first}/status", {"status": {"phase": "Succeeded"}})
+    settles(node, vcpus=0)
+    assert "count/pods" in refusal(namespace.try_create(pod("1")))
+    kube.server.call("DELETE", first)
+    settles(node, "acme", **{"count/pods": 0})

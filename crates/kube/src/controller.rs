@@ -106,13 +106,15 @@ impl Kube {
 
     async fn sync(&self, object: &Reference, has_ended: bool) -> Result<(), Error> {
         let mut holds = self.holds_of(&self.client, object).await?;
-        if has_ended {
+        let cached = self.cached(object).await?;
+        // A finished pod may still count under `count/pods`.
+        if has_ended && cached.as_ref().is_none_or(|desired| desired.amounts.is_empty()) {
             for hold in holds {
                 self.release(hold.hold_id).await?;
             }
             return Ok(());
         }
-        if let Some(desired) = self.cached(object).await? {
+        if let Some(desired) = cached {
             if plan::next_step(&desired, &holds)?.is_none() {
                 return Ok(());
             }

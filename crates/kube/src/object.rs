@@ -130,6 +130,14 @@ pub(super) struct Spec {
     pub storage_class_name: Option<String>,
     #[serde(rename = "type")]
     pub service_type: String,
+    pub ports: Vec<Port>,
+    pub allocate_load_balancer_node_ports: Option<bool>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Port {
+    pub node_port: u32,
 }
 
 #[derive(Default, Deserialize)]

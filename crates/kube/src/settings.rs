@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_base::values::kubernetes;
 use quorate_config::{LogSettings, source};
 use serde::Deserialize;
-
-use super::usage;
 
 pub struct Settings {
     /// `kube/CLUSTER`: the consumer of every hold, and the start of its key.
@@ -40,7 +39,7 @@ impl ConfigFile {
             "invalid type: map, expected a string" => format!("{error}put a name with dots in quotes"),
             _ => source::explain(&error),
         })?;
-        match file.resources.keys().find(|name| !usage::is_counted(name)) {
+        match file.resources.keys().find(|name| !kubernetes::is_counted(name)) {
             Some(name) => Err(format!(
                 "resources: nothing is counted as {name:?}; write a name like \"requests.cpu\", \
                  \"requests.amd.com/gpu\" or \"pods\""

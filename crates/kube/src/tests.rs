@@ -54,9 +54,9 @@ fn an_init_container_counts_with_the_sidecars_before_it() {
     let with = |init: Value| {
         usage(Kind::Pod, json!({ "spec": { "initContainers": init, "containers": [container("2")] } }))
     };
-    assert_eq!(with(json!([sidecar, container("4")])), amounts("pods=1 requests.cpu=5"));
-    assert_eq!(with(json!([container("4"), sidecar])), amounts("pods=1 requests.cpu=4"));
-    assert_eq!(with(json!([sidecar, container("1")])), amounts("pods=1 requests.cpu=3"));
+    assert_eq!(with(json!([sidecar, container("4")])), amounts("count/pods=1 pods=1 requests.cpu=5"));
+    assert_eq!(with(json!([container("4"), sidecar])), amounts("count/pods=1 pods=1 requests.cpu=4"));
+    assert_eq!(with(json!([sidecar, container("1")])), amounts("count/pods=1 pods=1 requests.cpu=3"));
 }
 
 #[test]
@@ -66,7 +66,8 @@ fn pod_level_resources_replace_those_of_containers_and_overhead_is_added() {
         "resources": { "requests": { "cpu": "3" } },
         "overhead": { "cpu": "250m", "memory": "1Mi" },
     });
-    let expected = amounts("pods=1 requests.cpu=3250m requests.memory=1025Mi limits.memory=1025Mi");
+    let expected =
+        amounts("count/pods=1 pods=1 requests.cpu=3250m requests.memory=1025Mi limits.memory=1025Mi");
     assert_eq!(usage(Kind::Pod, json!({ "spec": spec })), expected);
 }
 
@@ -75,8 +76,11 @@ fn a_pod_keeps_what_its_status_shows_until_it_finishes() {
     let with = |status: Value| {
         usage(Kind::Pod, json!({ "spec": { "containers": [container("1")] }, "status": status }))
     };
-    assert_eq!(with(json!({ "containerStatuses": [container("3")] })), amounts("pods=1 requests.cpu=3"));
-    assert_eq!(with(json!({ "phase": "Failed" })), amounts(""));
+    assert_eq!(
+        with(json!({ "containerStatuses": [container("3")] })),
+        amounts("count/pods=1 pods=1 requests.cpu=3")
+    );
+    assert_eq!(with(json!({ "phase": "Failed" })), amounts("count/pods=1"));
 }
 
 #[test]
@@ -84,7 +88,7 @@ fn a_malformed_bandwidth_is_named_and_the_rest_still_counts() {
     let annotations =
         json!({ "kubernetes.io/ingress-bandwidth": "fast", "kubernetes.io/egress-bandwidth": "1M" });
     let usage = Usage::of(Kind::Pod, &object(json!({ "metadata": { "annotations": annotations } })));
-    assert_eq!(usage.amounts, amounts("pods=1 kubernetes.io/egress-bandwidth=1M"));
+    assert_eq!(usage.amounts, amounts("count/pods=1 pods=1 kubernetes.io/egress-bandwidth=1M"));
     assert!(usage.problems[0].starts_with("kubernetes.io/ingress-bandwidth: \"fast\""));
 }
 
@@ -95,7 +99,8 @@ fn a_claim_counts_what_is_allocated_also_under_its_class() {
         "status": { "allocatedResources": { "storage": "2Gi" } },
     });
     let expected = "requests.storage=2Gi ssd.storageclass.storage.k8s.io/requests.storage=2Gi \
-                    persistentvolumeclaims=1 ssd.storageclass.storage.k8s.io/persistentvolumeclaims=1";
+                    count/persistentvolumeclaims=1 persistentvolumeclaims=1 \
+                    ssd.storageclass.storage.k8s.io/persistentvolumeclaims=1";
     assert_eq!(usage(Kind::Claim, claim), amounts(expected));
 }
 

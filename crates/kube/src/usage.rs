@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 
 use quorate_base::values::kubernetes;
-use quorate_base::values::kubernetes::BANDWIDTHS;
+use quorate_base::values::kubernetes::{BANDWIDTHS, CLASS_SUFFIX};
 use rust_decimal::Decimal;
 
-use super::object::{Container, Kind, Object, Resources, Texts};
+use super::object::{Container, Kind, Object, Resources, Spec, Texts};
 
-const CLASS_SUFFIX: &str = ".storageclass.storage.k8s.io/";
 const STORAGE: &str = "requests.storage";
-const LOAD_BALANCERS: &str = "services.loadbalancers";
 
 pub(super) type Amounts = BTreeMap<String, Decimal>;
 
@@ -22,26 +20,18 @@ pub(super) struct Usage {
     pub problems: Vec<String>,
 }
 
-/// Whether an object can take something of this name.
-pub(super) fn is_counted(name: &str) -> bool {
-    let name = name.split_once(CLASS_SUFFIX).map_or(name, |(_, name)| name);
-    name.starts_with("requests.")
-        || name.starts_with("limits.")
-        || BANDWIDTHS.contains(&name)
-        || [Kind::Pod.plural(), Kind::Claim.plural(), LOAD_BALANCERS].contains(&name)
-}
-
 impl Usage {
     pub(super) fn of(kind: Kind, object: &Object) -> Self {
         let mut usage = Self::default();
         usage.amounts = match kind {
             Kind::Pod if !object.has_finished() => usage.pod(object),
             Kind::Claim => usage.claim(object),
-            Kind::Service if object.spec.service_type == "LoadBalancer" => {
-                Amounts::from([(LOAD_BALANCERS.to_owned(), Decimal::ONE)])
-            }
-            _ => Amounts::new(),
+            Kind::Service => service(&object.spec),
+            Kind::Pod => Amounts::new(),
+            Kind::Namespace => return usage,
         };
+        // Unlike `pods`, `count/pods` includes those that have finished.
+        usage.amounts.insert(format!("count/{}", kind.plural()), Decimal::ONE);
         usage.amounts.retain(|_, amount| !amount.is_zero());
         usage
     }
@@ -126,6 +116,19 @@ impl Usage {
             Decimal::ZERO
         })
     }
+}
+
+fn service(spec: &Spec) -> Amounts {
+    let is_balancer = spec.service_type == "LoadBalancer";
+    let allocates = spec.service_type == "NodePort"
+        || is_balancer && spec.allocate_load_balancer_node_ports != Some(false);
+    let node_ports = spec.ports.iter().filter(|port| allocates || is_balancer && port.node_port != 0).count();
+    let counts = [
+        ("services", 1),
+        ("services.loadbalancers", usize::from(is_balancer)),
+        ("services.nodeports", node_ports),
+    ];
+    counts.into_iter().map(|(name, count)| (name.to_owned(), count.into())).collect()
 }
 
 fn add(total: &mut Amounts, more: Amounts) {

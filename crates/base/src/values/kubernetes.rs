@@ -11,6 +11,9 @@ const OBJECTS: &str = "object";
 /// Annotations of a pod, in bits per second.
 pub const BANDWIDTHS: [&str; 2] = ["kubernetes.io/ingress-bandwidth", "kubernetes.io/egress-bandwidth"];
 
+/// Stands between a storage class and a name that is counted for it.
+pub const CLASS_SUFFIX: &str = ".storageclass.storage.k8s.io/";
+
 /// The built-in resources that stand for those of Kubernetes.
 const BUILT_IN: [(&str, &str); 6] = [
     ("requests.cpu", "vcpus"),
@@ -26,6 +29,17 @@ pub fn resources(name: &str) -> impl Iterator<Item = &str> {
     let extended = name.strip_prefix("requests.").filter(|name| name.contains('/'));
     let built_in = BUILT_IN.iter().find(|(known, _)| *known == name).map(|(_, resource)| *resource);
     [Some(name), extended, built_in].into_iter().flatten()
+}
+
+/// Whether `quorate kube` counts the usage under a name.
+pub fn is_counted(name: &str) -> bool {
+    let name = name.split_once(CLASS_SUFFIX).map_or(name, |(_, name)| name);
+    name.starts_with("requests.")
+        || name.starts_with("limits.")
+        || BANDWIDTHS.contains(&name)
+        || ["services.loadbalancers", "services.nodeports"].contains(&name)
+        || ["pods", "persistentvolumeclaims", "services"]
+            .contains(&name.strip_prefix("count/").unwrap_or(name))
 }
 
 /// The unit of a resource's quantities in Kubernetes, and their decimals.
@@ -55,6 +69,22 @@ pub fn convert(name: &str, amount: Decimal, target: Target<'_>) -> Option<Decima
         _ if BANDWIDTHS.contains(&name) && target.unit != OBJECTS => "bit/s",
         _ => "",
     };
+    in_unit(amount, suffix, target)
+}
+
+/// A quantity with a suffix in the unit of a resource, rounded up to the byte and to the resource's decimals. For
+/// imports, where [`Quantity::convert`] finds no exact amount: `2.7Gi`, which an API server prints as `2899102924800m`.
+pub fn rounded_up(text: &str, target: Target<'_>) -> Option<Decimal> {
+    let parsed = Quantity::parse(text).ok().filter(|parsed| parsed.has_suffix() && !text.starts_with('-'))?;
+    let exact =
+        |unit| Decimal::from_str_exact(&parsed.convert(Target { unit, decimals: 18, ..target }).ok()?).ok();
+    match ratio(BYTES, target.unit) {
+        Ok(_) => in_unit(exact(BYTES).or_else(|| quantity(text))?.ceil(), BYTES, target),
+        Err(_) => in_unit(exact(target.unit)?, "", target),
+    }
+}
+
+fn in_unit(amount: Decimal, suffix: &str, target: Target<'_>) -> Option<Decimal> {
     let ratio = ratio(suffix, target.unit).ok()?;
     let (over, under) = (u64::try_from(ratio.over).ok()?, u64::try_from(ratio.under).ok()?);
     let exact = amount.checked_mul(over.into())?.checked_div(under.into())?;
