@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp};
+use jiff::{SignedDuration, Span, Timestamp};
 use quorate_base::values::duration;
 use quorate_codec::command::Message;
 use quorate_ledger::Malformed;
@@ -53,9 +53,20 @@ fn policy(
     let malformed =
         |field: &str, problem: String| Malformed::new(format!("{}policy.{field}", prefix()), problem);
     zone(tz, tz_rule).map_err(|problem| malformed("tz", problem))?;
+    for (field, text) in [("period", &*period), ("rate", &*rate)] {
+        let unit = text.rsplit_once('/').map_or(text.as_str(), |(_, per)| per);
+        if unit.trim_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ' ') == "M" {
+            let problem =
+                format!("is {text:?}, and M may mean minutes or months; write min, or the period month");
+            return Err(malformed(field, problem));
+        }
+    }
     // What is not understood here is left for the codec to refuse.
-    if Every::parse(&period.to_ascii_lowercase()).is_ok() {
-        period.make_ascii_lowercase();
+    let lower = period.trim().to_ascii_lowercase();
+    if Every::parse(&lower).is_ok() {
+        *period = lower;
+    } else if let Some(every) = calendar_unit(&lower) {
+        *period = every.to_string();
     } else if let Ok(ms) = duration::parse(period) {
         *period = format!("{ms}ms");
     }
@@ -74,6 +85,29 @@ fn policy(
         *rate = format!("{}/{ms}ms", amount.trim());
     }
     Ok(())
+}
+
+/// The other spellings of a calendar period, in lower case: `monthly`, `per month`, `1mo`, `p1m`.
+fn calendar_unit(text: &str) -> Option<Every> {
+    let text = ["per ", "every ", "@"].iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
+    Some(match text {
+        "" => return None,
+        "hour" | "hourly" => Every::Hour,
+        "day" | "daily" => Every::Day,
+        "week" | "weekly" => Every::Week,
+        "month" | "monthly" | "mo" | "1mon" | "1 mon" => Every::Month,
+        "quarter" | "quarterly" | "1q" | "1quarter" | "1 quarter" => Every::Quarter,
+        "year" | "yearly" | "yr" | "annual" | "annually" => Every::Year,
+        _ => {
+            let span = text.parse::<Span>().ok().filter(|span| span.years(0).months(0).is_zero())?;
+            match i32::from(span.get_years()) * 12 + span.get_months() {
+                1 => Every::Month,
+                3 => Every::Quarter,
+                12 => Every::Year,
+                _ => return None,
+            }
+        }
+    })
 }
 
 /// A duration, or a unit alone.
