@@ -134,3 +134,56 @@ async fn usage_over_time_comes_as_json_and_as_csv_without_formulas() {
     let backwards = format!("{target}?start=2026-02-01T00:00:00Z&end=2026-01-01T00:00:00Z");
     http.send("GET", &backwards, "").await.problem(400, "MALFORMED", "before start");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_patch_merges_autoscaling_and_its_retry_is_replayed() {
+    let (_cluster, http) = of(1, ON).await;
+    let path = quota(&http, "acme", 8).await;
+    let patch = async |http: &Http, autoscale: Value| {
+        http.send("PATCH", &path, json!({"autoscale": autoscale})).await.expect(200)
+    };
+    patch(&http, json!({"min": 4, "max": 16, "step": 2, "shadow": true, "for": "1m"})).await;
+    let keyed = http.with("idempotency-key", "raise");
+    let raised = json!({"min": "4", "max": "32", "step": "2", "shadow": true, "for_ms": 60_000});
+    assert_has(&patch(&keyed, json!({"max": 32})).await["autoscale"], raised);
+    tokio::join!(patch(&http, json!({"shadow": false})), patch(&http, json!({"step": null})));
+    assert_has(&patch(&keyed, json!({"max": 32})).await, json!({"replayed": true}));
+    keyed.send("PATCH", &path, json!({"autoscale": {"max": 33}})).await.problem(422, "KEY_REUSED", "");
+    assert_has(&http.get(&path).await["autoscale"], json!({"max": "32", "step": "25%", "shadow": false}));
+    assert_has(&patch(&http, Value::Null).await, json!({"autoscale": null}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_quota_that_was_read_is_put_back_under_either_id() {
+    let (_cluster, http) = of(1, ON).await;
+    let other = quota(&http, "acme", 8).await;
+    let body = json!({"scope": "acme/ml", "resource": "api_calls", "limit": 9, "period": "month",
+        "anchor": "2026-01-31", "tz": "Asia/Tokyo", "rollover": 2, "rate": "5/s"});
+    let created = http.post(QUOTAS, body).await;
+    for path in [created.header("location"), "/api/v1/quotas/acme%2Fml:api_calls"] {
+        let read = http.get(path).await;
+        let put = http.send("PUT", path, &read).await.expect(200);
+        for field in ["id", "limit", "period", "anchor", "tz", "rollover", "rate", "rate_burst"] {
+            assert_eq!(put[field], read[field]);
+        }
+        http.send("PUT", &other, &read).await.problem(400, "MALFORMED", "differs");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_template_with_a_level_creates_its_scope() {
+    let (_cluster, http) = of(1, ON).await;
+    let (path, body) =
+        ("/api/v1/quotas/templates/startup/apply", json!({"entity_id": "tenant-1", "level": "tenant"}));
+    let preview = http.post(&format!("{path}?validate_only=true"), body.clone()).await.expect(200);
+    http.post(&path.replace("startup", "typo"), body.clone()).await.problem(404, "UNKNOWN_TEMPLATE", "");
+    http.post(path, json!({"entity_id": "tenant-1"})).await.problem(404, "UNKNOWN_SCOPE", "");
+    for replayed in [false, true] {
+        assert_has(
+            &http.with("idempotency-key", "k").post(path, body.clone()).await.expect(200),
+            json!({"replayed": replayed, "changed": preview["changed"], "template_version": preview["template_version"]}),
+        );
+    }
+    assert_has(&http.get("/api/v1/quotas/tenant-1:vcpus").await, json!({"kind": "tenant"}));
+    http.post(path, json!({"entity_id": "tenant-1", "level": "team"})).await.problem(409, "SCOPE_EXISTS", "");
+}

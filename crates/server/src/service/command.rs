@@ -187,8 +187,8 @@ impl Service {
             let Outcome { revision, replayed, mut verdict } =
                 applied.outcomes.first().expect("it has one outcome").clone();
             caller.sight.verdict(&mut verdict);
-            // A repeat under a key would get its first outcome.
-            let before = if replayed { revision } else { before };
+            // A repeat under a key would get its first outcome, and KEY_REUSED has the revision of that.
+            let before = revision.min(before);
             match verdict {
                 Ok(grant) => {
                     let mut preview = preview(state, &caller.session.rights, applied, &request.command, id);

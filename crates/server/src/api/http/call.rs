@@ -14,7 +14,7 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, ReflectMessage as _, Value};
 use quorate_base::long_work::aside_if;
 use quorate_base::panics::{Isolated, isolate};
-use quorate_base::values::duration;
+use quorate_base::values::{duration, quota_id};
 use quorate_ledger::Malformed;
 use quorate_proto::v1;
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ use super::json::read::Scalar;
 use super::routes::Route;
 use super::{Problem, Shared, aliases, json, parameters, rate_limit, sign_in};
 use crate::api::metadata;
-use crate::service::{Caller, DEFAULT_TIMEOUT, Service, Session};
+use crate::service::{Caller, DEFAULT_TIMEOUT, Service, Session, normalize_names};
 
 const KEY_HEADER: &str = "Idempotency-Key";
 const TIMEOUT_HEADER: &str = "Quorate-Timeout";
@@ -41,6 +41,8 @@ pub(super) struct Call {
     pub message: DynamicMessage,
     /// The numbers of the fields that the body or the query names, also as null.
     pub given: Vec<u32>,
+    /// The body of a PATCH, which tells nested nulls from omitted fields.
+    pub patch: Option<Vec<u8>>,
 }
 
 impl Call {
@@ -131,6 +133,10 @@ async fn decode(
     let variables = RawPathParams::from_request_parts(&mut head, &()).await;
     let variables = variables.map_err(|_| Malformed::new("path", "is not percent-encoded UTF-8"))?;
     for (field, (_, text)) in route.variables.iter().zip(&variables) {
+        if field.name() == "id" && message.get_field(field).as_str().is_some_and(|id| is_same_quota(id, text))
+        {
+            continue;
+        }
         let value = json::read::scalar(field, false, Scalar::Parameter(text));
         set(
             &mut message,
@@ -152,7 +158,18 @@ async fn decode(
     }
     let resolved = aliases::resolve(&shared.service, &caller, read, &mut message).await;
     resolved.map_err(|failure| if route.is_command() { failure.before_command() } else { failure })?;
-    Ok(Call { shared, caller, head, message, given })
+    let patch = (route.method == "patch").then_some(body);
+    Ok(Call { shared, caller, head, message, given, patch })
+}
+
+/// A quota has two ids: the encoded one, and `scope:resource`.
+fn is_same_quota(one: &str, other: &str) -> bool {
+    let name = |id| {
+        let mut name = quota_id::parse(id).map(|(scope, resource)| v1::QuotaName { scope, resource })?;
+        normalize_names(&mut name);
+        Some(name)
+    };
+    name(one).is_some_and(|one| Some(one) == name(other))
 }
 
 /// Sets a field from outside the body, which may repeat it.

@@ -2,15 +2,16 @@
 //!
 //! A retry under an idempotency key must send the command of its first attempt, whatever has happened since. So a
 //! read never supplies a value for a command, and where it chooses between commands the key is looked up first.
+//! [`autoscale`] is the exception.
 
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use prost_reflect::{DynamicMessage, ReflectMessage as _};
 use quorate_ledger::Malformed;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::{FieldMask, v1};
 
 use super::quota::name_of;
-use super::{created, quota};
+use super::{autoscale, created, quota};
 use crate::api::http::Problem;
 use crate::api::http::call::{Answer, Call};
 use crate::api::http::json::write;
@@ -19,6 +20,9 @@ use crate::service::{Failure, normalize_names};
 
 /// The ledger has no default for it.
 const DEFAULT_MAX_BURST_MS: u64 = 5 * 60_000;
+
+/// How often a patch of autoscaling is completed anew after a concurrent change.
+const MAX_RETRIES: u32 = 8;
 
 /// The fields of `Policy` that a flat request has, and the names of those that it gives.
 fn policy_of(call: &Call) -> (v1::Policy, Vec<String>) {
@@ -47,7 +51,7 @@ fn whole_policy_of(call: &Call) -> Result<v1::Policy, Malformed> {
 }
 
 /// Names the fields of a policy as a flat request has them.
-fn flat(failure: Failure) -> Problem {
+pub(super) fn flat(failure: Failure) -> Problem {
     let renamed = failure.renamed(|field| {
         let (_, field) = field.split_once("policy.")?;
         Some(field.strip_suffix(".amount").unwrap_or(field))
@@ -126,69 +130,23 @@ pub(super) async fn create(call: Call) -> Answer {
         }
         _ => problem,
     };
-    if let Some(preview) = ensure_scope(&call, &request, kind).await.map_err(exists)? {
-        return Ok(write::response(&preview));
+    let quotas =
+        vec![v1::ResourcePolicy { resource: request.resource.clone(), policy: request.policy.clone() }];
+    let planned =
+        v1::PlannedScope { path: request.scope.clone(), kind: kind.clone(), quotas, ..Default::default() };
+    let dry_run = Box::pin(
+        call.service().execute(&call.caller, v1::SetQuotaRequest { validate_only: true, ..request.clone() }),
+    );
+    if let Some(tried) = super::scope::ensure(&call, planned, dry_run, validate_only).await.map_err(exists)? {
+        let asked = unused(request.scope, request.resource, request.policy);
+        let preview = quota::flatten(call.service(), asked, tried.revision);
+        return Ok(write::response(&rest::Quota { kind, would_write: tried.would_write, ..preview }));
     }
     let quota = set(&call, request).await.map_err(exists)?;
     if validate_only {
         return Ok(write::response(&quota));
     }
     Ok(created(quota::respond(&quota), format!("/api/v1/quotas/{}", quota.id)))
-}
-
-/// Creates the scope of a new quota if that is missing, once dry runs have shown that the quota can follow. Of a dry
-/// run it returns the quota as it would be instead.
-async fn ensure_scope(
-    call: &Call,
-    set: &v1::SetQuotaRequest,
-    kind: String,
-) -> Result<Option<rest::Quota>, Problem> {
-    let (service, caller, path) = (call.service(), &call.caller, set.scope.clone());
-    let before = |failure: Failure| flat(failure.before_command());
-    let is_missing = |problem: &Problem| problem.reason() == "UNKNOWN_SCOPE" && !problem.is_replayed();
-    let check_kind = async || {
-        let found = service.query(caller, v1::GetScopeRequest { path: path.clone(), read: None }).await;
-        let found =
-            found.map_err(|failure| before(failure.renamed(|field| (field == "path").then_some("scope"))))?;
-        let Some(scope) = found.scope.filter(|scope| !kind.is_empty() && scope.kind != kind) else {
-            return Ok(());
-        };
-        let detail = format!("the scope {path} exists already, of the kind {} and not {kind}", scope.kind);
-        Err(Problem::new(StatusCode::CONFLICT, "SCOPE_EXISTS", detail))
-    };
-    match check_kind().await {
-        Err(problem) if is_missing(&problem) => {}
-        checked => return checked.map(|()| None),
-    }
-    // This one finds a key that was used before.
-    match service
-        .execute(caller, v1::SetQuotaRequest { validate_only: true, ..set.clone() })
-        .await
-        .map_err(before)
-    {
-        Err(problem) if is_missing(&problem) => {}
-        tried => return tried.map(|_| None),
-    }
-    let quotas = vec![v1::ResourcePolicy { resource: set.resource.clone(), policy: set.policy.clone() }];
-    let scopes =
-        vec![v1::PlannedScope { path: path.clone(), kind: kind.clone(), quotas, ..Default::default() }];
-    let plan = Some(v1::Plan { scopes, ..Default::default() });
-    let tried = service
-        .execute(caller, v1::ApplyPlanRequest { plan, validate_only: true, ..Default::default() })
-        .await;
-    let tried =
-        tried.map_err(|failure| before(failure.renamed(|field| field.strip_prefix("plan.scopes[0]."))))?;
-    if set.validate_only {
-        let asked = unused(path, set.resource.clone(), set.policy.clone());
-        let would_write = tried.would_write;
-        return Ok(Some(rest::Quota { kind, would_write, ..quota::flatten(service, asked, tried.revision) }));
-    }
-    let create = v1::CreateScopeRequest { path: path.clone(), kind: kind.clone(), ..Default::default() };
-    match service.execute(caller, create).await.map_err(Problem::from) {
-        // By another request, for another quota.
-        Err(problem) if problem.reason() == "SCOPE_EXISTS" => check_kind().await.map(|()| None),
-        made => made.map(|_| None),
-    }
 }
 
 /// A command for the quota of a request, still without its policy.
@@ -268,11 +226,6 @@ pub(super) async fn update(call: Call) -> Answer {
         );
     }
     let command = command_of(&call)?;
-    let with = |policy, paths| v1::SetQuotaRequest {
-        policy: Some(policy),
-        update_mask: Some(FieldMask { paths }),
-        ..command.clone()
-    };
     let is_alone = |line: &str, time: &str| {
         given.iter().any(|path| path == line) && !given.iter().any(|path| path == time)
     };
@@ -288,11 +241,25 @@ pub(super) async fn update(call: Call) -> Answer {
         let cleared = dependents.iter().filter(|dependent| value.is_empty() && is_alone(field, dependent));
         paths.extend(cleared.map(|dependent| (*dependent).to_owned()));
     }
-    let first_burst = (!policy.burst.is_empty() && is_alone("burst", "max_burst_ms")).then(|| {
-        let policy = v1::Policy { max_burst_ms: DEFAULT_MAX_BURST_MS, ..policy.clone() };
-        with(policy, [&paths[..], &["max_burst_ms".to_owned()]].concat())
-    });
-    change(&call, with(policy, paths), first_burst).await
+    let may_be_first_burst = !policy.burst.is_empty() && is_alone("burst", "max_burst_ms");
+    let patch =
+        v1::SetQuotaRequest { policy: Some(policy), update_mask: Some(FieldMask { paths }), ..command };
+    // A key remembers the conflict, and the caller's own version is not to be passed over.
+    let mut retries = if patch.key.is_empty() && patch.if_version.is_none() { MAX_RETRIES } else { 0 };
+    loop {
+        let usual =
+            Box::pin(autoscale::complete(&call, patch.clone())).await.map_err(Failure::before_command)?;
+        let first_burst = may_be_first_burst.then(|| {
+            let mut command = usual.clone();
+            command.policy.get_or_insert_default().max_burst_ms = DEFAULT_MAX_BURST_MS;
+            command.update_mask.get_or_insert_default().paths.push("max_burst_ms".to_owned());
+            command
+        });
+        match change(&call, usual, first_burst).await {
+            Err(problem) if retries > 0 && problem.reason() == "VERSION_MISMATCH" => retries -= 1,
+            answer => return answer,
+        }
+    }
 }
 
 pub(super) async fn remove(call: Call) -> Answer {
@@ -306,8 +273,39 @@ pub(super) async fn remove(call: Call) -> Answer {
 }
 
 pub(super) async fn use_template(call: Call) -> Answer {
-    let rest::UseTemplateRequest { name, scope, validate_only, key } = call.request();
+    let rest::UseTemplateRequest { name, scope, kind, validate_only, key } = call.request();
     let request =
         v1::ApplyTemplateRequest { scope, template: name, validate_only, key, ..Default::default() };
-    Ok(write::response(&call.service().execute(&call.caller, request).await?))
+    let (service, caller) = (call.service(), &call.caller);
+    // Without a kind, a misspelled scope stays an error.
+    if !kind.is_empty() {
+        let (path, template) = (request.scope.clone(), request.template.clone());
+        let planned = v1::PlannedScope { path, kind, template, ..Default::default() };
+        let dry_run = Box::pin(
+            service.execute(caller, v1::ApplyTemplateRequest { validate_only: true, ..request.clone() }),
+        );
+        if let Some(tried) = super::scope::ensure(&call, planned, dry_run, validate_only).await? {
+            return Ok(write::response(&template_preview(tried)));
+        }
+    }
+    Ok(write::response(&service.execute(caller, request).await?))
+}
+
+/// From the dry run of a plan that creates a scope with a template.
+fn template_preview(tried: v1::ApplyPlanResponse) -> v1::ApplyTemplateResponse {
+    let v1::ApplyPlanResponse { changed, revision, would_write, would_write_omitted, notes, .. } = tried;
+    let version = would_write.iter().find_map(|event| match &event.body {
+        Some(v1::event::Body::TemplateApplied(applied)) => Some(applied.version),
+        _ => None,
+    });
+    v1::ApplyTemplateResponse {
+        template_version: version.unwrap_or_default(),
+        // The first and the last change are no quotas.
+        changed: changed.saturating_sub(2),
+        revision,
+        replayed: false,
+        would_write,
+        would_write_omitted,
+        notes,
+    }
 }

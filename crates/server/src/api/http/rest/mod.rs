@@ -4,15 +4,19 @@
 //! |---|---|
 //! | `quota` | a quota as a flat resource, and reading it |
 //! | `change` | creating, changing and deleting quotas |
+//! | `autoscale` | a merge patch of autoscaling |
+//! | `scope` | creating the scope that a change needs |
 //! | `allocation` | allocations |
 //! | `reservation` | a booking as a flat resource |
 //! | `history` | usage over time, also as CSV |
 
 mod allocation;
+mod autoscale;
 mod change;
 mod history;
 mod quota;
 mod reservation;
+mod scope;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
