@@ -17,7 +17,7 @@ use super::read::ReadArgs;
 use super::{Context, Failure, arguments, document, rollout};
 
 const PLAN_HELP: &str = "\
-A plan names resources, templates, scopes with their quotas, grants and rules; what it does not name stays as it is:
+A plan names resources, templates, scopes with their quotas, prices, grants and rules; what it does not name stays as it is:
 
   scopes:
     - path: acme
@@ -212,7 +212,7 @@ fn difference(response: &v1::ApplyPlanResponse) -> String {
         (name_warnings(&response.name_warnings) + &notes(&response.notes)).trim_start_matches('\n'),
     );
     match changed {
-        0 => format!("no difference, at revision {revision}"),
+        0 => format!("no difference, at revision {revision}{}", notes(&response.notes)),
         many => format!("{many} to change, at revision {revision}:\n{lines}"),
     }
 }

@@ -6,7 +6,7 @@ use quorate_client::v1::{HoldDriftKind, RepairOutcome};
 
 use super::document::DocumentArgs;
 use super::failure::{CONFLICT, DIFFERS};
-use super::output::{one_line, table, text_or_dash};
+use super::output::{notes, one_line, table, text_or_dash};
 use super::{Context, Failure};
 
 const HELP: &str = "\
@@ -103,7 +103,7 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
             most => format!("{}: if that is right, add --apply --allow-mass-release", one_line(most)),
         });
     }
-    lines.join("\n")
+    lines.join("\n") + &notes(&response.notes)
 }
 
 /// A line with the counts that are not 0.

@@ -11,7 +11,7 @@ use crate::standard_clients::tool;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
 
-fn save(shell: &Shell, name: &str, content: impl AsRef<[u8]>) -> String {
+pub fn save(shell: &Shell, name: &str, content: impl AsRef<[u8]>) -> String {
     let path = shell.directory.path().join(name);
     fs::write(&path, content).expect("written");
     path.display().to_string()
@@ -23,14 +23,14 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 /// Applies a file and returns the notes.
-async fn apply(shell: &Shell, arguments: &str) -> String {
+pub async fn apply(shell: &Shell, arguments: &str) -> String {
     let finished = shell.run(&format!("apply -f {arguments}")).await;
     assert_eq!(finished.code, Some(0), "{finished:?}");
     assert_eq!(shell.run(&format!("diff -f {arguments}")).await.code, Some(0), "it is applied");
     finished.stderr
 }
 
-async fn policy(shell: &Shell, quota: &str) -> serde_json::Value {
+pub async fn policy(shell: &Shell, quota: &str) -> serde_json::Value {
     shell.json(&format!("quota get {quota}")).await["quota"]["policy"].take()
 }
 
@@ -91,7 +91,7 @@ async fn manifests_become_quotas_of_their_namespaces() {
         ("ml vcpus", "0.5"),
         ("ml pods", "100"),
         ("ml memory_gb", "274.877906944"),
-        ("ml storage_gb", "1.288490188"),
+        ("ml storage_gb", "1.288490189"),
         ("ml limits.memory", "549755813888"),
         ("ml concurrent_gpus", "8"),
         ("web vcpus", "7.5"),

@@ -29,8 +29,10 @@ mod deadlines;
 mod dev;
 mod discovery;
 mod disks;
+mod exports;
 mod files;
 mod forwarder;
+mod imports;
 // Shared with tests/chaos, which uses more of them.
 #[allow(dead_code)]
 mod harness;

@@ -4,25 +4,35 @@
 //! the ledger.
 
 use quorate_ledger::access::PlanWithGrants;
-use quorate_ledger::command::{ApplyAndPrune, MAX_BATCH, Plan, PlannedQuota, PlannedScope};
+use quorate_ledger::command::{ApplyAndPrune, MAX_BATCH, Plan, PlannedQuota, PlannedScope, Supplement};
+use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 
 use super::command::{
     decode_resource, encode_labels, encode_planned_template, encode_resource, labels, name, path,
-    planned_template, tree, within,
+    planned_template, timed, tree, within,
 };
 use super::{access, automation, policy};
 
 /// A plan from its message; fields are named from "plan" on. A [`Plan`] has no room for grants, so they are refused.
 pub fn decode(message: v1::Plan) -> Result<Plan, Malformed> {
-    if !message.grants.is_empty() || !message.rules.is_empty() {
-        return Err(Malformed::new(
-            if message.grants.is_empty() { "plan.rules" } else { "plan.grants" },
-            "can only be decoded with the command that applies the plan",
-        ));
+    if let Some(field) = other_list(&message) {
+        return Err(Malformed::new(field, "can only be decoded with the command that applies the plan"));
     }
     decode_up_to(message, MAX_BATCH)
+}
+
+/// The first list of a message that has items and is no part of a [`Plan`].
+fn other_list(message: &v1::Plan) -> Option<&'static str> {
+    let lists = [
+        ("plan.grants", message.grants.len()),
+        ("plan.rules", message.rules.len()),
+        ("plan.prices", message.prices.len()),
+        ("plan.absent_quotas", message.absent_quotas.len()),
+        ("plan.oversubscribed_quotas", message.oversubscribed_quotas.len()),
+    ];
+    lists.into_iter().find(|(_, items)| *items > 0).map(|(field, _)| field)
 }
 
 /// The command that applies a plan of at most `most` items, with or without pruning.
@@ -38,17 +48,55 @@ pub fn decode_command(message: v1::Plan, prune: bool, most: usize) -> Result<Com
         automation::decode_rule(rule).map_err(|error| within(&format!("plan.rules[{position}]"), error))
     });
     let rules = rules.collect::<Result<_, _>>()?;
+    let supplement = supplement(&message)?;
     let plan = decode_up_to(message, most)?;
-    if !prune {
-        return PlanWithGrants::with_rules(Command::ApplyPlan(plan), grants, rules);
+    let supplement = supplement.checked(&plan, most)?;
+    let plan = if prune {
+        let kept = plan.scopes.iter().zip(keeps).filter(|(_, keeps)| *keeps);
+        let keep_unnamed = kept.map(|(scope, _)| scope.path.clone()).collect();
+        Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed }))
+    } else {
+        Command::ApplyPlan(plan)
+    };
+    PlanWithGrants::with_supplement(plan, grants, rules, supplement)
+}
+
+fn supplement(message: &v1::Plan) -> Result<Supplement, Malformed> {
+    fn list<M, T>(
+        field: &str,
+        items: &[M],
+        decode: impl Fn(&M) -> Result<T, Malformed>,
+    ) -> Result<Vec<T>, Malformed> {
+        let one = |(at, item)| decode(item).map_err(|error| within(&format!("plan.{field}[{at}]"), error));
+        items.iter().enumerate().map(one).collect()
     }
-    let kept = plan.scopes.iter().zip(keeps).filter(|(_, keeps)| *keeps);
-    let keep_unnamed = kept.map(|(scope, _)| scope.path.clone()).collect();
-    PlanWithGrants::with_rules(
-        Command::ApplyAndPrune(Box::new(ApplyAndPrune { plan, keep_unnamed })),
-        grants,
-        rules,
-    )
+    let price = |price: &v1::PlannedPrice| {
+        let v1::PlannedPrice { resource, scope, amount, per_hour, into } = price.clone();
+        timed::price(&v1::SetPriceRequest { resource, scope, amount, per_hour, into, ..Default::default() })
+    };
+    let quota = |quota: &v1::QuotaName| {
+        Ok(QuotaName { scope: path("scope", &quota.scope)?, resource: name("resource", &quota.resource)? })
+    };
+    Ok(Supplement {
+        prices: list("prices", &message.prices, price)?,
+        absent: list("absent_quotas", &message.absent_quotas, quota)?,
+        oversubscribed: list("oversubscribed_quotas", &message.oversubscribed_quotas, quota)?,
+    })
+}
+
+/// Appends to the lists of a message.
+pub fn add_supplement(message: &mut v1::Plan, supplement: &Supplement) {
+    let quota = |quota: &QuotaName| v1::QuotaName {
+        scope: quota.scope.to_string(),
+        resource: quota.resource.to_string(),
+    };
+    message.prices.extend(supplement.prices.iter().map(|price| {
+        let v1::SetPriceRequest { resource, scope, amount, per_hour, into, .. } =
+            timed::encode_set_price(price);
+        v1::PlannedPrice { resource, scope, amount, per_hour, into }
+    }));
+    message.absent_quotas.extend(supplement.absent.iter().map(quota));
+    message.oversubscribed_quotas.extend(supplement.oversubscribed.iter().map(quota));
 }
 
 pub(super) fn encode_apply_and_prune(command: &ApplyAndPrune) -> v1::ApplyAndPruneRequest {
@@ -60,6 +108,7 @@ pub(super) fn encode_apply_and_prune(command: &ApplyAndPrune) -> v1::ApplyAndPru
 }
 
 fn decode_up_to(message: v1::Plan, most: usize) -> Result<Plan, Malformed> {
+    let has_other_list = other_list(&message).is_some();
     let resources = message.resources.iter().enumerate().map(|(position, resource)| {
         decode_resource(resource).map_err(|error| {
             let field = error.field.strip_prefix("resource.").unwrap_or(&error.field).to_owned();
@@ -77,11 +126,7 @@ fn decode_up_to(message: v1::Plan, most: usize) -> Result<Plan, Malformed> {
         templates: templates.collect::<Result<_, _>>()?,
         scopes: scopes.collect::<Result<_, _>>()?,
     };
-    if plan.size() == 0 && message.grants.len() + message.rules.len() > 0 {
-        Ok(plan)
-    } else {
-        plan.checked_up_to(most)
-    }
+    if plan.size() == 0 && has_other_list { Ok(plan) } else { plan.checked_up_to(most) }
 }
 
 /// The message of a plan.
@@ -90,8 +135,7 @@ pub fn encode(plan: &Plan) -> v1::Plan {
         resources: plan.resources.iter().map(encode_resource).collect(),
         templates: plan.templates.iter().map(encode_planned_template).collect(),
         scopes: plan.scopes.iter().map(encode_planned_scope).collect(),
-        grants: Vec::new(),
-        rules: Vec::new(),
+        ..Default::default()
     }
 }
 

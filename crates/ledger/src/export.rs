@@ -3,12 +3,17 @@
 //!
 //! What is taken, locked, scheduled or on loan is no part of a plan.
 
+use super::automation::Source;
 use super::bulk::as_said;
-use super::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, TemplateQuota};
+use super::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, Supplement, TemplateQuota};
 use super::name::Name;
+use super::price::{PriceKey, step_at};
+use super::rejection::QuotaName;
 use super::scope::{Scope, ScopeId};
 use super::state::State;
 use super::template::Template;
+use super::tree::ChildPolicy;
+use super::{Amount, Limit, LogTime, ResourceId, ResourceKind};
 
 /// All resources and templates, and the scopes at and below one; all scopes without one.
 pub fn export(state: &State, within: Option<ScopeId>) -> Plan {
@@ -94,4 +99,103 @@ fn template_in_force(state: &State, scope: &Scope) -> Option<Name> {
     let current = state.template(&applied.template).expect("a template is never removed");
     let all_there = current.quotas.iter().all(|(resource, _)| scope.quota(*resource).is_some());
     (applied.version == current.version && all_there).then(|| applied.template.clone())
+}
+
+/// Drops the quotas that the rule of a scope would assign as they are. Applied elsewhere, they would count as set by
+/// hand.
+pub fn omit_rule_quotas(state: &State, scope: &Scope, planned: &mut PlannedScope) {
+    let Some(assignment) = state.assignment(scope.id) else { return };
+    planned.template.take_if(|name| {
+        state
+            .template(name)
+            .is_some_and(|template| template.quotas.iter().any(|(id, _)| state.is_assigned(scope.id, *id)))
+    });
+    let (template, is_pending) =
+        (assignment.template().and_then(|name| state.template(name)), state.is_rule_pending(scope));
+    planned.quotas.retain(|quota| {
+        let id = state.resource_id(&quota.resource).expect("it has a quota");
+        let is_as_given = || {
+            template
+                .and_then(|template| template.policy(id))
+                .is_some_and(|given| as_said(given) == quota.policy)
+        };
+        assignment.quotas.get(&id) != Some(&Source::Rule)
+            || !is_pending
+                && (!is_as_given()
+                    || exceeds_limit_above(state, scope, id)
+                    || is_oversubscribed(state, scope, id))
+    });
+}
+
+/// The prices and exceptions of a scope. Empty at a cluster version that could not apply them.
+pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
+    if !state.is_exact() {
+        return Supplement::default();
+    }
+    let name = |id| QuotaName { scope: scope.path.clone(), resource: state.resource(id).name.clone() };
+    let assigned =
+        state.assignment(scope.id).into_iter().flat_map(|assignment| assignment.quotas.keys().copied());
+    let counted = scope.accounts().iter().map(|account| account.resource);
+    Supplement {
+        prices: state.prices_at(scope.id).filter_map(|key| current_price(state, key, now)).collect(),
+        absent: assigned
+            .filter(|id| scope.quota(*id).is_none() && !state.globals.deleted_resources.contains(id))
+            .map(name)
+            .collect(),
+        oversubscribed: counted.filter(|id| is_oversubscribed(state, scope, *id)).map(name).collect(),
+    }
+}
+
+/// The prices of a resource that hold in every tree; like [`supplement`], none before cluster version 14.
+pub fn global_prices(state: &State, resource: ResourceId, now: LogTime) -> Vec<SetPrice> {
+    let keys = state
+        .prices_from(Some(PriceKey { resource, scope: None, budget: ResourceId(0) }))
+        .map(|(key, _)| key);
+    keys.take_while(|key| state.is_exact() && key.resource == resource && key.scope.is_none())
+        .filter_map(|key| current_price(state, key, now))
+        .collect()
+}
+
+pub(crate) fn current_price(state: &State, key: PriceKey, now: LogTime) -> Option<SetPrice> {
+    let amount = step_at(state.prices.get(&key)?, now)?.amount?;
+    let resource = state.resource(key.resource);
+    Some(SetPrice {
+        resource: resource.name.clone(),
+        scope: key.scope.map(|scope| state.scope(scope).path.clone()),
+        into: state.resource(key.budget).name.clone(),
+        amount: Some(amount),
+        per_hour: resource.kind == ResourceKind::Capacity,
+        effective_at: None,
+    })
+}
+
+/// The lasting effective limit in units, and `i128::MAX` for an unlimited one.
+fn lasting_units(state: &State, scope: &Scope, resource: ResourceId) -> Option<i128> {
+    let policy = state.declared_policy(scope, resource).filter(|policy| policy.limit != Limit::Inherit)?;
+    Some(policy.effective().map_or(i128::MAX, Amount::units))
+}
+
+/// Whether the lasting limits below a quota exceed its own: after a cut, or because they rely on a loan.
+fn is_oversubscribed(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    let policy = state.rules(scope.id).child_policy;
+    let units = |scope: &Scope| lasting_units(state, scope, resource);
+    let Some(ceiling) = units(scope).filter(|_| policy != ChildPolicy::Unchecked) else { return false };
+    let nearest = state.subtree_pruned(scope.id, |below| below.id == scope.id || units(below).is_none());
+    let mut limits = nearest.skip(1).filter_map(units);
+    match policy {
+        ChildPolicy::SumWithinParent => limits.fold(0, i128::saturating_add) > ceiling,
+        _ => limits.any(|limit| limit > ceiling),
+    }
+}
+
+/// Whether a rule would clamp a quota.
+fn exceeds_limit_above(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    let units = |scope: &Scope| lasting_units(state, scope, resource);
+    let limited = |above: &Scope| Some((above.id, units(above).filter(|units| *units < i128::MAX)?));
+    let Some((above, ceiling)) = state.path_up(scope.id).skip(1).find_map(limited) else { return false };
+    match state.rules(scope.id).child_policy {
+        ChildPolicy::Unchecked => false,
+        ChildPolicy::SumWithinParent if state.promised_below(above, resource) > ceiling => true,
+        _ => units(scope) > Some(ceiling),
+    }
 }

@@ -14,7 +14,10 @@ const MOST_NAMED: usize = 32;
 
 /// The deletions that a plan implies, or everything that is in their way.
 pub(super) fn deletions(cx: Context<'_>, command: &ApplyAndPrune) -> Result<Vec<Command>, Rejection> {
-    let deletions = unnamed(cx.state, command);
+    unobstructed(cx, unnamed(cx.state, command))
+}
+
+pub(super) fn unobstructed(cx: Context<'_>, deletions: Vec<Command>) -> Result<Vec<Command>, Rejection> {
     let mut obstacles = deletions.iter().filter_map(|deletion| obstacle(cx, deletion));
     let mut violations: Vec<String> = obstacles.by_ref().take(MOST_NAMED).collect();
     if violations.is_empty() {

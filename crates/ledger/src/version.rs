@@ -147,6 +147,9 @@ impl Command {
             Self::UpdateClusterSettings(_) if self.since() > 13 => ("this setting".to_owned(), self.since()),
             Self::Keyed(_) => ("an idempotency key".to_owned(), self.since()),
             Self::ByHoldKey(_) => ("naming a hold by its key".to_owned(), self.since()),
+            Self::ApplyWithGrants(command) if command.supplement().size() > 0 => {
+                ("a plan with prices, absent or oversubscribed quotas".to_owned(), self.since())
+            }
             Self::ApplyWithGrants(_) => ("a plan with grants or rules".to_owned(), self.since()),
             command => (command.verb().to_owned(), command.since()),
         };

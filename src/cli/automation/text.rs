@@ -21,6 +21,11 @@ pub(in crate::cli) fn happened(event: &v1::Event, body: &Body) -> Option<String>
             format!("put rule {name} of {scope}: template {template} for {}", words.join(", "))
         }
         Body::RuleDeleted(rule) => format!("deleted rule {} of {}", rule.name, rule.scope),
+        Body::RuleApplied(applied) if event.part.is_some() => {
+            let manual = applied.quotas.iter().filter(|quota| quota.source() == v1::QuotaSource::Manual);
+            let resources: Vec<_> = manual.map(|quota| quota.resource.as_str()).collect();
+            format!("exempted {} of {} from rules", resources.join(", "), applied.scope)
+        }
         Body::RuleApplied(applied) => applied_text(applied),
         Body::ScanAdvanced(scan) => {
             let rest = if scan.done { "done" } else { "more follow" };

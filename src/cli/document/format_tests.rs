@@ -160,12 +160,12 @@ fn a_table_is_not_guessed_at() {
         ("a,r,\"1,000\"", "line 1: limit: \"1,000\" is ambiguous: write 1000 or 1.0"),
         ("a;r;1.500", "write 1500 or 1.5"),
         ("a\tr\t1.500\nb\tr\t2,5", "line 1: limit: \"1.500\" is ambiguous"),
-        ("a;r;1.234,5", "without thousands separators"),
+        ("a;r;1.23,5", "without thousands separators"),
         ("a,r,1,000", "4 cells"),
         ("scope,resource,limit,note\na,r,1,000,", "5 cells"),
         ("scope,resource,limit,note\na,r,1,000", "line 2: limit: 1,000 may be one number or two cells"),
         (&format!("a,r,1\nb,r,2,{}", "\"\n\",".repeat(600_000)), "line 2: the row is longer"),
-        ("scope,resource,limit\nTotal,,5", "line 2: resource: is empty"),
+        ("scope,resource,limit\na,,5", "line 2: resource: is empty"),
         ("scope,resource,limit,sofft\na,r,1,1", "did you mean soft?"),
         ("scope,resource,limit,unit\na,r,1,TB", "column of units"),
         ("scope,resource,limit,note\na,r,1,\"x\nb,r,2,\n", "line 2: the closing quote"),
@@ -210,4 +210,15 @@ fn documents_may_repeat_a_rule_but_not_contradict_it() {
     assert_eq!(both("scope: a/, template: t").unwrap().rules.len(), 1);
     assert_eq!(both("scope: b, template: u").unwrap().rules.len(), 2);
     assert_refused(both("scope: a, template: u"), &["line 3: the rule n of a conflicts with line 1"]);
+}
+
+#[test]
+fn other_rows_decide_an_ambiguous_number_or_date() {
+    for (other, expected) in [
+        ("12,500.5;1/31/2026", "limit=1000 anchor=2026-01-02T00:00:00"),
+        ("12.500,5;31/1/2026", "limit=1.000 anchor=2026-02-01T00:00:00"),
+    ] {
+        let read = rows(&format!("scope;resource;limit;anchor\nTotal Rewards;r;1,000;1/2/2026\nb;r;{other}"));
+        assert_eq!(read.unwrap()[0], format!("2 Total Rewards r {expected}"));
+    }
 }

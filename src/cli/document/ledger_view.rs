@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use quorate_base::values::kubernetes;
+use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::{Client, ClientError, v1};
 use tonic::Code;
 
@@ -41,6 +43,7 @@ pub(super) async fn complete(
     loaded: &mut LoadedPlan,
     rows: &Rows,
 ) -> Result<(), ClientError> {
+    round_sizes(client, loaded, rows).await?;
     let (mut existing, mut kept) = (HashSet::new(), Vec::new());
     for top in tops(rows) {
         if list_scopes(client, top, &mut existing).await? {
@@ -69,6 +72,53 @@ pub(super) async fn complete(
     let scopes = loaded.plan.scopes.iter_mut().filter(|scope| rows.scopes.contains(&canonical(&scope.path)));
     for policy in scopes.flat_map(|scope| &mut scope.quotas).filter_map(|quota| quota.policy.as_mut()) {
         policy.autoscale.take_if(|autoscale| **autoscale == v1::Autoscale::default());
+    }
+    Ok(())
+}
+
+/// Rounds up the sizes of rows that are no whole number of bytes, such as `2.7Gi`.
+async fn round_sizes(client: &Client, loaded: &mut LoadedPlan, rows: &Rows) -> Result<(), ClientError> {
+    let LoadedPlan { plan, places, .. } = loaded;
+    let mut sizes = Vec::new();
+    for v1::PlannedScope { path, quotas, .. } in &mut plan.scopes {
+        for v1::ResourcePolicy { resource, policy } in quotas {
+            let Some(v1::Policy { limit, soft, burst, .. }) = policy else { continue };
+            let limit = match limit {
+                Some(v1::Limit { limit: Some(v1::limit::Limit::Amount(amount)) }) => Some(amount),
+                _ => None,
+            };
+            for text in limit.into_iter().chain([soft, burst]) {
+                if text.contains('.')
+                    && text.trim_end_matches(['B', 'b']).ends_with(['i', 'I'])
+                    && let Some((.., mark)) =
+                        places.quota_index(path, resource).filter(|(.., mark)| rows.contains(*mark))
+                {
+                    sizes.push((resource.clone(), text, mark));
+                }
+            }
+        }
+    }
+    if sizes.is_empty() {
+        return Ok(());
+    }
+    let (known, mut rounded) = (resources(client).await?, Vec::new());
+    for (name, text, mark) in sizes {
+        let named = plan.resources.iter().chain(&known).filter(|resource| resource.name == name);
+        let Some(v1::Resource { unit, decimals, .. }) = named.max_by_key(|resource| resource.decimals) else {
+            continue;
+        };
+        let target = Target { resource: &name, unit, decimals: *decimals };
+        if Quantity::parse(text).and_then(|quantity| quantity.convert(target)).is_err()
+            && let Some(amount) = kubernetes::rounded_up(text, target)
+        {
+            rounded.push(format!("{}: \"{text}\" is rounded up to {amount} {unit}", places.map.place(mark)));
+            *text = amount.to_string();
+        }
+    }
+    match &rounded[..] {
+        [] => {}
+        [one] => note(one),
+        [first, rest @ ..] => note(&format!("{first}, and {} more sizes likewise", rest.len())),
     }
     Ok(())
 }

@@ -8,6 +8,9 @@ pub(super) const FILE_MIB: usize = 128;
 /// Levels of lists and mappings.
 pub(super) const DEPTH: usize = 32;
 
+/// Levels of a value that is skipped.
+pub(super) const SKIPPED_DEPTH: usize = 256;
+
 /// Keys and values in one item of a top-level list, or in one command.
 pub(super) const ITEM_VALUES: usize = 500_000;
 

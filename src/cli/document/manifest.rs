@@ -1,18 +1,20 @@
 //! Kubernetes `ResourceQuota` manifests: which hard limits they have, and what those are in a ledger.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use quorate_base::text_file::closest;
 use quorate_base::values::kubernetes;
 use quorate_base::values::kubernetes::{BYTES, unit};
 use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::v1;
-use rust_decimal::Decimal;
+use quorate_ledger::amount::MAX_AMOUNT;
+use rust_decimal::{Decimal, RoundingStrategy};
 
-use super::limits;
 use super::problem::{Position, Problem, excerpt};
 use super::read::{expected, text_of};
+use super::syntax::Event;
 use super::tree::{Documents, Key, Node, Value};
+use super::{limits, syntax};
 
 const KIND: &str = "ResourceQuota";
 
@@ -20,6 +22,34 @@ const KIND: &str = "ResourceQuota";
 pub(super) fn is_object(first_key: &str) -> bool {
     ["apiVersion", "kind", "metadata", "spec", "items", "status", "data", "aggregationRule"]
         .contains(&first_key)
+}
+
+/// The `kind` of each document that has one beside an `apiVersion`, by where it begins. Other keys may come first.
+pub(super) fn kinds(text: &str) -> HashMap<Position, String> {
+    let mut kinds = HashMap::new();
+    if !text.contains("apiVersion") {
+        return kinds;
+    }
+    let (mut depth, mut start, mut key) = (0, Position::default(), None::<String>);
+    let (mut kind, mut has_version) = (None, false);
+    // Errors are reported when the documents are read.
+    for (event, at) in syntax::any(text).map_while(Result::ok) {
+        match (depth, &event, key.take_if(|_| depth == 1).as_deref()) {
+            (0, ..) => (start, kind, has_version) = (at, None, false),
+            (1, Event::End, _) => kinds.extend(kind.take().filter(|_| has_version).map(|kind| (start, kind))),
+            (1, Event::Scalar { text, .. }, None) => key = Some(text.clone()),
+            (1, Event::Scalar { text, .. }, Some("kind")) => kind = Some(text.clone()),
+            (1, _, Some("apiVersion")) => has_version = true,
+            _ => {}
+        }
+        match event {
+            _ if depth > limits::SKIPPED_DEPTH => break,
+            Event::ListStart(_) | Event::MappingStart(_) => depth += 1,
+            Event::End => depth -= 1,
+            Event::Scalar { .. } | Event::Alias(_) => {}
+        }
+    }
+    kinds
 }
 
 /// An entry of `spec.hard`.
@@ -44,15 +74,21 @@ pub(super) struct Manifests {
 
 impl Manifests {
     /// Reads the entered document, from this key on. The items of a list come one by one: there may be many.
-    pub(super) fn document(&mut self, documents: &mut Documents<'_>, first: Key) -> Result<(), Problem> {
+    pub(super) fn document(
+        &mut self,
+        documents: &mut Documents<'_>,
+        first: Key,
+        kind: Option<&str>,
+    ) -> Result<(), Problem> {
         let (at, mut next) = (first.at, Some(first));
         let (mut entries, mut is_list) = (Vec::<(Key, Node)>::new(), false);
         while let Some(key) = next {
-            if &*key.name == "items" {
+            if &*key.name == "items" && kind.is_none_or(|kind| kind.ends_with("List")) {
                 is_list = true;
                 // The API's own lists leave the kind out of their items.
-                let is_typed = entries.iter().any(|(_, value)| value.text() == Some("ResourceQuotaList"));
-                let items = documents.each_item(|item| self.object(item, is_typed.then_some(KIND)));
+                let kind = kind.or_else(|| entries.iter().find(|(key, _)| &*key.name == "kind")?.1.text());
+                let implied = kind.and_then(|kind| kind.strip_suffix("List")).filter(|kind| !kind.is_empty());
+                let items = documents.each_item(|item| self.object(item, implied));
                 if let Some(other) = items.map_err(|problem| problem.under("items"))?
                     && !matches!(other.value, Value::Null)
                 {
@@ -64,7 +100,7 @@ impl Manifests {
                     let problem = "is said twice: put a line with --- between two objects";
                     return Err(key.at.problem(problem).under(&key.name));
                 }
-                if ["kind", "metadata", "spec"].contains(&&*key.name) {
+                if ["apiVersion", "kind", "metadata", "spec"].contains(&&*key.name) {
                     entries.push((key, value));
                 }
             }
@@ -77,8 +113,16 @@ impl Manifests {
         let Some(kind) = object.get("kind").and_then(Node::text).or(implied_kind) else {
             return Err(object.at.problem("is missing: a Kubernetes object needs it").under("kind"));
         };
-        if kind != KIND {
-            if closest(kind, ["resourcequota"]).is_some() {
+        if let (Some(of), Some(Node { value: Value::List(items), .. })) =
+            (kind.strip_suffix("List"), object.get("items"))
+        {
+            return items.iter().try_for_each(|item| self.object(item, Some(of).filter(|of| !of.is_empty())));
+        }
+        // The group of a custom resource has a dot.
+        let is_custom =
+            object.get("apiVersion").and_then(Node::text).is_some_and(|version| version.contains('.'));
+        if kind != KIND || is_custom {
+            if !is_custom && closest(kind, ["resourcequota"]).is_some() {
                 let problem = format!("is {}; did you mean {KIND}?", excerpt(kind));
                 return Err(object.at.problem(problem).under("kind"));
             }
@@ -89,7 +133,10 @@ impl Manifests {
             object.get("metadata").map(namespace).transpose().map_err(|bad| bad.under("metadata"))?;
         match object.get("spec") {
             Some(spec) => self.spec(spec, namespace.flatten()).map_err(|problem| problem.under("spec")),
-            None => Err(object.at.problem("is missing: a ResourceQuota has its limits there").under("spec")),
+            None => {
+                self.notes.push(object.at.problem("skipped a ResourceQuota without a spec"));
+                Ok(())
+            }
         }
     }
 
@@ -121,7 +168,8 @@ impl Manifests {
                 name if name.starts_with("hugepages-") => format!("requests.{name}"),
                 name => name.to_owned(),
             };
-            let amount = amount(&name, quantity).map_err(|problem| problem.under(&key.name).under("hard"))?;
+            let amount = amount(&name, quantity, &mut self.notes)
+                .map_err(|problem| problem.under(&key.name).under("hard"))?;
             if self.limits.len() == limits::PLAN_ITEMS {
                 return Err(limits::too_many_items(key.at));
             }
@@ -132,9 +180,21 @@ impl Manifests {
 
     /// Notes what was skipped. Call it at the end of the file.
     pub(super) fn finish(&mut self) {
+        let mut seen = HashSet::new();
+        let uncounted: Vec<_> = self
+            .limits
+            .iter()
+            .filter(|limit| !kubernetes::is_counted(&limit.name) && seen.insert(&limit.name))
+            .collect();
+        if let Some(first) = uncounted.first() {
+            let names: Vec<_> = uncounted.iter().map(|limit| excerpt(&limit.name)).collect();
+            let note =
+                format!("quorate kube does not count {}: keep a ResourceQuota for that", names.join(", "));
+            self.notes.insert(0, first.at.problem(note));
+        }
         if let Some((at, kind, count)) = self.skipped.take() {
             let more = if count > 1 { format!(" and {} more objects", count - 1) } else { String::new() };
-            self.notes.push(at.problem(format!("skipped a {kind}{more}: only {KIND} is read")));
+            self.notes.push(at.problem(format!("skipped a {kind}{more}: only {KIND} of v1 is read")));
         }
     }
 }
@@ -159,18 +219,25 @@ fn namespace(metadata: &Node) -> Result<Option<&str>, Problem> {
     Ok(name.filter(|name| !name.is_empty()))
 }
 
-fn amount(name: &str, node: &Node) -> Result<Decimal, Problem> {
-    let text = text_of(node)?;
-    let bad = |problem: String| node.at.problem(format!("\"{}\" {problem}", excerpt(text)));
-    let (unit, _) = unit(name);
-    // The API server writes 1.2Gi as 1288490188800m: thousandths of a byte.
-    let is_canonical_fraction = unit == BYTES && text.ends_with('m') && text.len() > "1000000m".len();
-    let target =
-        Target { resource: name, unit: if is_canonical_fraction { "object" } else { unit }, decimals: 18 };
-    let plain = Quantity::parse(text).and_then(|quantity| quantity.convert(target)).map_err(bad)?;
-    let amount = Decimal::from_str_exact(&plain).map_err(|_| bad("has too many digits".to_owned()))?;
-    // Usage is in whole bytes, so the fraction of one admits nothing more.
-    Ok(if unit == BYTES { amount.floor() } else { amount })
+fn amount(name: &str, node: &Node, notes: &mut Vec<Problem>) -> Result<Decimal, Problem> {
+    let text = text_of(node)?.trim();
+    let about = |problem: String| node.at.problem(format!("\"{}\" {problem}", excerpt(text)));
+    let (unit, decimals) = unit(name);
+    let exact = match kubernetes::quantity(text) {
+        Some(exact) => exact,
+        None => {
+            let target = Target { resource: name, unit, decimals: 18 };
+            let plain = Quantity::parse(text).and_then(|quantity| quantity.convert(target)).map_err(about)?;
+            Decimal::from_str_exact(&plain).map_err(|_| about("has too many digits".to_owned()))?
+        }
+    };
+    let rounded = exact.round_dp_with_strategy(decimals, RoundingStrategy::AwayFromZero).normalize();
+    if rounded > MAX_AMOUNT {
+        notes.push(about(format!("is lowered to 10^18 {unit}, the largest limit")));
+    } else if rounded != exact {
+        notes.push(about(format!("is rounded up to {rounded} {unit}")));
+    }
+    Ok(rounded.min(MAX_AMOUNT))
 }
 
 impl HardLimit {

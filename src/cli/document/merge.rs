@@ -38,6 +38,9 @@ pub(in crate::cli) struct Places {
     /// By the index of the scope and the resource; with its index in the scope.
     quotas: HashMap<(usize, Box<str>), (Origin, usize)>,
     grants: Vec<Mark>,
+    prices: IndexMap<Box<str>, Origin>,
+    absent_quotas: Vec<Mark>,
+    oversubscribed_quotas: Vec<Mark>,
     /// By `SCOPE//NAME`, which no path contains.
     rules: IndexMap<Box<str>, Origin>,
     /// The first rule that names each scope, and each template.
@@ -93,6 +96,17 @@ pub(super) fn merge(encoder: Encoder) -> Result<(v1::Plan, Places), Conflict> {
             plan.grants.push(grant);
             places.grants.push(mark);
         }
+        for price in part.prices {
+            let key = format!("{}//{}//{}", canonical(&price.scope), price.resource, price.into);
+            let what = format!("the price of {}", excerpt(&price.resource));
+            note_use(&mut places.resource_uses, &price.resource, mark);
+            add(&mut plan.prices, &mut places.prices, price, &key, origin)
+                .map_err(|first| places.repeated(&what, first, origin))?;
+        }
+        plan.absent_quotas.extend(part.absent_quotas);
+        places.absent_quotas.resize(plan.absent_quotas.len(), mark);
+        plan.oversubscribed_quotas.extend(part.oversubscribed_quotas);
+        places.oversubscribed_quotas.resize(plan.oversubscribed_quotas.len(), mark);
         for rule in part.rules {
             places.add_rule(&mut plan.rules, rule, origin)?;
         }
@@ -251,6 +265,11 @@ impl Places {
         };
         match (list, first_step(rest)) {
             ("grants", _) => self.within::<v1::RoleGrant>(*self.grants.get(index)?, rest),
+            ("prices", _) => self.within::<v1::PlannedPrice>(self.prices.get_index(index)?.1.mark, rest),
+            ("absent_quotas", _) => self.within::<v1::QuotaName>(*self.absent_quotas.get(index)?, rest),
+            ("oversubscribed_quotas", _) => {
+                self.within::<v1::QuotaName>(*self.oversubscribed_quotas.get(index)?, rest)
+            }
             ("rules", _) => self.within::<v1::AssignmentRule>(self.rules.get_index(index)?.1.mark, rest),
             ("resources", _) => self.within::<v1::Resource>(self.resources.get_index(index)?.1.mark, rest),
             ("templates", _) => {

@@ -17,12 +17,17 @@
 //! | `merge` | one plan from several documents; the place of what the server refuses |
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
+//! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
+//! | `folder` | the files of a folder |
 //! | `commands` | batch files |
 //! | `untyped` | files of other programs: a kubeconfig |
 //! | `write`, `emit` | a plan as JSON and YAML |
 
+mod cell_amount;
+mod cell_date;
 mod commands;
 mod emit;
+mod folder;
 #[cfg(test)]
 mod format_tests;
 mod json_syntax;
@@ -73,7 +78,7 @@ use super::output::{Described, descriptor};
 
 #[derive(Debug, Args)]
 pub(super) struct DocumentArgs {
-    /// The document, as YAML or JSON; '-' is standard input
+    /// The document, as YAML or JSON, or a folder of its parts; '-' is standard input
     #[arg(short, long, value_name = "FILE")]
     file: PathBuf,
 }
@@ -88,10 +93,15 @@ pub(super) struct Source {
 impl DocumentArgs {
     /// Reads and understands the document.
     pub(super) fn read<M: Described>(&self) -> Result<(M, Source), Failure> {
-        let (name, message) = (name_of(&self.file), descriptor::<M>()?);
-        let text = text_file::utf8(bytes_of(&self.file)?).map_err(|error| unreadable(&self.file, &error))?;
-        let Encoder { bytes, map, .. } =
-            encode(&name, &text, &message).map_err(|problem| problem.in_file(&name))?;
+        let message = descriptor::<M>()?;
+        let mut encoder = Encoder::default();
+        encoder.allows_empty = message.name() == "Inventory";
+        for file in folder::files(&self.file, &folder::DOCUMENTS, false)? {
+            let name = name_of(&file);
+            let text = text_file::utf8(bytes_of(&file)?).map_err(|error| unreadable(&file, &error))?;
+            encoder = append(encoder, &name, &text, &message).map_err(|problem| problem.in_file(&name))?;
+        }
+        let Encoder { bytes, map, .. } = encoder;
         Ok((M::decode(bytes.as_slice()).map_err(io::Error::other)?, Source { message, map }))
     }
 }
@@ -157,7 +167,16 @@ pub fn command_from_json(text: &str) -> Result<v1::BatchCommand, String> {
 
 /// All documents of a text, as one message.
 fn encode(file: &str, text: &str, message: &MessageDescriptor) -> Result<Encoder, Problem> {
-    let (mut documents, mut encoder) = (Documents::new(syntax::any(text), text.len()), Encoder::default());
+    append(Encoder::default(), file, text, message)
+}
+
+fn append(
+    mut encoder: Encoder,
+    file: &str,
+    text: &str,
+    message: &MessageDescriptor,
+) -> Result<Encoder, Problem> {
+    let (mut documents, before) = (Documents::new(syntax::any(text), text.len()), encoder.documents);
     encoder.map.enter_file(file);
     while documents.next_document()?.is_some() {
         if !documents.enter_mapping()? {
@@ -166,7 +185,7 @@ fn encode(file: &str, text: &str, message: &MessageDescriptor) -> Result<Encoder
         let first = documents.next_key()?;
         encoder.document(&mut documents, message, first)?;
     }
-    if encoder.documents == 0 { Err(read::nothing_in_it()) } else { Ok(encoder) }
+    if encoder.documents == before { Err(read::nothing_in_it()) } else { Ok(encoder) }
 }
 
 /// A message from one JSON value.

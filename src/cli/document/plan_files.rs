@@ -20,7 +20,7 @@ use super::read::{Encoder, expected, nothing_in_it};
 use super::source_map::Mark;
 use super::table::Row;
 use super::tree::{Documents, Node, Value};
-use super::{ledger_view, manifest, merge, syntax, table};
+use super::{folder, ledger_view, manifest, merge, syntax, table};
 use crate::cli::Failure;
 use crate::cli::output::descriptor;
 
@@ -29,10 +29,13 @@ const MOST_NOTES: usize = 10;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct PlanFiles {
-    /// A plan (YAML or JSON), a CSV of scope, resource and limit, or Kubernetes ResourceQuota manifests; '-' is
-    /// standard input. Several are merged
+    /// A plan (YAML or JSON), a CSV of scope, resource and limit, or Kubernetes ResourceQuota manifests, or a
+    /// folder of these; '-' is standard input. Several are merged
     #[arg(short, long, value_name = "FILE", required = true)]
     file: Vec<PathBuf>,
+    /// Also read the subfolders of a folder
+    #[arg(short = 'R', long)]
+    recursive: bool,
     /// The scope below which the namespaces of manifests and the scopes of a CSV lie
     #[arg(long, value_name = "SCOPE")]
     under: Option<String>,
@@ -51,8 +54,16 @@ impl PlanFiles {
     /// Reads the files. Only for tables and manifests is the ledger asked what it has.
     pub(in crate::cli) async fn load(&self, client: &Client) -> Result<LoadedPlan, Failure> {
         let mut loader = Loader::new(self.under.as_deref())?;
-        for file in &self.file {
-            loader.file(file)?;
+        let extensions = [&folder::DOCUMENTS[..], &folder::TABLES].concat();
+        for path in &self.file {
+            for file in folder::files(path, &extensions, self.recursive)? {
+                loader.file(&file, file != *path)?;
+            }
+        }
+        if loader.encoder.documents == 0 && loader.hard_limits.is_empty() {
+            let names: Vec<_> = self.file.iter().map(|file| super::name_of(file)).collect();
+            let problem = "there is no ResourceQuota in it that limits a whole namespace";
+            return Err(Position::default().problem(problem).in_file(&names.join(", ")));
         }
         if !loader.hard_limits.is_empty() {
             loader.add_hard_limits(ledger_view::resources(client).await?)?;
@@ -121,7 +132,7 @@ impl Loader {
         Ok(Self { under, plan, scopes, encoder, rows, digest, hard_limits: Vec::new() })
     }
 
-    fn file(&mut self, file: &Path) -> Result<(), Failure> {
+    fn file(&mut self, file: &Path, is_of_folder: bool) -> Result<(), Failure> {
         let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
         self.digest = sha256(&[&self.digest, &bytes]);
         let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
@@ -133,7 +144,13 @@ impl Loader {
             None => text_file::utf8(bytes).map_err(|error| super::unreadable(file, &error))?,
         };
         self.encoder.map.enter_file(&name);
+        let is_blank = |line: &str| line.starts_with('#') || ["", "---"].contains(&line);
         let read = match is_table {
+            // Helm renders a disabled template so.
+            false if is_of_folder && !text.is_empty() && text.lines().map(str::trim).all(is_blank) => {
+                notes.push(nothing_in_it());
+                Ok(())
+            }
             true => table::read(&text, &mut notes, |row| self.add_row(row)),
             false => self.documents(&name, &text, &mut notes),
         };
@@ -149,15 +166,17 @@ impl Loader {
     fn documents(&mut self, name: &str, text: &str, notes: &mut Vec<Problem>) -> Result<(), Problem> {
         let mut documents = Documents::new(syntax::any(text), text.len());
         let (mut manifests, mut first_object) = (Manifests::default(), None);
-        let plans = self.encoder.documents;
-        while documents.next_document()?.is_some() {
+        let (plans, kinds) = (self.encoder.documents, manifest::kinds(text));
+        while let Some(start) = documents.next_document()? {
+            let kind = kinds.get(&start).map(String::as_str);
+            documents.skips_deep = kind.is_some();
             if !documents.enter_mapping()? {
                 return Err(expected("a plan with scopes, or a Kubernetes object", &documents.value()?));
             }
             match documents.next_key()? {
-                Some(key) if manifest::is_object(&key.name) => {
+                Some(key) if kind.is_some() || manifest::is_object(&key.name) => {
                     first_object.get_or_insert(key.at);
-                    manifests.document(&mut documents, key)?;
+                    manifests.document(&mut documents, key, kind)?;
                 }
                 key => self.encoder.document(&mut documents, &self.plan, key)?,
             }
@@ -172,8 +191,6 @@ impl Loader {
         notes.append(&mut manifests.notes);
         if !manifests.limits.is_empty() {
             self.hard_limits.push((name.to_owned(), manifests.limits));
-        } else if !has_plan {
-            return Err(at.problem("there is no ResourceQuota in it that limits a whole namespace"));
         }
         Ok(())
     }

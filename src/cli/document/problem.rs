@@ -8,7 +8,7 @@ use crate::cli::Failure;
 const MOST_QUOTED: usize = 80;
 
 /// A place in a text, from 1. Zero is unknown.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Position {
     pub(super) line: u32,
     pub(super) column: u32,

@@ -40,6 +40,8 @@ pub(super) struct Encoder {
     singular: HashMap<u32, (Mark, Vec<u8>)>,
     /// Items of lists at any level.
     pub(super) listed: usize,
+    /// Whether null and empty values leave a field unset: scripts write inventories so.
+    pub(super) allows_empty: bool,
 }
 
 impl Encoder {
@@ -81,7 +83,9 @@ impl Encoder {
         let mark = self.map.mark(field.number(), 0, key.at);
         if field.is_list() {
             let other = documents.each_item(|item| self.top_level_item(&field, item))?;
-            return other.map_or(Ok(()), |other| Err(expected("a list", &other)));
+            return other
+                .filter(|other| !self.is_unset(other))
+                .map_or(Ok(()), |other| Err(expected("a list", &other)));
         }
         let mut bytes = Vec::new();
         self.field(&field, in_words, &documents.value()?, 1, &mut Writer(&mut bytes))?;
@@ -94,6 +98,16 @@ impl Encoder {
             ))),
             _ => Ok(()),
         }
+    }
+
+    fn is_unset(&self, node: &Node) -> bool {
+        self.allows_empty
+            && match &node.value {
+                Value::Null => true,
+                Value::Text(text) => text.is_empty(),
+                Value::List(items) => items.is_empty(),
+                Value::Mapping(entries) => entries.is_empty(),
+            }
     }
 
     /// Adds an item to a list of the current document.
@@ -144,12 +158,14 @@ impl Encoder {
         depth: u8,
         to: &mut Writer<'_>,
     ) -> Result<(), Problem> {
-        if in_words {
+        if self.is_unset(node) {
+            Ok(())
+        } else if in_words {
             let ms = times::span(text_of(node)?).map_err(|problem| node.at.problem(problem))?;
             write_number(to, field.number(), ms);
             Ok(())
         } else if field.is_map() {
-            pairs(field.number(), node, to)
+            pairs(field.number(), node, self.allows_empty, to)
         } else if field.is_list() {
             let Value::List(items) = &node.value else { return Err(expected("a list", node)) };
             let mut items = items.iter().enumerate();
@@ -190,7 +206,7 @@ impl Encoder {
                     [(_, Node { value: Value::Mapping(_), .. })] => {
                         to.message(number, |to| self.message(message, node, depth, to))
                     }
-                    _ => to.message(number, |to| pairs(1, node, to)),
+                    _ => to.message(number, |to| pairs(1, node, false, to)),
                 }
             }
             (Kind::Message(message), Value::Text(_)) if words::is_autoscale(message) => {
@@ -264,10 +280,11 @@ pub(super) fn nothing_in_it() -> Problem {
 }
 
 /// A map from text to text, the only kind in the protocol.
-fn pairs(field: u32, node: &Node, to: &mut Writer<'_>) -> Result<(), Problem> {
+fn pairs(field: u32, node: &Node, skips_null: bool, to: &mut Writer<'_>) -> Result<(), Problem> {
     let Value::Mapping(entries) = &node.value else { return Err(expected("names with a value each", node)) };
     let mut names = HashSet::new();
-    for (key, value) in entries.iter() {
+    for (key, value) in entries.iter().filter(|(_, node)| !(skips_null && matches!(node.value, Value::Null)))
+    {
         if !names.insert(&key.name) {
             return Err(key.at.problem(TWICE).under(&key.name));
         }

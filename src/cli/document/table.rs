@@ -1,10 +1,14 @@
 //! A CSV of scope, resource and limit, as spreadsheets save it.
 
+use std::collections::HashMap;
 use std::io::Read as _;
 use std::path::Path;
 
 use quorate_base::text_file::closest;
+use rust_decimal::Decimal;
 
+use super::cell_amount::Notation;
+use super::cell_date::DateOrder;
 use super::problem::{Position, Problem, excerpt};
 use super::tree::Node;
 use crate::cli::arguments;
@@ -61,17 +65,19 @@ const DURATIONS: [(&str, &str); 4] = [
     ("default_ttl", "default_ttl_ms"),
     ("max_ttl", "max_ttl_ms"),
 ];
+const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
 const SEPARATORS: [u8; 3] = *b",;\t";
 
 /// A file that begins with one of these keys is YAML, whatever its comments look like.
-const YAML_KEYS: [&str; 8] =
-    ["scopes", "rules", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
+const YAML_KEYS: [&str; 9] =
+    ["scopes", "prices", "rules", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
 
 /// The header is looked for in so many lines.
 const TITLE_LINES: usize = 50;
 
 /// Longer than any row, and a bound on the memory of its cells.
 const LINE_BYTES: usize = 1 << 20;
+const TOTALS_ROW: &str = "skipped a totals row";
 const TOO_LONG: &str = "the row is longer than the limit of 1 MiB; is a closing quote missing?";
 
 /// A quota that a row or a manifest sets. Its policy has only the settings that were given.
@@ -214,12 +220,46 @@ impl Layout {
         })
     }
 
+    fn cell<'a>(&self, cells: &'a [String], column: &str) -> &'a str {
+        let index = self.known.iter().find(|(_, name)| *name == column);
+        index.and_then(|(index, _)| cells.get(*index)).map_or("", String::as_str)
+    }
+
+    fn notation(&self, text: &str) -> (Notation, DateOrder) {
+        let mut dates = DateOrder::default();
+        let mut notation = Notation::new(self.separator);
+        let rows = records(text, self.separator).map_while(Result::ok);
+        for (_, cells) in rows.filter(|(at, _)| at.line > self.skipped_lines) {
+            dates.observe(self.cell(&cells, "anchor"));
+            let columns = AMOUNTS.into_iter().chain(["autoscale", "autoscale_step"]);
+            columns
+                .flat_map(|column| self.cell(&cells, column).split(".."))
+                .for_each(|cell| notation.observe(cell));
+        }
+        (notation, dates)
+    }
+
+    /// The reason to skip a row that can be no quota.
+    fn skips(&self, cells: &[String]) -> Option<&'static str> {
+        let (scope, resource) = (self.cell(cells, "scope"), self.cell(cells, "resource"));
+        if cells[0].starts_with("# ") {
+            return Some("skipped a row that begins with #");
+        }
+        let is_labelled =
+            cells.iter().find(|cell| !cell.is_empty()).is_some_and(|cell| cell.split(' ').any(is_total));
+        (is_labelled && (scope.is_empty() || resource.is_empty())).then_some(TOTALS_ROW)
+    }
+
     fn check_width(&self, at: Position, cells: &[String]) -> Result<(), Problem> {
         let width = self.columns.len();
         if cells.len() <= width {
             return Ok(());
         }
-        let is_group = |cell: &String| cell.len() == 3 && cell.bytes().all(|byte| byte.is_ascii_digit());
+        let is_group = |cell: &String| {
+            cell.split('.')
+                .next()
+                .is_some_and(|whole| whole.len() == 3 && whole.bytes().all(|byte| byte.is_ascii_digit()))
+        };
         let after_limit = self.known.iter().find(|(_, name)| *name == "limit").map_or(0, |(at, _)| at + 1);
         let may_be_split = self.separator == b',' && self.has_header && is_group(&cells[after_limit]);
         if may_be_split || cells[width..].iter().any(|cell| !cell.is_empty()) {
@@ -235,8 +275,13 @@ impl Layout {
     /// An unquoted `1,000` is two cells. No number of its own is written `000` or `050`.
     fn check_not_split(&self, at: Position, cell: &str, next: Option<&String>) -> Result<(), Problem> {
         let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let is_group = |next: &&String| next.len() == 3 && next.starts_with('0') && is_digits(next);
-        match next.filter(is_group).filter(|_| self.separator == b',' && cell.len() <= 3 && is_digits(cell)) {
+        let cell = cell.trim_start_matches(|c: char| !c.is_ascii_digit());
+        let is_group = |next: &&String| {
+            next.split('.')
+                .next()
+                .is_some_and(|whole| whole.len() == 3 && whole.starts_with('0') && is_digits(whole))
+        };
+        match next.filter(is_group).filter(|_| self.separator == b',' && (1..=3).contains(&cell.len()) && is_digits(cell)) {
             Some(next) => Err(at.problem(format!(
                 "{cell},{next} may be one number or two cells: write {cell}{next}, or move the next column elsewhere"
             ))),
@@ -244,7 +289,13 @@ impl Layout {
         }
     }
 
-    fn row(&self, at: Position, cells: &[String], commas: &mut DecimalCommas) -> Result<Row, Problem> {
+    fn row(
+        &self,
+        at: Position,
+        cells: &[String],
+        notation: &Notation,
+        dates: DateOrder,
+    ) -> Result<Row, Problem> {
         self.check_width(at, cells)?;
         let mut row = Row { at, scope: String::new(), resource: String::new(), policy: Vec::new() };
         let mut autoscale = Vec::new();
@@ -263,7 +314,7 @@ impl Layout {
                 ("resource", _) => cell.clone_into(&mut row.resource),
                 _ if name.starts_with("autoscale") => {
                     let fields =
-                        autoscale_fields(at, name, cell, commas).map_err(|problem| problem.under(name))?;
+                        autoscale_fields(at, name, cell, notation).map_err(|problem| problem.under(name))?;
                     autoscale
                         .extend(fields.into_iter().map(|(field, text)| (field, Node::from_text(at, &text))));
                 }
@@ -274,8 +325,12 @@ impl Layout {
                 _ if AMOUNTS.contains(&name) => {
                     self.check_not_split(at, cell, cells.get(index + 1))
                         .map_err(|problem| problem.under(name))?;
-                    let amount = commas.amount(at, cell).map_err(|problem| problem.under(name))?;
+                    let amount = notation.amount(at, cell).map_err(|problem| problem.under(name))?;
                     row.policy.push((name, Node::from_text(at, &amount)));
+                }
+                ("anchor", _) => {
+                    let date = dates.iso(cell).map_err(|problem| at.problem(problem).under(name))?;
+                    row.policy.push((name, Node::from_text(at, &date)));
                 }
                 _ => row.policy.push((name, Node::from_text(at, cell))),
             }
@@ -292,17 +347,17 @@ fn autoscale_fields(
     at: Position,
     column: &'static str,
     cell: &str,
-    commas: &mut DecimalCommas,
+    notation: &Notation,
 ) -> Result<Vec<(&'static str, String)>, Problem> {
     Ok(match column.strip_prefix("autoscale_") {
         None if cell.eq_ignore_ascii_case("none") => vec![("min", String::new()), ("max", String::new())],
         None => {
             let (min, max) = arguments::range_sides(cell).map_err(|problem| at.problem(problem))?;
-            vec![("min", commas.amount(at, min)?), ("max", commas.amount(at, max)?)]
+            vec![("min", notation.amount(at, min)?), ("max", notation.amount(at, max)?)]
         }
         Some("up") => vec![("up_percent", cell.to_owned())],
         Some("down") => vec![("down_percent", cell.to_owned())],
-        Some("step") => vec![("step", commas.amount(at, cell)?)],
+        Some("step") => vec![("step", notation.amount(at, cell)?)],
         Some(field) => vec![(field, cell.to_owned())],
     })
 }
@@ -343,44 +398,9 @@ fn header(
     Ok(columns)
 }
 
-/// Decides what commas and points in amounts mean. Spreadsheets with a decimal comma separate cells otherwise.
-struct DecimalCommas {
-    are_possible: bool,
-    /// The separator is a semicolon, or a row has had one.
-    are_likely: bool,
-    /// The first amount like `1.000`.
-    doubtful: Option<Problem>,
-}
-
-impl DecimalCommas {
-    fn amount(&mut self, at: Position, cell: &str) -> Result<String, Problem> {
-        let end = cell.find(|c| !matches!(c, '0'..='9' | '.' | ',')).unwrap_or(cell.len());
-        let number = &cell[..end];
-        let Some((whole, fraction)) = number.split_once(['.', ',']) else { return Ok(cell.to_owned()) };
-        let may_be_thousands =
-            fraction.len() == 3 && (1..=3).contains(&whole.len()) && !whole.starts_with('0');
-        let ambiguous = || {
-            let (cell, shorter) = (excerpt(cell), fraction.trim_end_matches('0'));
-            let decimals = if shorter.len() == 3 { format!("{shorter}0") } else { format!("{shorter:0<1}") };
-            at.problem(format!("\"{cell}\" is ambiguous: write {whole}{fraction} or {whole}.{decimals}"))
-        };
-        let is_comma = number.contains(',');
-        if fraction.contains(['.', ',']) || is_comma && !may_be_thousands && !self.are_possible {
-            let problem = "write it without thousands separators, and with a point before the decimals";
-            return Err(at.problem(format!("\"{}\" is not read as a number: {problem}", excerpt(cell))));
-        }
-        if may_be_thousands && is_comma {
-            return Err(ambiguous());
-        }
-        if may_be_thousands && self.doubtful.is_none() {
-            self.doubtful = Some(ambiguous());
-        }
-        self.are_likely |= is_comma;
-        match self.doubtful.take_if(|_| self.are_likely) {
-            Some(problem) => Err(problem),
-            None => Ok(cell.replace(',', ".")),
-        }
-    }
+/// Whether a cell is the label of a row of sums: `Total`, `Grand total:`.
+fn is_total(cell: &str) -> bool {
+    TOTALS.iter().any(|total| total.eq_ignore_ascii_case(cell.trim_end_matches(':')))
 }
 
 /// Hands out the rows of a table.
@@ -400,8 +420,7 @@ pub(super) fn read(
     }
     let layout = Layout::of(text, notes)?;
     let separator = layout.separator;
-    let mut commas =
-        DecimalCommas { are_possible: separator != b',', are_likely: separator == b';', doubtful: None };
+    let ((notation, dates), mut sums) = (layout.notation(text), HashMap::<String, Decimal>::new());
     let (mut rows, mut header) = (0, None);
     for record in records(text, separator) {
         let (at, cells) = record?;
@@ -412,11 +431,28 @@ pub(super) fn read(
         // Concatenated tables repeat the header.
         if at.line == layout.skipped_lines {
             header = Some(cells);
-        } else if at.line > layout.skipped_lines
-            && header.as_ref() != Some(&cells)
-            && !cells[0].starts_with("# ")
-        {
-            take(layout.row(at, &cells, &mut commas)?)?;
+        } else if at.line > layout.skipped_lines && header.as_ref() != Some(&cells) {
+            if let Some(why) = layout.skips(&cells) {
+                notes.push(at.problem(why));
+                continue;
+            }
+            let row = layout.row(at, &cells, &notation, dates)?;
+            let limit = notation.amount(at, layout.cell(&cells, "limit"))?;
+            let limit = Decimal::from_str_exact(limit.trim_end_matches(char::is_alphabetic)).ok();
+            let sum = sums.entry(row.resource.clone()).or_default();
+            // A scope may be called `total`.
+            if is_total(&row.scope) && !text.contains(&format!("{}/", row.scope)) {
+                if rows > 0 && limit == Some(*sum) {
+                    notes.push(at.problem(TOTALS_ROW));
+                    continue;
+                }
+                notes.push(at.problem(format!(
+                    "{} is read as a scope: its limit is not the sum of the rows above",
+                    excerpt(&row.scope)
+                )));
+            }
+            *sum = sum.saturating_add(limit.unwrap_or_default());
+            take(row)?;
             rows += 1;
         } else if at.line < layout.skipped_lines
             && cells.iter().filter(|cell| !cell.is_empty()).count() >= REQUIRED

@@ -86,6 +86,8 @@ pub(super) struct Documents<'a> {
     /// The tree that is being built.
     item: Size,
     entered: Entered,
+    /// Whether deep values are read as null: no limit of a Kubernetes object is there, but the schema of a CRD is.
+    pub(super) skips_deep: bool,
 }
 
 impl<'a> Documents<'a> {
@@ -99,6 +101,7 @@ impl<'a> Documents<'a> {
             most_aliased: limits::aliased_values(file_bytes),
             item: Size::default(),
             entered: Entered::default(),
+            skips_deep: false,
         }
     }
 
@@ -215,6 +218,12 @@ impl<'a> Documents<'a> {
                 self.grow(Size { values: 0, bytes: text.len(), depth }, at)?;
                 (if is_plain && is_null(&text) { Value::Null } else { Value::Text(text.into()) }, anchor)
             }
+            Event::ListStart(anchor) | Event::MappingStart(anchor)
+                if self.skips_deep && depth >= limits::DEPTH / 2 =>
+            {
+                self.skip_to_end()?;
+                (Value::Null, anchor)
+            }
             Event::ListStart(anchor) => {
                 let mut items = Vec::new();
                 while !self.take_if(|event| matches!(event, Event::End))? {
@@ -233,6 +242,19 @@ impl<'a> Documents<'a> {
         }
         self.item.depth = self.item.depth.max(before.depth);
         Ok(node)
+    }
+
+    fn skip_to_end(&mut self) -> Result<(), Problem> {
+        let mut open = 1;
+        while open > 0 {
+            match self.take()? {
+                (_, at) if open > limits::SKIPPED_DEPTH => return Err(limits::too_deep(at)),
+                (Event::ListStart(_) | Event::MappingStart(_), _) => open += 1,
+                (Event::End, _) => open -= 1,
+                (Event::Scalar { .. } | Event::Alias(_), _) => {}
+            }
+        }
+        Ok(())
     }
 
     fn mapping(&mut self, depth: usize) -> Result<Value, Problem> {

@@ -61,12 +61,24 @@ fn each_item(
     ) -> io::Result<()> {
         items.iter().enumerate().try_for_each(|(index, item)| take(name, index, &Written(&dynamic(item)?)))
     }
-    let v1::Plan { resources, templates, scopes, grants, rules } = plan;
+    let v1::Plan {
+        resources,
+        templates,
+        scopes,
+        grants,
+        rules,
+        prices,
+        absent_quotas,
+        oversubscribed_quotas,
+    } = plan;
     list("resources", resources, &mut take)?;
     list("templates", templates, &mut take)?;
     list("scopes", scopes, &mut take)?;
     list("grants", grants, &mut take)?;
-    list("rules", rules, &mut take)
+    list("rules", rules, &mut take)?;
+    list("prices", prices, &mut take)?;
+    list("absent_quotas", absent_quotas, &mut take)?;
+    list("oversubscribed_quotas", oversubscribed_quotas, &mut take)
 }
 
 /// A message as a document shows it.

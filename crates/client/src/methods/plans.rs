@@ -11,6 +11,7 @@ use tonic::{Code, Status};
 use uuid::Uuid;
 
 use super::call;
+use super::version::{SUPPLEMENT, supplement_items};
 use crate::retry::{Repeat, words};
 use crate::v1::rejection::Reason;
 use crate::{Client, ClientError, Read, numbered_request_id, rejection_of, v1};
@@ -175,6 +176,9 @@ impl Client {
             plan.templates.extend(more.templates);
             plan.scopes.extend(more.scopes);
             plan.rules.extend(more.rules);
+            plan.prices.extend(more.prices);
+            plan.absent_quotas.extend(more.absent_quotas);
+            plan.oversubscribed_quotas.extend(more.oversubscribed_quotas);
             whole.next_page_token = page.next_page_token;
         }
         Ok(whole)
@@ -222,6 +226,9 @@ impl Client {
         diff: bool,
         parts: &mut VecDeque<v1::PlanPart>,
     ) -> Result<v1::PreparePlanResponse, ClientError> {
+        if supplement_items(plan) > 0 {
+            Box::pin(self.check_is_supported(SUPPLEMENT)).await?;
+        }
         let pieces: Arc<[v1::Plan]> = pieces(plan).into();
         let upload = |channel, request: tonic::Request<Arc<[v1::Plan]>>| async move {
             let request = request.map(|pieces| {
@@ -269,7 +276,12 @@ impl Client {
 
 fn items(plan: &v1::Plan) -> usize {
     let scopes: usize = plan.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum();
-    plan.resources.len() + plan.templates.len() + scopes + plan.grants.len() + plan.rules.len()
+    plan.resources.len()
+        + plan.templates.len()
+        + scopes
+        + plan.grants.len()
+        + plan.rules.len()
+        + supplement_items(plan)
 }
 
 fn may_fit(plan: &v1::Plan) -> bool {
@@ -307,5 +319,11 @@ fn pieces(plan: &v1::Plan) -> Vec<v1::Plan> {
     pieces.extend(cut(&plan.scopes, |scopes| v1::Plan { scopes, ..Default::default() }));
     pieces.extend(cut(&plan.rules, |rules| v1::Plan { rules, ..Default::default() }));
     pieces.extend(cut(&plan.grants, |grants| v1::Plan { grants, ..Default::default() }));
+    pieces.extend(cut(&plan.prices, |prices| v1::Plan { prices, ..Default::default() }));
+    pieces.extend(cut(&plan.absent_quotas, |absent_quotas| v1::Plan { absent_quotas, ..Default::default() }));
+    pieces.extend(cut(&plan.oversubscribed_quotas, |oversubscribed_quotas| v1::Plan {
+        oversubscribed_quotas,
+        ..Default::default()
+    }));
     pieces
 }

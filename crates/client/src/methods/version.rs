@@ -16,11 +16,21 @@ const SINCE: u32 = 13;
 
 pub(super) const KEY: &str = "an idempotency key";
 
+pub(super) const SUPPLEMENT: &str = "a plan with prices, absent or oversubscribed quotas";
+const SUPPLEMENT_SINCE: u32 = 14;
+
+pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
+    plan.prices.len() + plan.absent_quotas.len() + plan.oversubscribed_quotas.len()
+}
+
 /// What a request says in such a field.
 pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
     const TIMING: &str = "autoscaling, a period or a rate";
     let plan = |plan: &Option<v1::Plan>| {
         let plan = plan.as_ref()?;
+        if supplement_items(plan) > 0 {
+            return Some(SUPPLEMENT);
+        }
         if !plan.grants.is_empty() {
             return Some("a plan with grants");
         }
@@ -76,7 +86,8 @@ fn has_timing(policy: &Option<v1::Policy>) -> bool {
 impl Client {
     /// Passes once the cluster has a version that no older node can be a member of. `what` names the field.
     pub(super) async fn check_is_supported(&self, what: &str) -> Result<(), ClientError> {
-        if self.inner.knows_newer_fields.load(Ordering::Relaxed) {
+        let since = if what == SUPPLEMENT { SUPPLEMENT_SINCE } else { SINCE };
+        if since == SINCE && self.inner.knows_newer_fields.load(Ordering::Relaxed) {
             return Ok(());
         }
         // The asked node alone needs no quorum, but it may lag.
@@ -88,11 +99,11 @@ impl Client {
             }
             status => status?.nodes,
         };
-        if !own.iter().any(|node| node.cluster_version >= SINCE) {
+        if !own.iter().any(|node| node.cluster_version >= since) {
             let message = v1::GetClusterSettingsRequest::default();
             let version = call!(self, Repeat::Read, cluster.get_cluster_settings, message)?.cluster_version;
-            if version < SINCE {
-                return Err(upgrade_required(what, version));
+            if version < since {
+                return Err(upgrade_required(what, since, version));
             }
         }
         self.inner.knows_newer_fields.store(true, Ordering::Relaxed);
@@ -100,9 +111,9 @@ impl Client {
     }
 }
 
-fn upgrade_required(what: &str, version: u32) -> ClientError {
+fn upgrade_required(what: &str, since: u32, version: u32) -> ClientError {
     let violation = format!(
-        "{what} needs cluster version {SINCE} and the cluster is at {version}; when every member runs a \
+        "{what} needs cluster version {since} and the cluster is at {version}; when every member runs a \
          release that supports it, run: quorate cluster upgrade"
     );
     let status = Status::failed_precondition(violation.clone());

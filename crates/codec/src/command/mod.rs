@@ -19,7 +19,7 @@ mod plain;
 mod policy;
 pub mod sent;
 mod template;
-mod timed;
+pub(crate) mod timed;
 pub(super) mod tree;
 
 pub(super) use plain::{read_plain_reserve, write_plain_reserve};
@@ -338,6 +338,7 @@ pub fn encode(command: &Command) -> Message {
             plan.rules =
                 command.rules().iter().map(|(named, rule)| automation::encode_rule(named, rule)).collect();
             plan.grants = command.grants().iter().map(access::encode_assignment).collect();
+            crate::plan::add_supplement(plan, command.supplement());
             message
         }
         Command::Keyed(keyed) => idempotency::encode_keyed(keyed),

@@ -65,19 +65,22 @@ pub(super) fn encode_reset_quota(command: &ResetQuota) -> v1::ResetQuotaRequest 
 }
 
 pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Command, Malformed> {
+    price(message).map(Box::new).map(Command::SetPrice)
+}
+
+pub(crate) fn price(message: &v1::SetPriceRequest) -> Result<SetPrice, Malformed> {
     let inherits = message.amount.eq_ignore_ascii_case(INHERIT);
-    let command = SetPrice::new(
+    SetPrice::new(
         name("resource", &message.resource)?,
         (!message.scope.is_empty()).then(|| path("scope", &message.scope)).transpose()?,
         (!message.into.is_empty()).then(|| name("into", &message.into)).transpose()?,
         (!inherits).then(|| number::parse("amount", &message.amount)).transpose()?,
         message.per_hour,
         time(message.effective_at_ms),
-    );
-    command.map(Box::new).map(Command::SetPrice)
+    )
 }
 
-pub(super) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
+pub(crate) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
     v1::SetPriceRequest {
         resource: command.resource.to_string(),
         scope: command.scope.as_ref().map(ToString::to_string).unwrap_or_default(),

@@ -11,7 +11,7 @@ use super::{
     PrincipalName, TokenHash, UNKNOWN_API_KEY, UNKNOWN_ROLE, permission_denied, refusal,
 };
 use crate::automation::{AssignmentRule, Named};
-use crate::command::MAX_BATCH;
+use crate::command::{MAX_BATCH, Supplement};
 use crate::decide::{Context, Decided, Decision};
 use crate::rows::RowKey;
 use crate::{Body, Command, LogTime, Malformed, Name, Path, Rejection, ScopeId, State, decide};
@@ -93,6 +93,7 @@ pub struct PlanWithGrants {
     pub(crate) plan: Command,
     pub(crate) grants: Vec<Assignment>,
     rules: Vec<(Named, AssignmentRule)>,
+    supplement: Supplement,
 }
 
 impl PlanWithGrants {
@@ -106,6 +107,16 @@ impl PlanWithGrants {
         plan: Command,
         grants: Vec<Assignment>,
         rules: Vec<(Named, AssignmentRule)>,
+    ) -> Result<Command, Malformed> {
+        Self::with_supplement(plan, grants, rules, Supplement::default())
+    }
+
+    #[doc(hidden)]
+    pub fn with_supplement(
+        plan: Command,
+        grants: Vec<Assignment>,
+        rules: Vec<(Named, AssignmentRule)>,
+        supplement: Supplement,
     ) -> Result<Command, Malformed> {
         if rules.len() > MAX_BATCH {
             return Err(Malformed::new(
@@ -125,8 +136,8 @@ impl PlanWithGrants {
             _ if !matches!(plan, Command::ApplyPlan(_) | Command::ApplyAndPrune(_)) => {
                 Err(Malformed::new("plan", "is missing"))
             }
-            0 if rules.is_empty() => Ok(plan),
-            0..=MAX_BATCH => Ok(Command::ApplyWithGrants(Box::new(Self { plan, grants, rules }))),
+            0 if rules.is_empty() && supplement.size() == 0 => Ok(plan),
+            0..=MAX_BATCH => Ok(Command::ApplyWithGrants(Box::new(Self { plan, grants, rules, supplement }))),
             many => {
                 Err(Malformed::new("plan.grants", format!("has {many}; at most {MAX_BATCH} are allowed")))
             }
@@ -136,6 +147,11 @@ impl PlanWithGrants {
     /// The plan.
     pub fn plan(&self) -> &Command {
         &self.plan
+    }
+
+    #[doc(hidden)]
+    pub fn supplement(&self) -> &Supplement {
+        &self.supplement
     }
 
     /// The rules.

@@ -236,6 +236,9 @@ impl<'a> Permit<'a> {
     /// The rest is checked when each grant is made: its scope may be one of the plan's.
     pub(crate) fn plan_with_grants(self, command: &PlanWithGrants) -> Allowed {
         command.plan().permit(self)?;
+        let supplement = command.supplement();
+        self.sees(supplement.prices.iter().filter_map(|price| price.scope.as_ref()))?;
+        self.sees(supplement.absent.iter().chain(&supplement.oversubscribed).map(|quota| &quota.scope))?;
         self.sees(command.rules().iter().map(|(named, _)| &named.scope))?;
         self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
     }

@@ -106,6 +106,26 @@ impl State {
         })
     }
 
+    /// The event that keeps rules from assigning a missing quota, unless they leave it alone already.
+    pub(crate) fn exemption(&self, scope: &Scope, resource: ResourceId) -> Option<Decision> {
+        let mut assignment = self.assignment(scope.id).cloned().unwrap_or_default();
+        let template = self.winning_rule(scope).and_then(|rule| self.template(&rule.value.template));
+        let is_wanted = template.is_none_or(|template| template.policy(resource).is_some());
+        assignment.quotas.retain(|resource, _| !self.globals.deleted_resources.contains(resource));
+        let is_new = assignment.quotas.insert(resource, Source::Manual).is_none();
+        (is_wanted && is_new).then(|| self.rule_applied(scope.id, assignment))
+    }
+
+    fn rule_applied(&self, scope: ScopeId, Assignment { rule, quotas }: Assignment) -> Decision {
+        let rule = rule.and_then(|(id, template, version)| {
+            Some((Named::of(self, self.automation.rules.get(id)?), template, version))
+        });
+        let quotas =
+            quotas.into_iter().map(|(id, source)| (self.resource(id).name.clone(), source)).collect();
+        AutomationEvent::RuleApplied(RuleApplied { scope: self.scope(scope).path.clone(), rule, quotas })
+            .into()
+    }
+
     pub(super) fn fold_rule_applied(&mut self, applied: &RuleApplied) {
         let scope = self.id_of(&applied.scope);
         let by_hand = self.scope(scope).template.as_deref();
@@ -173,20 +193,9 @@ impl Recorder<'_> {
         }
         let changed = self.state.revision() > revision;
         if changed || after != before {
-            self.record_assignment(scope, after);
+            self.record(self.state.rule_applied(scope, after));
         }
         changed
-    }
-
-    fn record_assignment(&mut self, scope: ScopeId, Assignment { rule, quotas }: Assignment) {
-        let state = &*self.state;
-        let rule = rule.map(|(id, template, version)| {
-            (Named::of(state, state.automation.rules.get(id).expect("it has just won")), template, version)
-        });
-        let quotas =
-            quotas.into_iter().map(|(id, source)| (state.resource(id).name.clone(), source)).collect();
-        let applied = RuleApplied { scope: state.scope(scope).path.clone(), rule, quotas };
-        self.record(AutomationEvent::RuleApplied(applied).into());
     }
 
     fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy) -> Source {

@@ -484,7 +484,7 @@ commands! {
     }
     /// Applies a plan, and then makes grants.
     ApplyWithGrants(command: Box<PlanWithGrants>) {
-        since: 13,
+        since: if command.supplement().size() == 0 { 13 } else { 14 },
         subject: Subject::Ledger,
         permit: |may| may.plan_with_grants(command),
         cost: command.plan().cost(),

@@ -10,7 +10,7 @@
 //! | `spend`, `booking` | spends and prices; bookings |
 //! | `keyed` | commands that carry a key of the caller |
 //! | `template` | policies by the dozen |
-//! | `plan` | a whole tree as one document |
+//! | `plan`, `supplement` | a whole tree as one document; its prices and exceptions |
 
 mod booking;
 mod declaration;
@@ -20,6 +20,7 @@ pub mod plan;
 pub mod policy;
 mod resource;
 mod spend;
+mod supplement;
 pub mod template;
 pub mod tree;
 
@@ -34,6 +35,7 @@ pub use policy::{
 };
 pub use resource::UpdateResource;
 pub use spend::{Consume, CountDenials, MAX_COUNTED, Refund, ResetQuota, SetPrice};
+pub use supplement::Supplement;
 pub use template::{ApplyTemplate, PutTemplate, TemplateQuota};
 pub use tree::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 

@@ -51,7 +51,7 @@ pub(super) mod tree;
 
 use std::sync::Arc;
 
-pub(super) use place::{check_tree, check_where_it_is};
+pub(super) use place::{check_tree, check_where_it_is, exceeded_limits};
 pub(super) use policy::resolve;
 pub(super) use template::applied;
 

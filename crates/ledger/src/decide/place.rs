@@ -242,6 +242,22 @@ pub(crate) fn check_where_it_is(
     Limits { state, resource, replaced: &[] }.check(state.scope(scope))
 }
 
+/// Each side on which a quota does not fit, with the scope whose limit is exceeded: the one above, or its own.
+pub(crate) fn exceeded_limits(
+    state: &State,
+    scope: ScopeId,
+    resource: ResourceId,
+) -> impl Iterator<Item = (&Scope, Rejection)> {
+    let (limits, scope) = (Limits { state, resource, replaced: &[] }, state.scope(scope));
+    let above =
+        limits.nearest_from(scope.parent).map(|(above, _)| above).zip(limits.check_above(scope).err());
+    let below = match (limits.says(scope), state.rules(scope.id).child_policy) {
+        (Says::Unlimited | Says::Nothing, _) | (_, ChildPolicy::Unchecked) => None,
+        (Says::Amount(ceiling), rules) => limits.check_below(scope, ceiling, rules).err(),
+    };
+    above.into_iter().chain(below.map(|conflict| (scope, conflict)))
+}
+
 /// Whether all quotas of a tree fit under its rules.
 pub(crate) fn check_tree(state: &State, root: ScopeId, rules: ChildPolicy) -> Result<(), Rejection> {
     if rules == ChildPolicy::Unchecked {

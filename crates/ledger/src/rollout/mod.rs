@@ -17,7 +17,7 @@ use self::order::Removal;
 use super::access::{Identity, SYSTEM};
 use super::apply::apply;
 use super::automation::Reactor;
-use super::command::{ApplyAndPrune, Command, Plan};
+use super::command::{ApplyAndPrune, Command, Plan, Supplement};
 use super::decide::Context;
 use super::event::{Body, Cause, Event};
 use super::rejection::Rejection;
@@ -67,16 +67,26 @@ pub fn parts(
 ) -> Result<Vec<Part>, Rejection> {
     apply(&mut state, time, &[]);
     let mut whole = request(&mut state, time, actor, command)?;
-    let (plain, grants, rules) = match &whole.command {
-        Command::ApplyWithGrants(command) => {
-            (command.plan(), command.grants().to_vec(), command.rules().to_vec())
-        }
-        plain => (plain, Vec::new(), Vec::new()),
+    let (plain, grants, rules, supplement) = match &whole.command {
+        Command::ApplyWithGrants(command) => (
+            command.plan(),
+            command.grants().to_vec(),
+            command.rules().to_vec(),
+            command.supplement().clone(),
+        ),
+        plain => (plain, Vec::new(), Vec::new(), Supplement::default()),
     };
     let deletions = match plain {
         Command::ApplyAndPrune(command) => prune::deletions(context(&state, time, &whole), command)?,
         _ => Vec::new(),
     };
+    let mut doomed = supplement.absent.clone();
+    doomed.retain(|quota| {
+        state
+            .scope_at(&quota.scope)
+            .zip(state.resource_id(&quota.resource))
+            .is_some_and(|(scope, id)| scope.quota(id).is_some())
+    });
     let before = order::Before::of(&state, plan_of(&mut whole.command));
     state.undo = Some(Vec::new());
     let events = run(&mut state, time, &whole, MAX_CHANGES)?;
@@ -85,12 +95,21 @@ pub fn parts(
         let is_late =
             |deletion: &Command| removal == Removal::Last && matches!(deletion, Command::DeleteQuota(_));
         let (late, early) = deletions.iter().cloned().partition(is_late);
-        let steps = pack::steps(order::steps(&state, &before, plan, &events, removal), part_bytes);
+        let steps = pack::steps(
+            order::steps(&state, &before, plan, &events, removal),
+            &supplement.oversubscribed,
+            part_bytes,
+        );
         [
             pack::deletions(early, part_bytes),
+            pack::absent(if removal == Removal::First { &doomed } else { &[] }, part_bytes),
             steps,
             pack::deletions(late, part_bytes),
+            // Before the rules, so that these assign nothing in vain, and again where another rule wins then.
+            pack::absent(&supplement.absent, part_bytes),
             pack::rules(&rules, part_bytes),
+            pack::absent(&supplement.absent, part_bytes),
+            pack::prices(&supplement.prices, bulk::most_scans(&state), part_bytes),
             pack::grants(&grants, part_bytes),
         ]
         .into_iter()
@@ -151,6 +170,9 @@ fn request(
     actor: Arc<str>,
     mut command: Command,
 ) -> Result<Request, Rejection> {
+    if matches!(&command, Command::ApplyWithGrants(command) if command.supplement().size() > 0) {
+        command.check_version(state.version())?;
+    }
     // The cluster version must admit its parts, which are plain plans also when it prunes.
     let mut plain = Request { command: Command::ApplyPlan(std::mem::take(plan_of(&mut command))), ..blank() };
     plain.check_version(state.version())?;

@@ -1,13 +1,14 @@
 //! Packs ordered changes into as few commands as hold them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::order::{Step, Steps};
 use crate::access::{Assignment, PlanWithGrants};
 use crate::automation::{AssignmentRule, Named};
-use crate::command::{Batch, Command, MAX_BATCH, Plan, PlannedQuota, PlannedScope};
+use crate::command::{Batch, Command, MAX_BATCH, Plan, PlannedQuota, PlannedScope, SetPrice, Supplement};
 use crate::labels::Labels;
 use crate::name::{Name, Path};
+use crate::rejection::QuotaName;
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
 const POLICY_BYTES: usize = 192;
@@ -61,7 +62,11 @@ pub(super) fn deletions(deletions: Vec<Command>, part_bytes: usize) -> Vec<Comma
     batches.into_iter().map(batch).collect()
 }
 
-pub(super) fn steps(steps: Steps, part_bytes: usize) -> Vec<Command> {
+pub(super) fn steps(steps: Steps, oversubscribed: &[QuotaName], part_bytes: usize) -> Vec<Command> {
+    let mut by_scope: BTreeMap<&str, Vec<&QuotaName>> = BTreeMap::new();
+    for quota in oversubscribed {
+        by_scope.entry(quota.scope.as_str()).or_default().push(quota);
+    }
     let mut budget = Budget::new(part_bytes);
     let mut parts = Vec::new();
     let mut part = Draft::default();
@@ -81,11 +86,17 @@ pub(super) fn steps(steps: Steps, part_bytes: usize) -> Vec<Command> {
     }
     for step in steps.scopes {
         let quotas = || step.scope.quotas.iter().chain(&step.ahead);
-        let bytes =
-            scope_bytes(&step.scope) + quotas().map(|quota| quota_bytes(&quota.resource)).sum::<usize>();
-        if budget.overflows(1 + quotas().count(), step.changes, bytes) {
+        let path = step.scope.path.as_str();
+        let on_path = path.match_indices('/').map(|(end, _)| &path[..end]).chain([path]);
+        let above: Vec<QuotaName> =
+            on_path.filter_map(|path| by_scope.get(path)).flatten().copied().cloned().collect();
+        let bytes = scope_bytes(&step.scope)
+            + above.iter().map(name_bytes).sum::<usize>()
+            + quotas().map(|quota| quota_bytes(&quota.resource)).sum::<usize>();
+        if budget.overflows(1 + quotas().count() + above.len(), step.changes, bytes) {
             parts.push(part.finish());
         }
+        part.oversubscribed.extend(above);
         part.add(step);
     }
     if budget.items > 0 {
@@ -113,6 +124,7 @@ struct Draft {
     positions: BTreeMap<Path, usize>,
     /// By position.
     ahead: Vec<Vec<PlannedQuota>>,
+    oversubscribed: BTreeSet<QuotaName>,
 }
 
 impl Draft {
@@ -134,7 +146,7 @@ impl Draft {
     }
 
     fn finish(&mut self) -> Command {
-        let Self { mut plan, ahead, .. } = std::mem::take(self);
+        let Self { mut plan, ahead, oversubscribed, .. } = std::mem::take(self);
         for (scope, ahead) in plan.scopes.iter_mut().zip(ahead) {
             // Beside their template they would be recorded as overriding it; it sets them itself.
             if scope.template.is_none() {
@@ -143,7 +155,10 @@ impl Draft {
             scope.quotas.sort_by(|one, other| one.resource.cmp(&other.resource));
             scope.quotas.dedup_by(|one, other| one.resource == other.resource);
         }
-        Command::ApplyPlan(plan)
+        supplemented(
+            plan,
+            Supplement { oversubscribed: oversubscribed.into_iter().collect(), ..Default::default() },
+        )
     }
 }
 
@@ -169,4 +184,32 @@ pub(super) fn rules(rules: &[(Named, AssignmentRule)], part_bytes: usize) -> Vec
         PlanWithGrants::with_rules(Command::ApplyPlan(Plan::default()), Vec::new(), rules.to_vec())
     };
     rules.chunks(size).map(|rules| plan(rules).expect("they are few enough")).collect()
+}
+
+pub(super) fn absent(quotas: &[QuotaName], part_bytes: usize) -> Vec<Command> {
+    // Each may be a deletion and an exemption.
+    let size = (part_bytes / quotas.iter().map(name_bytes).max().unwrap_or(1)).clamp(1, MAX_BATCH / 2);
+    let parts =
+        quotas.chunks(size).map(|quotas| Supplement { absent: quotas.to_vec(), ..Default::default() });
+    parts.map(|part| supplemented(Plan::default(), part)).collect()
+}
+
+pub(super) fn prices(prices: &[SetPrice], most: usize, part_bytes: usize) -> Vec<Command> {
+    let bytes = |price: &SetPrice| {
+        let scope = price.scope.as_ref().map_or(0, |path| path.as_str().len());
+        2 * ITEM_BYTES + price.resource.as_str().len() + price.into.as_str().len() + scope
+    };
+    let size = (part_bytes / prices.iter().map(bytes).max().unwrap_or(1)).clamp(1, most);
+    let parts =
+        prices.chunks(size).map(|prices| Supplement { prices: prices.to_vec(), ..Default::default() });
+    parts.map(|part| supplemented(Plan::default(), part)).collect()
+}
+
+fn name_bytes(quota: &QuotaName) -> usize {
+    ITEM_BYTES + quota.scope.as_str().len() + quota.resource.as_str().len()
+}
+
+fn supplemented(plan: Plan, supplement: Supplement) -> Command {
+    PlanWithGrants::with_supplement(Command::ApplyPlan(plan), Vec::new(), Vec::new(), supplement)
+        .expect("it has no grants or rules")
 }

@@ -5,7 +5,7 @@
 
 use super::Replay;
 use super::overlay::{putting, resolved};
-use crate::automation::{AutomationChange, AutomationEvent};
+use crate::automation::{AutomationChange, AutomationEvent, RuleApplied, Source};
 use crate::command::{CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, UpdateResource};
 use crate::event::Touched;
 use crate::quota::Planned;
@@ -148,10 +148,23 @@ impl Replay {
         self.force(&command)
     }
 
+    /// Repeats the absent quotas of a recorded plan.
+    fn exempt(&mut self, applied: &RuleApplied) -> Option<()> {
+        for (name, _) in applied.quotas.iter().filter(|(_, source)| *source == Source::Manual) {
+            let state = &self.fork.state;
+            if let Some(decision) = state.exemption(state.scope_at(&applied.scope)?, state.resource_id(name)?)
+            {
+                self.fork.fold(decision.body);
+            }
+        }
+        Some(())
+    }
+
     fn change_rule(&mut self, event: &AutomationEvent) -> Option<()> {
         let (named, rule) = match event {
             AutomationEvent::RulePut(named, rule) => (named, Some(rule)),
             AutomationEvent::RuleDeleted(named) => (named, None),
+            AutomationEvent::RuleApplied(applied) => return self.exempt(applied),
             _ => return Some(()),
         };
         match (self.overlay.rule(named), rule) {

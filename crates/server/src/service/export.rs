@@ -1,11 +1,12 @@
-//! `ExportPlan` in pages. All pages show the revision of the first, which their tokens carry.
+//! `ExportPlan`, whole or in pages. All pages show the revision of the first, which their tokens carry.
 
+use quorate_codec::automation::encode_rule;
 use quorate_codec::plan;
-use quorate_ledger::command::{MAX_BATCH, Plan};
-use quorate_ledger::{Malformed, Revision, Scope, ScopeId, State, export};
+use quorate_ledger::automation::Named;
+use quorate_ledger::command::{MAX_BATCH, Plan, Supplement};
+use quorate_ledger::{LogTime, Malformed, Revision, Scope, ScopeId, State, export};
 use quorate_proto::v1;
 
-use super::automation::export_rules;
 use super::{Caller, Failure, Service, page, size};
 
 /// Where a page begins: after so many resources and templates, and after a scope.
@@ -13,20 +14,30 @@ use super::{Caller, Failure, Service, page, size};
 struct Cursor {
     catalogue: usize,
     scope: String,
+    /// The time of the first page, at which prices are read.
+    time: Option<LogTime>,
 }
 
 fn parse_token(token: &str) -> Option<(Revision, Cursor)> {
     let (revision, rest) = token.split_once(':')?;
     let (catalogue, scope) = rest.split_once(':')?;
-    Some((revision.parse().ok()?, Cursor { catalogue: catalogue.parse().ok()?, scope: scope.to_owned() }))
+    let (revision, time) = match revision.split_once('@') {
+        Some((revision, time)) => (revision, Some(time.parse().ok()?)),
+        None => (revision, None),
+    };
+    Some((
+        revision.parse().ok()?,
+        Cursor { catalogue: catalogue.parse().ok()?, scope: scope.to_owned(), time },
+    ))
 }
 
 impl Service {
-    pub(super) async fn export_page(
+    pub(super) async fn export_plan(
         &self,
         caller: &Caller,
         request: v1::ExportPlanRequest,
     ) -> Result<v1::ExportPlanResponse, Failure> {
+        let is_paged = request.page_size > 0 || !request.page_token.is_empty();
         let most = match request.page_size as usize {
             0 => MAX_BATCH,
             size @ 1..=MAX_BATCH => size,
@@ -42,13 +53,23 @@ impl Service {
                 (Some(v1::Read { kind: Some(v1::read::Kind::AtRevision(revision)) }), cursor)
             }
         };
-        let state = self.view(caller, read).await?;
+        let (state, now) = self.view_and_time(caller, read).await?;
+        let now = cursor.time.unwrap_or(now);
         let within = super::quotas::scope_at(&state, &request.scope)?;
         let depth = request.depth.map_or(usize::MAX, |depth| depth as usize);
-        let compact =
-            request.compact.unwrap_or_else(|| !export::is_at_most(&state, within, depth, MAX_BATCH));
-        let mut page = Page { plan: v1::Plan::default(), items: 0, bytes: 0, most };
-        let is_last = page.add_catalogue(&state, &mut cursor)
+        // Counted before anything is copied: the ledger waits meanwhile.
+        let is_large = || !export::is_at_most(&state, within, depth, MAX_BATCH);
+        if !is_paged && is_large() {
+            let problem = format!(
+                "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: export it \
+                 in pages (page_size), or with a depth and what is further down scope by scope"
+            );
+            return Err(Malformed::new("scope", problem).into());
+        }
+        let compact = is_paged && request.compact.unwrap_or_else(is_large);
+        let mut page =
+            Page { plan: v1::Plan::default(), items: 0, bytes: 0, most: is_paged.then_some(most), now };
+        let is_last = page.add_catalogue(&state, within.is_none(), &mut cursor)
             && page.add_scopes(
                 &state,
                 &request.scope,
@@ -57,8 +78,13 @@ impl Service {
                 &mut cursor,
             )?;
         let revision = state.revision();
-        let next_page_token =
-            if is_last { String::new() } else { format!("{revision}:{}:{}", cursor.catalogue, cursor.scope) };
+        // An older release may get the next request while the cluster version is below 14.
+        let time = if state.version() < 14 { String::new() } else { format!("@{now}") };
+        let next_page_token = if is_last {
+            String::new()
+        } else {
+            format!("{revision}{time}:{}:{}", cursor.catalogue, cursor.scope)
+        };
         Ok(v1::ExportPlanResponse { plan: Some(page.plan), revision, next_page_token, compact })
     }
 }
@@ -68,11 +94,11 @@ fn level(scope: &Scope) -> usize {
 }
 
 /// Whether an export omits its children. It must say so, or pruning would take that for the wish to delete them.
-pub(super) fn is_cut(scope: &Scope, lowest: usize) -> bool {
+fn is_cut(scope: &Scope, lowest: usize) -> bool {
     level(scope) == lowest && !scope.children.is_empty()
 }
 
-pub(super) fn lowest_level(state: &State, within: Option<ScopeId>, depth: usize) -> usize {
+fn lowest_level(state: &State, within: Option<ScopeId>, depth: usize) -> usize {
     within.map_or(1, |scope| level(state.scope(scope))).saturating_add(depth)
 }
 
@@ -80,36 +106,47 @@ struct Page {
     plan: v1::Plan,
     items: usize,
     bytes: usize,
-    most: usize,
+    /// `None` for an export in one message.
+    most: Option<usize>,
+    now: LogTime,
 }
 
 impl Page {
     fn is_full(&self) -> bool {
-        self.items >= self.most || self.bytes >= page::MOST_BYTES
+        self.most.is_some_and(|most| self.items >= most || self.bytes >= page::MOST_BYTES)
     }
 
-    fn add(&mut self, items: usize, plan: v1::Plan) {
-        self.items += items;
+    fn add(&mut self, items: usize, mut plan: v1::Plan, supplement: &Supplement) {
+        plan::add_supplement(&mut plan, supplement);
+        self.items += items + supplement.size();
         self.bytes += size::of(&plan);
         self.plan.resources.extend(plan.resources);
         self.plan.templates.extend(plan.templates);
         self.plan.scopes.extend(plan.scopes);
         self.plan.rules.extend(plan.rules);
+        self.plan.prices.extend(plan.prices);
+        self.plan.absent_quotas.extend(plan.absent_quotas);
+        self.plan.oversubscribed_quotas.extend(plan.oversubscribed_quotas);
     }
 
     /// Returns whether nothing is left, like [`Page::add_scopes`].
-    fn add_catalogue(&mut self, state: &State, cursor: &mut Cursor) -> bool {
-        let resources = state.catalogue().map(|(_, resource)| Ok(resource));
+    fn add_catalogue(&mut self, state: &State, has_all_trees: bool, cursor: &mut Cursor) -> bool {
+        let resources = state.catalogue().map(Ok);
         for item in resources.chain(state.templates().map(Err)).skip(cursor.catalogue) {
             if self.is_full() {
                 return false;
             }
-            let mut one = Plan::default();
+            let (mut one, mut supplement) = (Plan::default(), Supplement::default());
             match item {
-                Ok(resource) => one.resources.push(resource.clone()),
+                Ok((id, resource)) => {
+                    one.resources.push(resource.clone());
+                    if has_all_trees {
+                        supplement.prices = export::global_prices(state, id, self.now);
+                    }
+                }
                 Err(template) => one.templates.push(export::planned_template(state, template)),
             }
-            self.add(1, plan::encode(&one));
+            self.add(1, plan::encode(&one), &supplement);
             cursor.catalogue += 1;
         }
         true
@@ -126,7 +163,7 @@ impl Page {
         let mut scopes = page::scopes(state, within, &cursor.scope)?;
         let mut looked_at = 0;
         while let Some(scope) = scopes.next() {
-            if self.is_full() || looked_at == page::MOST_LOOKED_AT {
+            if self.is_full() || self.most.is_some() && looked_at == page::MOST_LOOKED_AT {
                 return Ok(false);
             }
             looked_at += 1;
@@ -135,6 +172,13 @@ impl Page {
                 continue;
             }
             let mut planned = export::planned_scope(state, scope);
+            // A rule above the subtree is not exported.
+            if state
+                .winning_rule(scope)
+                .is_some_and(|rule| state.scope(rule.scope).path.as_str().len() >= within.len())
+            {
+                export::omit_rule_quotas(state, scope, &mut planned);
+            }
             if compact {
                 export::omit_template_quotas(state, &mut planned);
             }
@@ -145,8 +189,10 @@ impl Page {
                 cursor.scope = last_below(state, scope).path.to_string();
                 scopes = page::scopes(state, within, &cursor.scope)?;
             }
-            export_rules(state, within, scope, &mut one.scopes[0], &mut one.rules);
-            self.add(items + one.rules.len(), one);
+            one.rules.extend(
+                state.rules_at(scope.id).map(|rule| encode_rule(&Named::of(state, rule), &rule.value)),
+            );
+            self.add(items + one.rules.len(), one, &export::supplement(state, scope, self.now));
         }
         Ok(true)
     }

@@ -1,14 +1,10 @@
-//! Reads of scopes, resources, templates and plans.
+//! Reads of scopes, resources and templates.
 
-use quorate_codec::{command, plan, view};
-use quorate_ledger::command::MAX_BATCH;
+use quorate_codec::{command, view};
 use quorate_ledger::drift::drift;
-use quorate_ledger::export::{export_to, is_at_most};
-use quorate_ledger::{Malformed, Rejection, ScopeId, State};
+use quorate_ledger::{Rejection, ScopeId, State};
 use quorate_proto::v1;
 
-use super::automation::export_rules;
-use super::export::{is_cut, lowest_level};
 use super::{Caller, Failure, Service, page};
 
 /// The scope at a path of a request; `None` for "".
@@ -136,35 +132,5 @@ impl Service {
             |scope| scope.path.to_string(),
         );
         Ok(v1::GetDriftResponse { drifts, next_page_token, revision: state.revision() })
-    }
-
-    pub(super) async fn export_plan(
-        &self,
-        caller: &Caller,
-        request: v1::ExportPlanRequest,
-    ) -> Result<v1::ExportPlanResponse, Failure> {
-        if request.page_size > 0 || !request.page_token.is_empty() {
-            return self.export_page(caller, request).await;
-        }
-        let state = self.view(caller, request.read).await?;
-        let within = scope_at(&state, &request.scope)?;
-        let depth = request.depth.map_or(usize::MAX, |depth| depth as usize);
-        // Counted before anything is copied: the ledger waits meanwhile.
-        if !is_at_most(&state, within, depth, MAX_BATCH) {
-            let problem = format!(
-                "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: export it \
-                 in pages (page_size), or with a depth and what is further down scope by scope"
-            );
-            return Err(Failure::from(Malformed::new("scope", problem)));
-        }
-        let exported = export_to(&state, within, depth);
-        let (mut plan, lowest) = (plan::encode(&exported), lowest_level(&state, within, depth));
-        for (message, planned) in plan.scopes.iter_mut().zip(&exported.scopes) {
-            message.keep_unnamed = state.scope_at(&planned.path).is_some_and(|scope| is_cut(scope, lowest));
-            if let Some(scope) = state.scope_at(&planned.path) {
-                export_rules(&state, &request.scope, scope, message, &mut plan.rules);
-            }
-        }
-        Ok(v1::ExportPlanResponse { plan: Some(plan), revision: state.revision(), ..Default::default() })
     }
 }

@@ -180,6 +180,7 @@ async fn receive<E: From<Failure>>(
         let piece = plan.unwrap_or_default();
         bytes += piece.encoded_len();
         items += piece.resources.len() + piece.grants.len() + piece.rules.len();
+        items += piece.prices.len() + piece.absent_quotas.len() + piece.oversubscribed_quotas.len();
         items += piece.templates.iter().map(|template| 1 + template.quotas.len()).sum::<usize>();
         items += piece.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum::<usize>();
         if bytes > MAX_PLAN_BYTES || items > rollout::MAX_ITEMS {
@@ -196,6 +197,9 @@ async fn receive<E: From<Failure>>(
         plan.scopes.extend(piece.scopes);
         plan.grants.extend(piece.grants);
         plan.rules.extend(piece.rules);
+        plan.prices.extend(piece.prices);
+        plan.absent_quotas.extend(piece.absent_quotas);
+        plan.oversubscribed_quotas.extend(piece.oversubscribed_quotas);
     }
     Ok(whole)
 }

@@ -11,6 +11,7 @@ mod links;
 mod past;
 mod plans;
 mod room;
+mod round_trip;
 mod sizes;
 mod usage;
 mod watch;

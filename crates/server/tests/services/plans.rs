@@ -7,12 +7,12 @@ use tonic::Status;
 use crate::{Bench, id, limit};
 
 impl Bench {
-    /// Sends each item of the plan as a piece of its own.
-    async fn parts(&mut self, plan: &v1::Plan) -> Result<Vec<v1::PlanPart>, Status> {
-        let templates = v1::Plan { templates: plan.templates.clone(), ..Default::default() };
+    /// Sends each scope of the plan as a piece of its own.
+    pub async fn parts(&mut self, plan: &v1::Plan) -> Result<Vec<v1::PlanPart>, Status> {
+        let rest = v1::Plan { scopes: Vec::new(), ..plan.clone() };
         let scopes = plan.scopes.iter().map(|it| v1::Plan { scopes: vec![it.clone()], ..Default::default() });
         let request = |plan| v1::PreparePlanRequest { plan: Some(plan), prune: true, diff: false };
-        let pieces: Vec<_> = scopes.chain([templates]).map(request).collect();
+        let pieces: Vec<_> = scopes.chain([rest]).map(request).collect();
         let mut responses = self.quotas.prepare_plan(stream::iter(pieces)).await?.into_inner();
         let mut parts = Vec::new();
         while let Some(response) = responses.message().await? {
@@ -21,7 +21,7 @@ impl Bench {
         Ok(parts)
     }
 
-    async fn apply_part(&mut self, part: v1::PlanPart) {
+    pub async fn apply_part(&mut self, part: v1::PlanPart) {
         if part.plan.is_some() {
             let request = v1::ApplyPlanRequest { request_id: id(), plan: part.plan, ..Default::default() };
             let applied = self.quotas.apply_plan(request).await.expect("a part is legal").into_inner();
@@ -37,7 +37,7 @@ impl Bench {
         assert!(results.iter().all(|result| result.code == 0), "{results:?}");
     }
 
-    async fn exported(&mut self, request: v1::ExportPlanRequest) -> v1::ExportPlanResponse {
+    pub async fn exported(&mut self, request: v1::ExportPlanRequest) -> v1::ExportPlanResponse {
         self.quotas.export_plan(request).await.expect("an export").into_inner()
     }
 }

@@ -185,13 +185,7 @@ async fn many_quotas(bench: &mut Bench) -> (String, Vec<String>) {
         let quotas = names.iter().map(quota).collect();
         let scopes = vec![v1::PlannedScope { path: path.clone(), quotas, ..Default::default() }];
         bench
-            .apply(v1::Plan {
-                grants: Vec::new(),
-                rules: Vec::new(),
-                resources: names.iter().map(resource).collect(),
-                scopes,
-                templates: vec![],
-            })
+            .apply(v1::Plan { resources: names.iter().map(resource).collect(), scopes, ..Default::default() })
             .await;
     }
     (path, names)

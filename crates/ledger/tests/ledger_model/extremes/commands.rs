@@ -105,7 +105,13 @@ kinds! { d;
     Automation, 8 => d.automation()?.into();
     ApplyWithGrants, 1 => {
         let (grants, rules) = (d.maybe(30, Draw::grant).into_iter().collect(), vec![(d.named(), d.rule()?)]);
-        payload!(ApplyWithGrants, PlanWithGrants::with_rules(Command::ApplyPlan(d.plan()?), grants, rules))
+        let mut quotas = || Vec::from_iter(d.maybe(25, |d| QuotaName { scope: d.path(), resource: d.resource() }));
+        let (absent, oversubscribed) = (quotas(), quotas());
+        let price = d.maybe(25, Draw::set_price).flatten().filter(|price| price.effective_at.is_none());
+        let supplement = command::Supplement { prices: Vec::from_iter(price), absent, oversubscribed };
+        let plan = d.plan()?;
+        let supplement = supplement.checked(&plan, command::MAX_BATCH).ok()?;
+        payload!(ApplyWithGrants, PlanWithGrants::with_supplement(Command::ApplyPlan(plan), grants, rules, supplement))
     };
     ByHoldKey, 2 => {
         let inner = [Command::Commit(command::Commit::all(0)), Command::Release(command::Release::all(0))];

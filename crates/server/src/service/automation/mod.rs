@@ -8,7 +8,6 @@ use prost::Message;
 use quorate_ledger::{Path, Revision, State};
 
 pub(crate) use self::findings::watch_findings;
-pub(super) use self::rules::export_rules;
 use super::{Failure, page};
 
 /// A request for a page of things that are ordered by revision and lie in a subtree.

@@ -2,8 +2,8 @@
 
 use quorate_codec::automation::{encode_rule, encode_source};
 use quorate_codec::{command, policy};
-use quorate_ledger::automation::{AssignmentRule, Named, Placed, Source};
-use quorate_ledger::{Scope, State};
+use quorate_ledger::State;
+use quorate_ledger::automation::{AssignmentRule, Named, Placed};
 use quorate_proto::v1;
 
 use super::Listing;
@@ -13,28 +13,6 @@ const MAX_CANDIDATES: usize = 1000;
 
 fn encode(state: &State, rule: &Placed<AssignmentRule>) -> v1::AssignmentRule {
     encode_rule(&Named::of(state, rule), &rule.value)
-}
-
-/// Adds the rules at a scope to an export of the subtree `within`, and takes out the quotas that an exported rule gives
-/// it: applied elsewhere, they would count as set by hand.
-pub(in crate::service) fn export_rules(
-    state: &State,
-    within: &str,
-    scope: &Scope,
-    planned: &mut v1::PlannedScope,
-    rules: &mut Vec<v1::AssignmentRule>,
-) {
-    rules.extend(state.rules_at(scope.id).map(|rule| encode(state, rule)));
-    let Some(assignment) = state.assignment(scope.id) else { return };
-    if state
-        .winning_rule(scope)
-        .is_some_and(|rule| state.scope(rule.scope).path.as_str().len() >= within.len())
-    {
-        let given = || assignment.quotas.iter().filter(|(_, source)| **source == Source::Rule);
-        planned
-            .quotas
-            .retain(|quota| given().all(|(id, _)| state.resource(*id).name.as_str() != quota.resource));
-    }
 }
 
 impl Service {

@@ -244,11 +244,7 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
         Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. }) => {
             found.amount(amount, Some(resource), || "amount".to_owned());
         }
-        Message::SetPrice(v1::SetPriceRequest { amount, into, .. })
-            if !amount.eq_ignore_ascii_case("inherit") =>
-        {
-            found.amount(amount, Some(if into.is_empty() { COST } else { into }), || "amount".to_owned());
-        }
+        Message::SetPrice(v1::SetPriceRequest { amount, into, .. }) => found.price(amount, into, String::new),
         Message::PutTemplate(request) => found.quotas(&mut request.quotas, String::new),
         Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
         | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
@@ -257,6 +253,9 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
             }
             for (at, scope) in plan.scopes.iter_mut().enumerate() {
                 found.quotas(&mut scope.quotas, || format!("plan.scopes[{at}]."));
+            }
+            for (at, v1::PlannedPrice { amount, into, .. }) in plan.prices.iter_mut().enumerate() {
+                found.price(amount, into, || format!("plan.prices[{at}]."));
             }
         }
         _ => {}
@@ -282,6 +281,14 @@ impl<'a> Found<'a> {
     ) {
         if (1..=quantity::MAX_TEXT).contains(&length) && !quantity::is_plain(&text[..length]) {
             self.0.push(Spelled { text, resource, field: field(), length });
+        }
+    }
+
+    fn price(&mut self, amount: &'a mut String, into: &'a str, prefix: impl Fn() -> String) {
+        if !amount.eq_ignore_ascii_case("inherit") {
+            self.amount(amount, Some(if into.is_empty() { COST } else { into }), || {
+                format!("{}amount", prefix())
+            });
         }
     }
 

@@ -54,6 +54,8 @@ pub(super) struct Entry {
     pub listed_key: String,
     /// The capacity that the item takes.
     pub wanted: Amounts,
+    /// Whether the item has no amount above 0, not even of a budget.
+    pub takes_nothing: bool,
     /// The holds count together. A surplus is taken from the last ones.
     pub holds: Vec<LiveHold>,
     pub skip: Option<Skip>,
@@ -181,6 +183,7 @@ pub(super) fn compare(
             Some(Skip::Newer) => (&mut skipped.newer, None),
             Some(Skip::Expiring) => (&mut skipped.expiring, None),
             Some(Skip::PartlyOutside) => (&mut skipped.partly_outside, None),
+            None if entry.takes_nothing && entry.holds.is_empty() => (&mut response.matching, None),
             None if held.0.is_empty() && entry.wanted.0.is_empty() => (&mut skipped.budgets, None),
             None if held == entry.wanted => (&mut response.matching, None),
             None if entry.item.is_none() => (&mut response.leaked, Some(HoldDriftKind::Leaked)),

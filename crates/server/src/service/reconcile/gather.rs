@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_codec::command::Message;
 use quorate_codec::{command, idempotency};
-use quorate_ledger::command::Line;
+use quorate_ledger::command::MAX_LINES;
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::{Amount, Command, Hold, HoldId, Malformed, Path, Rejection, ResourceKind, State};
+use quorate_ledger::{Hold, HoldId, Malformed, Path, Rejection, ResourceKind, State};
 use quorate_proto::v1;
 
-use super::compare::{Amounts, Entry, LiveHold, Skip, base_key};
+use super::compare::{Amounts, Entry, LiveHold, Skip, base_key, text};
+use super::lines::{Notes, amount};
 use super::{pause, refusal};
-use crate::service::normalize::amounts;
 use crate::service::page::MOST_LOOKED_AT;
 use crate::service::{Caller, Failure, Service};
 
@@ -27,7 +27,7 @@ impl Service {
         caller: &Caller,
         root: &Path,
         request: &mut v1::ReconcileRequest,
-    ) -> Result<(BTreeMap<String, Entry>, v1::ReconcileSkipped), Failure> {
+    ) -> Result<(BTreeMap<String, Entry>, v1::ReconcileSkipped, Vec<String>), Failure> {
         let items = std::mem::take(&mut request.items);
         if items.len() > MAX_ITEMS {
             let problem = format!(
@@ -36,7 +36,13 @@ impl Service {
             );
             return Err(Malformed::new("items", problem).into());
         }
-        let mut table = Table { root, request, entries: BTreeMap::new(), skipped: Default::default() };
+        let mut table = Table {
+            root,
+            request,
+            entries: BTreeMap::new(),
+            skipped: Default::default(),
+            notes: Notes::default(),
+        };
         for (index, item) in items.into_iter().enumerate() {
             table.add_item(self, item).map_err(|failure| match failure {
                 Failure::Malformed(error) => {
@@ -50,7 +56,7 @@ impl Service {
             pause(caller).await?;
             next = table.add_page(&self.node.state(), from)?;
         }
-        Ok((table.entries, table.skipped))
+        Ok((table.entries, table.skipped, table.notes.texts()))
     }
 }
 
@@ -59,11 +65,12 @@ struct Table<'a> {
     request: &'a v1::ReconcileRequest,
     entries: BTreeMap<String, Entry>,
     skipped: v1::ReconcileSkipped,
+    notes: Notes,
 }
 
 impl Table<'_> {
     fn add_item(&mut self, service: &Service, item: v1::InventoryItem) -> Result<(), Failure> {
-        let v1::InventoryItem { key: listed_key, lines, job, consumer, labels } = item;
+        let v1::InventoryItem { key: listed_key, mut lines, job, consumer, labels } = item;
         idempotency::key("key", &listed_key)?;
         let (key, prefix) = (base_key(&listed_key), self.request.key_prefix.as_str());
         if !key.starts_with(prefix) {
@@ -83,6 +90,16 @@ impl Table<'_> {
                 Malformed::new(format!("lines[{index}]"), "takes only scope, resource and amount").into()
             );
         }
+        if lines.len() > MAX_LINES {
+            return Err(Malformed::new(
+                "lines",
+                format!("has {}; at most {MAX_LINES} are allowed", lines.len()),
+            )
+            .into());
+        }
+        let wanted = self.capacity(&service.node.state(), key, &mut lines)?;
+        lines.retain(|line| line.amount != "0");
+        let takes_nothing = lines.is_empty();
         let mode = v1::Mode::Force.into();
         let mut message = Message::Reserve(v1::ReserveRequest {
             lines,
@@ -94,40 +111,39 @@ impl Table<'_> {
             ..Default::default()
         });
         service.normalize_text(&mut message)?;
-        let state = service.node.state();
-        if amounts::spell_out(&mut message)? {
-            amounts::Units::atomic().convert(&state, &mut message)?;
+        if !takes_nothing {
+            command::decode(message.clone())?;
         }
-        let (Command::Reserve(reserve), Message::Reserve(item)) =
-            (command::decode(message.clone())?, message)
-        else {
-            unreachable!("a reservation without key or booking decodes to a plain one");
-        };
-        let wanted = self.capacity(&state, reserve.lines())?;
+        let Message::Reserve(item) = message else { unreachable!("it stays a reservation") };
         let item = Some(Box::new(v1::ReserveRequest { lines: Vec::new(), ..item }));
-        self.entries.insert(key.to_owned(), Entry { item, listed_key, wanted, ..Entry::default() });
+        self.entries
+            .insert(key.to_owned(), Entry { item, listed_key, wanted, takes_nothing, ..Entry::default() });
         Ok(())
     }
 
-    /// A misspelled name fails the whole inventory, or the line that was meant would be released.
-    fn capacity(&self, state: &State, lines: &[Line]) -> Result<Amounts, Failure> {
+    /// Also rewrites the amounts as plain decimals. A misspelled name fails the whole inventory, or the line that was
+    /// meant would be released.
+    fn capacity(&mut self, state: &State, key: &str, lines: &mut [v1::Line]) -> Result<Amounts, Failure> {
         let unknown = |rejection| Failure::not_found(rejection, state.revision());
         let mut capacity = Amounts::default();
-        for (index, line) in lines.iter().enumerate() {
-            if !line.scope.is_within(self.root) {
-                let problem = format!("is {}, which is not within {}", line.scope, self.root);
-                return Err(Malformed::new(format!("lines[{index}].scope"), problem).into());
+        for (index, line) in lines.iter_mut().enumerate() {
+            let within = |error| command::within(&format!("lines[{index}]"), error);
+            let scope = command::path("scope", &line.scope).map_err(within)?;
+            let name = command::name("resource", &line.resource).map_err(within)?;
+            if !scope.is_within(self.root) {
+                let problem = format!("is {scope}, which is not within {}", self.root);
+                return Err(within(Malformed::new("scope", problem)).into());
             }
-            if state.scope_at(&line.scope).is_none() {
-                return Err(unknown(Rejection::UnknownScopes(vec![line.scope.clone()])));
+            if state.scope_at(&scope).is_none() {
+                return Err(unknown(Rejection::UnknownScopes(vec![scope])));
             }
-            let Some(resource) = state.resource_id(&line.resource).map(|id| state.resource(id)) else {
-                return Err(unknown(Rejection::UnknownResources(vec![line.resource.clone()])));
+            let Some(resource) = state.resource_id(&name).map(|id| state.resource(id)) else {
+                return Err(unknown(Rejection::UnknownResources(vec![name])));
             };
-            Amount::new(line.amount, resource.decimals)
-                .map_err(|error| Malformed::new(format!("lines[{index}].amount"), error))?;
-            if resource.kind == ResourceKind::Capacity {
-                capacity.add(&(line.scope.clone(), line.resource.clone()), line.amount);
+            let amount = amount(key, &line.amount, resource, &mut self.notes).map_err(within)?;
+            line.amount = text(amount);
+            if resource.kind == ResourceKind::Capacity && !amount.is_zero() {
+                capacity.add(&(scope, name), amount);
             }
         }
         Ok(capacity)

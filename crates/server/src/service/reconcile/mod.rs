@@ -4,6 +4,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `gather` | the items and the holds, by key |
+//! | `lines` | the amounts of the items |
 //! | `changes` | the keys that were reserved or released after the inventory |
 //! | `compare` | the drift, the steps that repair it, and the guard against mass release; pure |
 //! | `repair` | proposing those steps |
@@ -11,6 +12,7 @@
 mod changes;
 mod compare;
 mod gather;
+mod lines;
 mod repair;
 #[cfg(test)]
 mod tests;
@@ -59,7 +61,7 @@ impl Service {
         self.check_inventory(&root, &request)?;
 
         let gathering = Box::pin(self.gather_entries(caller, &root, &mut request));
-        let (mut entries, skipped) = Isolated::new("Reconcile", gathering).await??;
+        let (mut entries, skipped, notes) = Isolated::new("Reconcile", gathering).await??;
         let revision = self.node.state().revision();
         let mut changes = Changes::new(root, request.revision);
         if entries.values().any(|entry| entry.skip.is_none() && entry.held() != entry.wanted) {
@@ -72,6 +74,7 @@ impl Service {
         }
         let (mut drift, mut response) = isolate("Reconcile", || compare::compare(entries, skipped))?;
         response.revision = revision;
+        response.notes = notes;
         self.metrics.note_drift(&response);
         if request.apply {
             if !response.mass_release.is_empty() && !request.allow_mass_release {

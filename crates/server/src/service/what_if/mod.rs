@@ -26,6 +26,8 @@ const MAX_DURATION: Duration = Duration::from_secs(300);
 /// How much of the window was replayed.
 #[derive(Debug, Default)]
 struct Coverage {
+    /// The prices and absent quotas of the plan.
+    ignored: usize,
     first: Option<(Revision, LogTime)>,
     last: (Revision, LogTime),
     /// The window may begin among removed events.
@@ -68,6 +70,7 @@ impl Service {
             return Err(Error::new(ErrorKind::Overloaded, problem).into());
         };
         let revision = self.reach(caller, None).await?;
+        let ignored = plan.as_ref().map_or(0, |plan| plan.prices.len() + plan.absent_quotas.len());
         let overlay = self.overlay_of(plan, revision)?;
         let oldest = self.node.compacted_at() + 1;
         let first = self.node.first_at(from_ms, oldest, revision, caller.deadline).await?;
@@ -75,7 +78,8 @@ impl Service {
             0 => revision,
             _ => self.node.first_at(to_ms, first, revision, caller.deadline).await? - 1,
         };
-        let mut coverage = Coverage { is_compacted: oldest > 1 && first == oldest, ..Coverage::default() };
+        let mut coverage =
+            Coverage { ignored, is_compacted: oldest > 1 && first == oldest, ..Coverage::default() };
         let Some(replay) = Box::pin(self.open_replay(caller, first, last, overlay, &mut coverage)).await?
         else {
             return Ok(response::encode(&Default::default(), &coverage, revision));

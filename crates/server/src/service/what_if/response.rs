@@ -89,6 +89,11 @@ fn caveats(report: &Report, coverage: &Coverage, omitted: u64) -> Vec<v1::WhatIf
              they expire or the window ends, and may crowd out later requests",
         ),
         ("orphaned_requests", report.orphaned, "Commands left out because their hold or booking was denied"),
+        (
+            "ignored_plan_items",
+            coverage.ignored as u64,
+            "Prices and absent quotas of the plan, which a replay ignores",
+        ),
         ("overridden_changes", report.overridden, "Recorded changes that gave way to the plan"),
         (
             "diverged_commands",

@@ -1,6 +1,9 @@
 //! Requests of several parts: batches, templates and plans. All parts are carried out, each seeing
 //! what those before it did, or none is.
 
+mod supplement;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_base::planted::{Bug, planted};
@@ -13,9 +16,10 @@ use super::command::{
     NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource, UpdateScope,
 };
 use super::cost::Cost;
-use super::decide::{Context, Decision, check_tree, check_where_it_is, resolve};
+use super::decide::{Context, Decision, check_tree, resolve};
 use super::event::{Body, Cause, Event, Part};
 use super::name::{Name, Path};
+use super::notes::{MAX_NOTES, Note};
 use super::quota::{Limit, Policy};
 use super::rejection::{Malformed, Rejection};
 use super::request::Request;
@@ -35,6 +39,11 @@ const MOST_TOUCHED: usize = 64 * MAX_BATCH;
 
 /// For a command that scans the whole ledger, so many scopes and holds count as one touched account.
 const VISITS_PER_TOUCH: usize = 64;
+
+/// The number of commands that scan the whole ledger for which one request has room.
+pub(super) fn most_scans(state: &State) -> usize {
+    (MOST_TOUCHED / (1 + (state.scope_count() + state.holds.len()) / VISITS_PER_TOUCH)).clamp(1, MAX_BATCH)
+}
 
 /// Carries out a request that has parts; `None` for one that has none. When it is not carried out,
 /// the state is as before, and what happened instead is returned.
@@ -86,6 +95,7 @@ pub(super) fn parts_up_to(
         has_reshaped: false,
         force,
         places: Vec::new(),
+        oversubscribed: BTreeSet::new(),
         events: Vec::new(),
         touched: 0,
         most,
@@ -142,6 +152,7 @@ struct Parts<'a> {
     /// Of a template: the limits below and bookings give way.
     force: bool,
     places: Vec<Place>,
+    oversubscribed: BTreeSet<(ScopeId, ResourceId)>,
     events: Vec<Event>,
     /// How many accounts they touched, and scopes they moved along with others.
     touched: usize,
@@ -203,7 +214,7 @@ impl Parts<'_> {
                 |scope: &Scope| if self.state.version() < floors::SINCE { 0 } else { scope.accounts().len() };
             self.touched += self.state.subtree(*scope).map(|scope| 1 + renumbered(scope)).sum::<usize>() - 1;
         }
-        if let Cost::Ledger = command.cost() {
+        if matches!(command.cost(), Cost::Ledger) && self.most == MAX_BATCH {
             self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
         }
         if self.touched > MOST_TOUCHED.max(self.most) {
@@ -237,6 +248,7 @@ impl Parts<'_> {
                 for (named, rule) in command.rules().iter().cloned() {
                     self.run(&Command::Automation(Box::new(AutomationChange::PutRule(named, rule))))?;
                 }
+                self.supplement(command.supplement())?;
                 let mut grants = command.grants().iter().cloned().map(AccessChange::Grant);
                 grants.try_for_each(|grant| self.run(&Command::Access(Box::new(grant))))
             }
@@ -281,12 +293,12 @@ impl Parts<'_> {
         happened_as(self.state, self.now, self.cause.clone(), part, decision, &mut self.events);
     }
 
-    fn check_places(&self) -> Done {
+    fn check_places(&mut self) -> Done {
         if !self.is_document || self.force {
             return Ok(());
         }
-        self.places.iter().try_for_each(|place| match place {
-            Place::Quota(scope, resource) => check_where_it_is(self.state, *scope, *resource),
+        std::mem::take(&mut self.places).iter().try_for_each(|place| match place {
+            Place::Quota(scope, resource) => self.check_nesting(*scope, *resource),
             Place::Tree(root, rules) => check_tree(self.state, *root, *rules),
         })
     }
@@ -342,12 +354,33 @@ impl Parts<'_> {
 
     /// Sets a quota, unless it is so already. Its loans stay on top of the limit.
     fn set(&mut self, scope: ScopeId, resource: ResourceId, policy: &Policy) -> Done {
+        self.note_ignored_limit(scope, resource, policy);
         // Not by recursion: a chain of loans can be longer than the stack is deep.
         let mut pending = vec![(scope, policy.clone())];
         while let Some((scope, policy)) = pending.pop() {
             self.set_or_recall(scope, resource, &policy, &mut pending)?;
         }
         Ok(())
+    }
+
+    fn note_ignored_limit(&mut self, scope: ScopeId, resource: ResourceId, declared: &Policy) {
+        let scope = self.state.scope(scope);
+        let kept = self.state.keeping_scaled_limit(scope, resource, declared).limit;
+        if let (Limit::Amount(ignored), Limit::Amount(kept)) = (declared.limit, kept)
+            && ignored != kept
+            && self.state.notes.len() < MAX_NOTES
+        {
+            let text = format!(
+                "{} {} autoscales, so its limit is {kept} and the declared {ignored} is ignored; change its bounds, or \
+                 use quota set --patch",
+                scope.path,
+                self.state.resource(resource).name
+            );
+            let note = Note { scope: scope.path.clone(), text };
+            // The quota may get no event, but the request has a first one.
+            let first = self.events.first().map_or(self.state.revision() + 1, |event| event.revision);
+            self.state.notes.push((first, note));
+        }
     }
 
     /// If a loan is in the way, ends it and leaves both of its sides `pending`.
@@ -419,10 +452,7 @@ impl Parts<'_> {
             let scope = self.scope_at(path)?;
             let mut own = Vec::with_capacity(quotas.len());
             for (at, quota) in quotas.iter().enumerate() {
-                let resource = self
-                    .state
-                    .resource_id(&quota.resource)
-                    .ok_or_else(|| Rejection::UnknownResources(vec![quota.resource.clone()]))?;
+                let resource = self.resource_id(&quota.resource)?;
                 let prefix = format!("plan.scopes[{position}].quotas[{at}].");
                 let policy = resolve(self.state, resource, &quota.policy)
                     .map_err(|error| within(Rejection::Malformed(error), &prefix))?;

@@ -1,0 +1,76 @@
+//! Applies the prices of a plan, and its exceptions from rules and from limit nesting.
+
+use super::{Done, Parts, within};
+use crate::access::Permission;
+use crate::command::{Command, DeleteQuota, SetPrice, Supplement};
+use crate::decide::{check_where_it_is, exceeded_limits};
+use crate::export::current_price;
+use crate::price::PriceKey;
+use crate::rejection::QuotaName;
+use crate::{Name, Rejection, ResourceId, ScopeId, prune};
+
+impl Parts<'_> {
+    pub(super) fn supplement(&mut self, supplement: &Supplement) -> Done {
+        for quota in &supplement.oversubscribed {
+            self.oversubscribed.insert((self.scope_at(&quota.scope)?, self.resource_id(&quota.resource)?));
+        }
+        supplement.absent.iter().try_for_each(|quota| self.keep_absent(quota))?;
+        supplement.prices.iter().enumerate().try_for_each(|(at, price)| {
+            self.price(price).map_err(|rejection| within(rejection, &format!("plan.prices[{at}].")))
+        })
+    }
+
+    pub(super) fn resource_id(&self, name: &Name) -> Result<ResourceId, Rejection> {
+        self.state.resource_id(name).ok_or_else(|| Rejection::UnknownResources(vec![name.clone()]))
+    }
+
+    fn price(&mut self, price: &SetPrice) -> Done {
+        let key = PriceKey {
+            scope: price.scope.as_ref().map(|path| self.scope_at(path)).transpose()?,
+            resource: self.resource_id(&price.resource)?,
+            budget: self.resource_id(&price.into)?,
+        };
+        if current_price(self.state, key, self.now)
+            .map_or(price.amount.is_none(), |current| current == *price)
+        {
+            return Ok(());
+        }
+        self.run(&Command::SetPrice(Box::new(price.clone())))
+    }
+
+    fn keep_absent(&mut self, quota: &QuotaName) -> Done {
+        let (scope, resource) = (self.scope_at(&quota.scope)?, self.resource_id(&quota.resource)?);
+        if self.state.scope(scope).quota(resource).is_some() {
+            let delete = DeleteQuota {
+                scope: quota.scope.clone(),
+                resource: quota.resource.clone(),
+                if_version: None,
+            };
+            let deletions = prune::unobstructed(self.context(), vec![Command::DeleteQuota(delete)])?;
+            deletions.iter().try_for_each(|deletion| self.run(deletion))?;
+        }
+        if let Some(decision) = self.state.exemption(self.state.scope(scope), resource) {
+            self.permit(|may| may.quota(&quota.scope))?;
+            self.check_room()?;
+            self.fold(decision);
+        }
+        Ok(())
+    }
+
+    /// Exceeding an oversubscribed limit takes the permissions of a forced cut of it.
+    pub(super) fn check_nesting(&mut self, scope: ScopeId, resource: ResourceId) -> Done {
+        if self.oversubscribed.is_empty() {
+            return check_where_it_is(self.state, scope, resource);
+        }
+        let forced = exceeded_limits(self.state, scope, resource).map(|(exceeded, conflict)| {
+            self.oversubscribed
+                .contains(&(exceeded.id, resource))
+                .then(|| exceeded.path.clone())
+                .ok_or(conflict)
+        });
+        for path in forced.collect::<Result<Vec<_>, _>>()? {
+            self.permit(|may| may.quota(&path).and_then(|()| may.change(Permission::Force, &path)))?;
+        }
+        Ok(())
+    }
+}
