@@ -30,7 +30,7 @@ mod retry;
 mod tls;
 mod window;
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
@@ -120,8 +120,8 @@ struct Inner {
     jitter: Jitter,
     window: Window,
     time: ClusterTime,
-    /// Whether the cluster was seen at a version whose members ignore no field that it sends.
-    knows_newer_fields: AtomicBool,
+    /// The highest cluster version seen.
+    cluster_version: AtomicU32,
 }
 
 impl Client {
@@ -185,7 +185,7 @@ impl Client {
             jitter,
             window: Window::new(try_timeout),
             time: ClusterTime::default(),
-            knows_newer_fields: AtomicBool::new(false),
+            cluster_version: AtomicU32::new(0),
         });
         Ok(Self { inner, read: Read::default(), discovers: true, bearer: None, tries: None })
     }

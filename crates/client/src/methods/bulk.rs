@@ -28,9 +28,9 @@ impl Client {
         if message.atomic && message.validate_only {
             return call!(self, Repeat::Read, ledger.batch, message);
         }
-        let mut commands = message.commands.iter_mut().filter_map(|command| command.command.as_mut());
+        let commands = message.commands.iter_mut().filter_map(|command| command.command.as_mut());
         let key = (!message.key.is_empty()).then_some(version::KEY);
-        if let Some(what) = key.or_else(|| commands.find_map(version::newer_field_in_batch)) {
+        if let Some(what) = key.max(commands.filter_map(version::newer_field_in_batch).max()) {
             Box::pin(self.check_is_supported(what)).await?;
         }
         if message.atomic {

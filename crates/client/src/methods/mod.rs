@@ -89,7 +89,7 @@ macro_rules! call {
 macro_rules! command {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
         let key = (!$message.key.is_empty()).then_some(super::version::KEY);
-        if let Some(what) = key.or_else(|| super::version::newer_field(&$message)) {
+        if let Some(what) = key.max(super::version::newer_field(&$message)) {
             Box::pin($client.check_is_supported(what)).await?;
         }
         $message.request_id = $request_id.to_string();

@@ -11,31 +11,29 @@ use crate::v1::batch_command::Command;
 use crate::v1::rejection::{PreconditionFailed, Reason};
 use crate::{Client, ClientError, v1};
 
-/// The first cluster version whose members all know these fields.
-const SINCE: u32 = 13;
+/// The first cluster version whose members all know a field, and the field's name. Ordered by version.
+pub(super) type NewerField = (u32, &'static str);
 
-pub(super) const KEY: &str = "an idempotency key";
-
-pub(super) const SUPPLEMENT: &str = "a plan with prices, absent or oversubscribed quotas";
-const SUPPLEMENT_SINCE: u32 = 14;
+pub(super) const KEY: NewerField = (13, "an idempotency key");
+pub(super) const SUPPLEMENT: NewerField = (14, "a plan with prices, absent or oversubscribed quotas");
+const TIMING: NewerField = (13, "autoscaling, a period or a rate");
 
 pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
     plan.prices.len() + plan.absent_quotas.len() + plan.oversubscribed_quotas.len()
 }
 
-/// What a request says in such a field.
-pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
-    const TIMING: &str = "autoscaling, a period or a rate";
+/// The newest such field that a request sets.
+pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
     let plan = |plan: &Option<v1::Plan>| {
         let plan = plan.as_ref()?;
         if supplement_items(plan) > 0 {
             return Some(SUPPLEMENT);
         }
         if !plan.grants.is_empty() {
-            return Some("a plan with grants");
+            return Some((13, "a plan with grants"));
         }
         if !plan.rules.is_empty() {
-            return Some("a plan with rules");
+            return Some((13, "a plan with rules"));
         }
         let of_templates = plan.templates.iter().flat_map(|template| &template.quotas);
         let mut quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
@@ -43,13 +41,20 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
     };
     // The `force` of a change of limits is not among them: it is for bookings, which an older cluster lacks.
     if let Some(reserve) = request.downcast_ref::<v1::ReserveRequest>() {
-        (reserve.booking_id != 0).then_some("drawing on a booking")
+        (reserve.booking_id != 0).then_some((13, "drawing on a booking"))
     } else if let Some(commit) = request.downcast_ref::<v1::CommitRequest>() {
-        (commit.close || commit.force).then_some("a commit that closes or forces")
+        (commit.close || commit.force).then_some((13, "a commit that closes or forces"))
     } else if let Some(set) = request.downcast_ref::<v1::SetQuotaRequest>() {
         has_timing(&set.policy).then_some(TIMING)
     } else if let Some(template) = request.downcast_ref::<v1::PutTemplateRequest>() {
         template.quotas.iter().any(|quota| has_timing(&quota.policy)).then_some(TIMING)
+    } else if let Some(apply) = request.downcast_ref::<v1::ApplyTemplateRequest>() {
+        apply.force.then_some((14, "forcing a template"))
+    } else if let Some(revoke) = request.downcast_ref::<v1::RevokeApiKeyRequest>() {
+        revoke.cascade.then_some((14, "a cascading revocation"))
+    } else if let Some(update) = request.downcast_ref::<v1::UpdateClusterSettingsRequest>() {
+        let settings = update.settings.as_ref()?;
+        settings.hold_limit.or(settings.accrual_batch).map(|_| (14, "a hold limit or an accrual batch"))
     } else if let Some(apply) = request.downcast_ref::<v1::ApplyPlanRequest>() {
         plan(&apply.plan)
     } else {
@@ -58,19 +63,20 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<&'static str> {
 }
 
 /// The same of a command in a batch.
-pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<&'static str> {
-    if command.key_mut().is_some_and(|key| !key.is_empty()) {
-        return Some(KEY);
-    }
-    match command {
+pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<NewerField> {
+    let key = command.key_mut().is_some_and(|key| !key.is_empty()).then_some(KEY);
+    let field = match command {
         Command::Reserve(request) => newer_field(request),
         Command::Commit(request) => newer_field(request),
         Command::SetQuota(request) => newer_field(&**request),
         Command::PutTemplate(request) => newer_field(request),
         Command::ApplyPlan(request) => newer_field(request),
         Command::ApplyAndPrune(request) => newer_field(request),
+        Command::ApplyTemplate(request) => newer_field(request),
+        Command::UpdateClusterSettings(request) => newer_field(request),
         _ => None,
-    }
+    };
+    key.max(field)
 }
 
 fn has_timing(policy: &Option<v1::Policy>) -> bool {
@@ -84,30 +90,34 @@ fn has_timing(policy: &Option<v1::Policy>) -> bool {
 }
 
 impl Client {
-    /// Passes once the cluster has a version that no older node can be a member of. `what` names the field.
-    pub(super) async fn check_is_supported(&self, what: &str) -> Result<(), ClientError> {
-        let since = if what == SUPPLEMENT { SUPPLEMENT_SINCE } else { SINCE };
-        if since == SINCE && self.inner.knows_newer_fields.load(Ordering::Relaxed) {
+    /// Passes once the cluster has a version that no older node can be a member of.
+    pub(super) async fn check_is_supported(&self, (since, name): NewerField) -> Result<(), ClientError> {
+        if self.inner.cluster_version.load(Ordering::Relaxed) >= since {
             return Ok(());
         }
+        let version = self.cluster_version(since).await?;
+        self.inner.cluster_version.fetch_max(version, Ordering::Relaxed);
+        if version < since { Err(upgrade_required(name, since, version)) } else { Ok(()) }
+    }
+
+    /// Exact if below `wanted`, and otherwise a lower bound.
+    async fn cluster_version(&self, wanted: u32) -> Result<u32, ClientError> {
         // The asked node alone needs no quorum, but it may lag.
         let own = match self.status(false, true).await {
-            // Only a cluster of that version has permissions.
+            // Permissions exist from version 13 on.
             Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::PermissionDenied => {
-                self.inner.knows_newer_fields.store(true, Ordering::Relaxed);
-                return Ok(());
+                if wanted <= 13 {
+                    return Ok(13);
+                }
+                return Ok(self.get_time(v1::GetTimeRequest {}).await?.cluster_version.max(13));
             }
             status => status?.nodes,
         };
-        if !own.iter().any(|node| node.cluster_version >= since) {
-            let message = v1::GetClusterSettingsRequest::default();
-            let version = call!(self, Repeat::Read, cluster.get_cluster_settings, message)?.cluster_version;
-            if version < since {
-                return Err(upgrade_required(what, since, version));
-            }
+        if let Some(node) = own.iter().find(|node| node.cluster_version >= wanted) {
+            return Ok(node.cluster_version);
         }
-        self.inner.knows_newer_fields.store(true, Ordering::Relaxed);
-        Ok(())
+        let message = v1::GetClusterSettingsRequest::default();
+        Ok(call!(self, Repeat::Read, cluster.get_cluster_settings, message)?.cluster_version)
     }
 }
 
@@ -127,8 +137,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_key_does_not_hide_a_newer_field() {
+        let request = v1::ApplyTemplateRequest { key: "k".into(), force: true, ..Default::default() };
+        assert_eq!(
+            newer_field_in_batch(&mut Command::ApplyTemplate(request)),
+            Some((14, "forcing a template"))
+        );
+    }
+
+    #[test]
     fn a_rate_is_noticed_wherever_a_policy_stands() {
-        for (rate, expected) in [("", None), ("1/1s", Some("autoscaling, a period or a rate"))] {
+        for (rate, expected) in [("", None), ("1/1s", Some(TIMING))] {
             let policy = Some(v1::Policy { rate: rate.into(), soft: "1".into(), ..Default::default() });
             let quotas = vec![v1::ResourcePolicy { policy: policy.clone(), ..Default::default() }];
             let scopes = vec![v1::PlannedScope { quotas: quotas.clone(), ..Default::default() }];

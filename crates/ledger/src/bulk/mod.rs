@@ -376,7 +376,7 @@ impl Parts<'_> {
                 scope.path,
                 self.state.resource(resource).name
             );
-            let note = Note { scope: scope.path.clone(), text };
+            let note = Note { scope: Some(scope.path.clone()), text };
             // The quota may get no event, but the request has a first one.
             let first = self.events.first().map_or(self.state.revision() + 1, |event| event.revision);
             self.state.notes.push((first, note));

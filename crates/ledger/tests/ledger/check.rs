@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_ledger::access::{Identity, SYSTEM};
-use quorate_ledger::export::export;
+use quorate_ledger::access::{Identity, PlanWithGrants, SYSTEM};
+use quorate_ledger::export::{export, supplement};
 use quorate_ledger::quota::{Clock, ClockKind};
 use quorate_ledger::rows::{Row, RowKey};
 use quorate_ledger::*;
@@ -173,7 +173,15 @@ pub fn check_export(state: &mut State, time: LogTime, request: impl Fn(Command) 
     let Ok(plan) = exported.clone().checked() else {
         return Ok(());
     };
-    let request = request(Command::ApplyPlan(plan));
+    let oversubscribed = plan
+        .scopes
+        .iter()
+        .flat_map(|scope| supplement(state, state.scope_at(&scope.path).unwrap(), time).oversubscribed)
+        .collect();
+    let supplement = command::Supplement { oversubscribed, ..Default::default() };
+    let request = request(
+        PlanWithGrants::with_supplement(Command::ApplyPlan(plan), vec![], vec![], supplement).unwrap(),
+    );
     let actor = Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("");
     let itself = preview(state, time, &Request { actor, ..request.clone() });
     match itself.events.as_slice() {

@@ -17,8 +17,14 @@ impl Service {
         _: v1::GetTimeRequest,
     ) -> Result<v1::GetTimeResponse, Failure> {
         let times = self.leader_times(caller).await?;
-        let request_time_ms = times.for_request_id(&self.node.state(), caller.session.identity().tenant());
-        Ok(v1::GetTimeResponse { request_time_ms, time_of_day_ms: times.day, log_time_ms: times.log })
+        let state = self.node.state();
+        let request_time_ms = times.for_request_id(&state, caller.session.identity().tenant());
+        Ok(v1::GetTimeResponse {
+            request_time_ms,
+            time_of_day_ms: times.day,
+            log_time_ms: times.log,
+            cluster_version: state.version(),
+        })
     }
 
     /// A linearizable read of the time. A leader that has only just won or lost its term does not know it, and says 0.
