@@ -48,6 +48,7 @@ async fn prices_and_exceptions_need_the_permissions_of_their_commands() {
     let admin = flag(shell.json("auth init").await);
     let manager = flag(shell.json(&format!("{admin} auth key create lead --role manager --scope o")).await);
     let export = shell.answer(&format!("{manager} export o")).await;
+    assert!(!export.contains("prices"), "{export}");
     apply(&shell, &format!("{} {manager}", save(&shell, "own.yaml", export))).await;
     for plan in [
         "prices: [{resource: gpu_hours, scope: o, amount: 1}]",
@@ -60,6 +61,12 @@ async fn prices_and_exceptions_need_the_permissions_of_their_commands() {
         let refused = shell.run(&format!("{manager} apply -f {file} --output json")).await;
         assert!(refused.stdout.contains("PERMISSION_DENIED"), "{plan}: {refused:?}");
         apply(&shell, &format!("{file} {admin}")).await;
+    }
+    shell.answer(&format!("{admin} quota set o vcpus 4 --force")).await;
+    for (limit, code) in [(6, 0), (7, 4)] {
+        let file = save(&shell, "child.csv", format!("scope,resource,limit\no/a,vcpus,{limit}"));
+        let applied = shell.run(&format!("{manager} apply -f {file}")).await;
+        assert_eq!(applied.code, Some(code), "{applied:?}");
     }
 }
 

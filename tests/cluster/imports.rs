@@ -97,14 +97,15 @@ async fn a_table_takes_formatted_cells_and_explains_the_rows_that_it_ignores() {
     for (row, cause) in [
         ("a,cost_usd,1,month,1/2/2026", "2026-01-02 or 2026-02-01"),
         ("a,cost_usd,€5", "counted in USD"),
+        ("a,cost_usd,\"12,50\"\nb,cost_usd,\"12,500.5\"", "not read as a number"),
         ("a,vcpus,$5", "counted in vCPU"),
         ("a,cost_usd,$1,000.00", "two cells"),
     ] {
         shell.failure(&format!("apply -f {}", table(row)), 2, &["t.csv:2", cause]).await;
     }
     assert_says(
-        &apply(&shell, &table("a,memory_gb,2.7Gi\ntotal,memory_gb,1")).await,
-        &["2.899102925 GB", "read as a scope"],
+        &apply(&shell, &table("a,memory_gb,2.7Gi\ntotal,memory_gb,1\nTotal,memory_gb,4Gi")).await,
+        &["2.899102925 GB", "read as a scope", "4: skipped a totals row"],
     );
     shell.answer("quota set a vcpus 8 --autoscale 4..64").await;
     for verb in ["diff", "apply"] {
@@ -142,4 +143,15 @@ async fn an_inventory_takes_fractional_sizes_and_nothing() {
     for nothing in ["", "null", "{}", "[{key: k0}, {key: k1}]"] {
         shell.failure(&reconcile(nothing).await, 4, &["--allow-mass-release"]).await;
     }
+    shell.failure(&reconcile("[]\nkey_prefix:").await, 2, &["i.yaml:4"]).await;
+    let item = |key: &str, amount: &str| {
+        format!("\n- {{key: {key}, lines: [{{scope: a, resource: memory_gb, amount: {amount}}}]}}")
+    };
+    let large = item("large", "32");
+    assert_says(
+        &shell.answer(&reconcile(&(items + &large + &item("small", "512m"))).await).await,
+        &["thousandths"],
+    );
+    let emptied = large + &item("k0", "null") + &item("k1", "null");
+    shell.failure(&reconcile(&emptied).await, 4, &["releases 3 of 4 holds"]).await;
 }

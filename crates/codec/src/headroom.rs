@@ -1,5 +1,6 @@
 //! The amount that a scope can obtain under its own quota and those above it, before bookings and prices.
 
+use quorate_ledger::price::COST;
 use quorate_ledger::{Amount, LogTime, Quota, ResourceId, Scope, State};
 
 use super::view;
@@ -34,7 +35,10 @@ impl Headroom {
         is_visible: impl Fn(&str) -> bool,
     ) -> Self {
         let mut headroom = Self::default();
-        if !state.path_up(scope.id).any(|level| level.quota(resource).is_some_and(Quota::governs)) {
+        // Prices charge the default budget even without a quota.
+        if state.resource(resource).name.as_str() != COST
+            && !state.path_up(scope.id).any(|level| level.quota(resource).is_some_and(Quota::governs))
+        {
             headroom.obtainable = Some(Amount::zero(state.resource(resource).decimals));
         }
         for level in state.path_up(scope.id) {

@@ -111,7 +111,8 @@ impl State {
     /// The live holds with a line at or below a scope that cost something.
     #[doc(hidden)]
     pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&Hold, &Billing)> {
-        let holds = (!self.billings.is_empty()).then(|| self.holds_within(scope));
+        let holds = (!self.billings.is_empty())
+            .then(|| self.holds_with(Some(scope), |resource| self.is_priced(resource), |_| true));
         holds.into_iter().flatten().filter_map(|hold| Some((hold, self.billing(hold.id)?)))
     }
 

@@ -62,6 +62,7 @@ impl State {
     /// As how many small commands one counts: at least as one, and at most as `most`. Looks at no more scopes than
     /// there are `looks` left; when there are none, it may be about any number.
     pub fn effort(&self, command: &Command, most: usize, looks: &mut usize) -> usize {
+        let scan = 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT;
         let effort = match command.cost() {
             Cost::Small => 1,
             Cost::Subtree(path) => self.size(path, most, looks),
@@ -81,8 +82,13 @@ impl State {
                 plan.size() + sum(plan.scopes.iter(), most, each)
             }
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
-            Cost::Ledger => 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT,
+            Cost::Ledger => scan,
         };
+        let prices = match command {
+            Command::ApplyWithGrants(plan) => plan.supplement().prices.len(),
+            _ => 0,
+        };
+        let effort = effort + prices * scan;
         let may_assign = self.automation.has_rules()
             && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)

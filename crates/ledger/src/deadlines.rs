@@ -45,7 +45,7 @@ impl State {
             let turned = quota.filter(|quota| quota.has_turned(at)).and_then(|quota| quota.period_at(at));
             if turned.is_some_and(|period| self.has_backlog(period.start)) {
                 self.change_account(touched.scope, touched.resource, |account| {
-                    account.quota.iter_mut().for_each(|quota| quota.turn_provisionally(at))
+                    account.quota.iter_mut().for_each(|quota| quota.turn_provisionally(at));
                 });
             }
         }

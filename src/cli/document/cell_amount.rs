@@ -52,7 +52,8 @@ impl Notation {
         // Spreadsheets with a decimal comma separate cells by semicolons.
         let expects_comma = self.has_decimal_comma || self.separator == b';' && !self.groups_by_comma;
         let number = match (plain(number, '.'), plain(number, ',')) {
-            (Some(number), None) | (None, Some(number)) => number,
+            (Some(number), None) => number,
+            (None, Some(number)) if !self.groups_by_comma => number,
             (Some(by_point), Some(by_comma)) if by_point == by_comma => by_point,
             (Some(by_point), _)
                 if !expects_comma
@@ -70,7 +71,7 @@ impl Notation {
                     "\"{cell}\" is ambiguous: write {whole}{fraction} or {whole}.{decimals}"
                 )));
             }
-            (None, None) => {
+            (None, _) => {
                 let problem = "write it without thousands separators, and with a point before the decimals";
                 return Err(at.problem(format!("\"{}\" is not read as a number: {problem}", excerpt(cell))));
             }

@@ -29,7 +29,7 @@ pub(super) fn files(path: &Path, extensions: &[&str], is_recursive: bool) -> Res
                 true if is_recursive => folders.push(entry),
                 true => skip("it is a subfolder"),
                 false if stem == "kustomization" => {
-                    skip("for its effect, import the output of kubectl kustomize")
+                    skip("for its effect, import the output of kubectl kustomize");
                 }
                 false if extensions.contains(&extension) => files.push(entry),
                 false => {}

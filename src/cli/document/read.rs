@@ -158,7 +158,8 @@ impl Encoder {
         depth: u8,
         to: &mut Writer<'_>,
     ) -> Result<(), Problem> {
-        if self.is_unset(node) {
+        // A null `key_prefix` must not widen a repair.
+        if self.is_unset(node) && field.name() != "key_prefix" {
             Ok(())
         } else if in_words {
             let ms = times::span(text_of(node)?).map_err(|problem| node.at.problem(problem))?;

@@ -92,7 +92,7 @@ impl Client {
             let templated = plan.scopes.iter().filter(|scope| !scope.template.is_empty()).count();
             let is_small =
                 items(plan) + templated * TEMPLATE_CHANGES <= MAX_ITEMS && plan.encoded_len() <= PIECE_BYTES;
-            if items(plan) == 0 || is_small && !prune {
+            if items(plan) == 0 || is_small && !prune && plan.prices.is_empty() {
                 return Ok(None);
             }
             match self.dry_run(plan, prune).await {

@@ -89,7 +89,7 @@ impl Replica {
         assert!(revision <= self.read().revision(), "what is yet to come has not passed");
         loop {
             let steps = Steps::begin(self).await;
-            match steps.past(revision, earlier.take()).await {
+            match Box::pin(steps.past(revision, earlier.take())).await {
                 Ok(state) => return Ok(state),
                 Err(Stop::Replaced) => tracing::debug!(revision, "{CHANGED}"),
                 Err(Stop::Past(error)) => return Err(error),

@@ -80,7 +80,11 @@ impl State {
         let (parent, children) = (key.parent(), self.directory.children(key.id));
         for child in children.map(|child| child.name.clone()).collect::<Vec<_>>() {
             self.change_principal(&child, |child| {
-                child.key.iter_mut().flat_map(|key| &mut key.origin).for_each(|origin| origin.parent = parent)
+                child
+                    .key
+                    .iter_mut()
+                    .flat_map(|key| &mut key.origin)
+                    .for_each(|origin| origin.parent = parent);
             });
         }
         self.change_principal(name, |key| (key.key, key.grants) = Default::default());

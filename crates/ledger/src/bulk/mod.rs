@@ -3,6 +3,7 @@
 
 mod supplement;
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -162,7 +163,8 @@ struct Parts<'a> {
 
 /// What has to be looked at when all is done.
 enum Place {
-    Quota(ScopeId, ResourceId),
+    /// With its new limit against the old one, if both are amounts.
+    Quota(ScopeId, ResourceId, Option<Ordering>),
     Tree(ScopeId, ChildPolicy),
 }
 
@@ -217,13 +219,7 @@ impl Parts<'_> {
         if matches!(command.cost(), Cost::Ledger) && self.most == MAX_BATCH {
             self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
         }
-        if self.touched > MOST_TOUCHED.max(self.most) {
-            let (field, whole) = if self.is_document { ("plan", "it") } else { ("commands", "the batch") };
-            let problem = format!(
-                "up to this one would change more than {MOST_TOUCHED} counters and paths, which is the most at once: split {whole}"
-            );
-            return Err(Rejection::Malformed(Malformed::new(field, problem)));
-        }
+        self.check_touched()?;
         self.fold(decision);
         // Rules add their events to the same entry. A plan that goes in parts has many entries.
         self.touched +=
@@ -261,6 +257,17 @@ impl Parts<'_> {
         self.most > MAX_BATCH || self.state.version() >= STRICT_BOUND_SINCE
     }
 
+    fn check_touched(&self) -> Done {
+        if self.touched <= MOST_TOUCHED.max(self.most) {
+            return Ok(());
+        }
+        let (field, whole) = if self.is_document { ("plan", "it") } else { ("commands", "the batch") };
+        let problem = format!(
+            "up to this one would change more than {MOST_TOUCHED} counters and paths, which is the most at once: split {whole}"
+        );
+        Err(Rejection::Malformed(Malformed::new(field, problem)))
+    }
+
     /// Refuses one event more than the most.
     fn check_room(&self) -> Done {
         if self.events.len() != self.most {
@@ -277,9 +284,14 @@ impl Parts<'_> {
 
     fn fold(&mut self, decision: Decision) {
         match &decision.body {
-            Body::QuotaSet { scope, resource, .. } => self.places.push(Place::Quota(*scope, *resource)),
+            Body::QuotaSet { scope, resource, policy, previous, .. } => {
+                let limits = policy.effective().zip(previous.as_ref().and_then(Policy::effective));
+                let trend = limits.filter(|_| self.state.is_exact()).map(|(new, old)| new.cmp(&old));
+                self.places.push(Place::Quota(*scope, *resource, trend));
+            }
             Body::TransferReturned { from, to, resource, .. } => {
-                self.places.extend(from.iter().chain(to).map(|side| Place::Quota(side.scope, *resource)));
+                self.places
+                    .extend(from.iter().chain(to).map(|side| Place::Quota(side.scope, *resource, None)));
             }
             Body::ScopeUpdated { scope, rules: Some(rules), .. }
                 if rules.child_policy != self.state.rules(*scope).child_policy =>
@@ -298,7 +310,7 @@ impl Parts<'_> {
             return Ok(());
         }
         std::mem::take(&mut self.places).iter().try_for_each(|place| match place {
-            Place::Quota(scope, resource) => self.check_nesting(*scope, *resource),
+            Place::Quota(scope, resource, trend) => self.check_nesting(*scope, *resource, *trend),
             Place::Tree(root, rules) => check_tree(self.state, *root, *rules),
         })
     }

@@ -1,5 +1,7 @@
 //! Applies the prices of a plan, and its exceptions from rules and from limit nesting.
 
+use std::cmp::Ordering;
+
 use super::{Done, Parts, within};
 use crate::access::Permission;
 use crate::command::{Command, DeleteQuota, SetPrice, Supplement};
@@ -52,17 +54,29 @@ impl Parts<'_> {
         if let Some(decision) = self.state.exemption(self.state.scope(scope), resource) {
             self.permit(|may| may.quota(&quota.scope))?;
             self.check_room()?;
+            // The event repeats the whole assignment.
+            self.touched += self.state.assignment(scope).map_or(0, |assignment| assignment.quotas.len());
+            self.check_touched()?;
             self.fold(decision);
         }
         Ok(())
     }
 
     /// Exceeding an oversubscribed limit takes the permissions of a forced cut of it.
-    pub(super) fn check_nesting(&mut self, scope: ScopeId, resource: ResourceId) -> Done {
-        if self.oversubscribed.is_empty() {
+    pub(super) fn check_nesting(
+        &mut self,
+        scope: ScopeId,
+        resource: ResourceId,
+        trend: Option<Ordering>,
+    ) -> Done {
+        if self.oversubscribed.is_empty() && trend.is_none() {
             return check_where_it_is(self.state, scope, resource);
         }
-        let forced = exceeded_limits(self.state, scope, resource).map(|(exceeded, conflict)| {
+        // A raise can only worsen an excess above, and a cut only one below.
+        let worsened = exceeded_limits(self.state, scope, resource).filter(|(exceeded, _)| {
+            trend.is_none_or(|trend| if exceeded.id == scope { trend.is_lt() } else { trend.is_gt() })
+        });
+        let forced = worsened.map(|(exceeded, conflict)| {
             self.oversubscribed
                 .contains(&(exceeded.id, resource))
                 .then(|| exceeded.path.clone())

@@ -318,7 +318,7 @@ impl State {
                 self.skip_numbers_through(self.epoch().hold_offset().saturating_add(event.revision));
             }
             Body::AccessChanged(change) => {
-                self.fold_access(change, event.cause.request().map_or("", |(.., signed)| signed))
+                self.fold_access(change, event.cause.request().map_or("", |(.., signed)| signed));
             }
             Body::Automation(automation) => self.fold_automation(automation),
             Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}

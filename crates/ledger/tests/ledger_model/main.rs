@@ -198,9 +198,10 @@ fn the_ledger_does_what_a_naive_ledger_does() {
         4 => Just(Some(ChildPolicy::SumWithinParent)),
     ];
     let version = prop_oneof![2 => Just(OLDEST), 1 => OLDEST + 1..NEWEST, 2 => Just(NEWEST)];
-    let entries = (begin_ms, furnished, version, prop::collection::vec(pair::entry(), ENTRIES));
-    let result = TestRunner::new(config).run(&entries, |(begin_ms, furnished, version, entries)| {
-        let mut pair = Pair::new(begin_ms, furnished, version);
+    let cut_in = prop::option::weighted(0.25, 1..9000i64);
+    let entries = (begin_ms, furnished, version, cut_in, prop::collection::vec(pair::entry(), ENTRIES));
+    let result = TestRunner::new(config).run(&entries, |(begin_ms, furnished, version, cut_in, entries)| {
+        let mut pair = Pair::new(begin_ms, furnished, version, cut_in);
         for entry in &entries {
             pair.run(entry)?;
         }

@@ -123,7 +123,7 @@ pub struct Pair {
 impl Pair {
     /// Scopes are there from the beginning; `furnished`, everything that may be registered and some
     /// quotas, too.
-    pub fn new(begin_ms: u64, furnished: Option<ChildPolicy>, version: u32) -> Self {
+    pub fn new(begin_ms: u64, furnished: Option<ChildPolicy>, version: u32, cut_in: Option<i64>) -> Self {
         let ledger = State::default();
         let mut model = Model::default();
         model.world.furnish(&ledger);
@@ -170,6 +170,15 @@ impl Pair {
             wishes.extend([Wish::Register(SPARE, false), set("a", SPARE, LimitWish::Amount("1"))]);
             wishes.push(Wish::DeleteQuota { target, lent: false, guess: Guess::None });
             wishes.push(set("z", "memory_gb", LimitWish::Amount("10")));
+            // A cut that the limits set next do not fit.
+            let (target, policy) = ((At::Named("a"), "memory_gb"), PolicyWish::plain(LimitWish::Amount("6")));
+            wishes.extend(cut_in.map(|ms| Wish::Set {
+                target,
+                policy,
+                mask: None,
+                at: Some(ms),
+                guess: Guess::None,
+            }));
             wishes.extend(["a/b", "a/e"].map(|path| set(path, "memory_gb", LimitWish::Amount("8"))));
             let policy = PolicyWish::plain(LimitWish::Amount("5"));
             wishes.extend(["small", "large"].map(|name| {

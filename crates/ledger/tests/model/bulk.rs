@@ -150,7 +150,12 @@ impl World {
         let version = self.raise(&place);
         work.first.get_or_insert(self.log.len());
         self.happen(Happened { drains, ..Happened::new("QuotaSet") }, std::slice::from_ref(&place), &before);
-        work.checks.push(Check::Place(place));
+        match old.effective().zip(policy.effective()).filter(|_| self.version >= 14) {
+            None => work.checks.push(Check::Place(place)),
+            Some((old, new)) if new > old => work.checks.push(Check::Above(place)),
+            Some((old, new)) if new < old => work.checks.push(Check::Below(place)),
+            Some(_) => {}
+        }
         work.parts.push(Grant::plain(Granted::Version(version)));
         Ok(())
     }
@@ -175,6 +180,8 @@ impl World {
             match check {
                 Check::Tree(root) => self.check_tree(root)?,
                 Check::Place(place) => self.check_place(place, false)?,
+                Check::Above(place) => self.check_place(place, true)?,
+                Check::Below(place) => self.check_below(place)?,
             }
         }
         if let Some(first) = work.first {
@@ -363,6 +370,8 @@ struct Work {
 
 enum Check {
     Place(Place),
+    Above(Place),
+    Below(Place),
     Tree(String),
 }
 

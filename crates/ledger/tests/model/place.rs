@@ -104,6 +104,10 @@ impl World {
         alone.misfit(place, false)
     }
 
+    pub fn check_below(&self, place: &Place) -> Result<(), Rejection> {
+        self.misfit_below(place).map_or(Ok(()), |other| Err(limit_conflict(place, &other)))
+    }
+
     /// Every limit of a tree.
     pub fn check_tree(&self, root: &str) -> Result<(), Rejection> {
         for scope in self.subtree(root) {

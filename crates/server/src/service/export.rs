@@ -192,7 +192,10 @@ impl Page {
             one.rules.extend(
                 state.rules_at(scope.id).map(|rule| encode_rule(&Named::of(state, rule), &rule.value)),
             );
-            self.add(items + one.rules.len(), one, &export::supplement(state, scope, self.now));
+            let mut supplement = export::supplement(state, scope, self.now);
+            // The manager of a subtree may not set prices, and must be able to apply its export.
+            supplement.prices.retain(|_| within.is_empty());
+            self.add(items + one.rules.len(), one, &supplement);
         }
         Ok(true)
     }

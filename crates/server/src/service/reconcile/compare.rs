@@ -201,7 +201,7 @@ pub(super) fn compare(
             });
         }
     }
-    response.mass_release = totals.mass_release(response.leaked);
+    response.mass_release = totals.mass_release();
     response.skipped = Some(skipped);
     (drift, response)
 }
@@ -209,6 +209,7 @@ pub(super) fn compare(
 #[derive(Default)]
 struct Totals {
     keys: u32,
+    released_keys: u32,
     /// The amounts to release and to keep.
     resources: BTreeMap<Name, (Decimal, Decimal)>,
 }
@@ -220,6 +221,7 @@ impl Totals {
             return;
         }
         self.keys += 1;
+        self.released_keys += u32::from(entry.skip.is_none() && entry.wanted.0.is_empty());
         for (place, amount) in &held.0 {
             let kept = if entry.skip.is_some() { *amount } else { entry.wanted.get(place).min(*amount) };
             let sums = self.resources.entry(place.1.clone()).or_default();
@@ -227,9 +229,9 @@ impl Totals {
         }
     }
 
-    fn mass_release(&self, leaked: u32) -> String {
-        if leaked * 2 > self.keys {
-            return format!("the repair releases {leaked} of {} holds", self.keys);
+    fn mass_release(&self) -> String {
+        if self.released_keys * 2 > self.keys {
+            return format!("the repair releases {} of {} holds", self.released_keys, self.keys);
         }
         let most = self.resources.iter().find(|(_, (released, kept))| released > kept);
         most.map_or_else(String::new, |(resource, &(released, kept))| {

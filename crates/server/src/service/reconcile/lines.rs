@@ -37,7 +37,7 @@ pub(super) fn amount(
     notes: &mut Notes,
 ) -> Result<Decimal, Malformed> {
     let mut note = |cause| {
-        notes.0.entry(cause).or_insert_with(|| (format!("{} {text:?} of {key}", resource.name), 0)).1 += 1
+        notes.0.entry(cause).or_insert_with(|| (format!("{} {text:?} of {key}", resource.name), 0)).1 += 1;
     };
     if NOTHING.iter().any(|word| word.eq_ignore_ascii_case(text)) {
         note("a missing amount counts as 0");
@@ -48,7 +48,12 @@ pub(super) fn amount(
     let amount = match Quantity::parse(text).and_then(|quantity| quantity.convert(target)) {
         Ok(plain) => number::parse("amount", &plain)?,
         Err(problem) => kubernetes::rounded_up(text, target)
-            .inspect(|_| note("rounded up to the byte, or to the decimals of the resource"))
+            .inspect(|_| match text.strip_suffix('m') {
+                Some(digits) if digits.len() <= 6 => {
+                    note("rounded up: m means thousandths, and mebibytes are Mi");
+                }
+                _ => note("rounded up to the byte, or to the decimals of the resource"),
+            })
             .ok_or_else(|| Malformed::new("amount", format!("{:?} {problem}", truncate(text, 64))))?,
     };
     Amount::new(amount, resource.decimals).map_err(|error| Malformed::new("amount", error))?;

@@ -10,6 +10,7 @@ use quorate_proto::v1;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::change::is_repeat;
 use super::quota;
 use crate::api::http::call::Call;
 use crate::api::http::json::names;
@@ -29,6 +30,12 @@ pub(super) async fn complete(
     let Some(given) = command.policy.as_ref().and_then(|policy| policy.autoscale.as_deref()) else {
         return Ok(command);
     };
+    // An older release sends the patch as it is.
+    match is_repeat(call, &command).await {
+        Ok(true) => return Ok(command),
+        Ok(false) | Err(Failure::Malformed(_)) => {}
+        Err(failure) => return Err(failure),
+    }
     // A retry is the same command only if it is made of the quota that its first attempt saw.
     let before = first_revision(call, &command).await?.map(|first| first.saturating_sub(1));
     let read = before.map(|revision| v1::Read { kind: Some(v1::read::Kind::AtRevision(revision)) });
@@ -38,8 +45,9 @@ pub(super) async fn complete(
         Err(Failure::Rejected { .. }) => return Ok(command),
         found => found?,
     };
-    if let Some(present) = found.autoscale {
-        let merged = merge(call, &present, given);
+    if let Some(merged) = found.autoscale.map(|present| merge(call, &present, given))
+        && merged != *given
+    {
         command.policy.get_or_insert_default().autoscale = Some(Box::new(merged));
         command.if_version.get_or_insert(found.version);
     }

@@ -166,7 +166,7 @@ fn command_of(call: &Call) -> Result<v1::SetQuotaRequest, Problem> {
 }
 
 /// Whether a command has an outcome under its key already.
-async fn is_repeat(call: &Call, command: &v1::SetQuotaRequest) -> Result<bool, Failure> {
+pub(super) async fn is_repeat(call: &Call, command: &v1::SetQuotaRequest) -> Result<bool, Failure> {
     if command.key.is_empty() {
         return Ok(false);
     }
