@@ -19,7 +19,7 @@ pub enum QuotaCommand {
     Set(Box<SetArgs>),
     /// Add to or take from a limit that is an amount
     Adjust(AdjustArgs),
-    /// Remove a quota; what is taken stays counted
+    /// Remove a quota; holds and lifetime totals stay counted, the use of its period does not
     Delete(ChangeArgs),
     /// Admit nothing new at or below the scope until unlocked
     Lock(LockArgs),

@@ -38,6 +38,9 @@ struct Changes {
     /// How many holds one log entry charges for time or for a new price
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::AccrualBatch.range()))]
     accrual_batch: Option<u64>,
+    /// How far ahead a tenant's booking may end; 0s for any time
+    #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse)]
+    booking_horizon: Option<u64>,
 }
 
 fn key_window(text: &str) -> Result<u64, String> {
@@ -51,8 +54,15 @@ fn key_window(text: &str) -> Result<u64, String> {
 
 impl SettingsArgs {
     fn asked(&self) -> Option<v1::ClusterSettings> {
-        let Changes { request_capacity, key_window, key_capacity, scope_limit, hold_limit, accrual_batch } =
-            self.changes;
+        let Changes {
+            request_capacity,
+            key_window,
+            key_capacity,
+            scope_limit,
+            hold_limit,
+            accrual_batch,
+            booking_horizon,
+        } = self.changes;
         Some(v1::ClusterSettings {
             request_capacity,
             key_window_ms: key_window,
@@ -60,6 +70,7 @@ impl SettingsArgs {
             scope_limit,
             hold_limit,
             accrual_batch,
+            booking_horizon_ms: booking_horizon,
         })
         .filter(|asked| *asked != v1::ClusterSettings::default())
     }
@@ -99,6 +110,7 @@ fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
         scope_limit,
         hold_limit,
         accrual_batch,
+        booking_horizon_ms,
     } = settings.copied().unwrap_or_default();
     let all = [
         ("request-capacity", request_capacity.map(|count| count.to_string())),
@@ -107,6 +119,7 @@ fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
         ("scope-limit", scope_limit.map(|count| count.to_string())),
         ("hold-limit", hold_limit.map(|count| count.to_string())),
         ("accrual-batch", accrual_batch.map(|count| count.to_string())),
+        ("booking-horizon", booking_horizon_ms.map(span_text)),
     ];
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }

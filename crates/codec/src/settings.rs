@@ -13,6 +13,7 @@ fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64
         Setting::ScopeLimit => &mut message.scope_limit,
         Setting::HoldLimit => &mut message.hold_limit,
         Setting::AccrualBatch => &mut message.accrual_batch,
+        Setting::BookingHorizon => &mut message.booking_horizon_ms,
     }
 }
 

@@ -4,7 +4,7 @@
 
 use crate::access::PrincipalName;
 use crate::decide::pending;
-use crate::quota::PolicyField;
+use crate::quota::{Planned, PolicyField};
 use crate::{Body, Command, Event, Grant, Labels, Limit, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most notes of one request.
@@ -31,12 +31,38 @@ impl State {
     /// The grant of an event with its notes, once the whole request is folded.
     #[inline]
     pub(crate) fn with_notes(&mut self, grant: Grant, command: &Command, event: &Event) -> Grant {
+        // The answer of a single command has a field for them.
+        if let Body::Annotated(annotated) = &event.body
+            && let Body::QuotaSet { scope, .. } = annotated.body
+            && event.part.is_some()
+            && !annotated.broken.is_empty()
+        {
+            let ids: Vec<_> = annotated.broken.iter().map(ToString::to_string).collect();
+            self.note_at(event, scope, &format!("no longer has room for these bookings: {}", ids.join(", ")));
+        }
         match event.body.plain() {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(command, event)) {
                     self.note_removed(event, *scope, *resource, previous, policy);
                 }
                 self.note_conflicts(event, *scope, *resource);
+            }
+            Body::QuotaScheduled { scope, resource, item, .. } => {
+                let old = self
+                    .find_scope(*scope)
+                    .and_then(|scope| scope.quota(*resource))
+                    .map(|quota| quota.policy.clone());
+                if let (Some(old), Planned::Change { policy, fields: None }) = (old, &item.plan) {
+                    self.note_removed(event, *scope, *resource, &old, policy);
+                }
+            }
+            Body::QuotaDeleted { scope, resource, previous, .. } if previous.timing().period.is_some() => {
+                let name = &self.resource(*resource).name;
+                self.note_at(
+                    event,
+                    *scope,
+                    &format!("{name} loses the use of its period: a new quota starts at 0"),
+                );
             }
             Body::QuotaTransferred { from, to, resource, .. } => {
                 [from, to].into_iter().for_each(|side| self.note_conflicts(event, side.scope, *resource));
@@ -91,6 +117,13 @@ impl State {
         }
     }
 
+    /// A later part may have deleted the scope.
+    fn note_at(&mut self, event: &Event, scope: ScopeId, text: &str) {
+        if let Some(path) = self.find_scope(scope).map(|scope| scope.path.clone()) {
+            self.add_note(event, Note { text: format!("{path} {text}"), scope: Some(path) });
+        }
+    }
+
     fn note_conflicts(&mut self, event: &Event, scope: ScopeId, resource: ResourceId) {
         if self.notes.len() >= MAX_NOTES {
             return;
@@ -109,10 +142,9 @@ impl State {
         old: &Policy,
         new: &Policy,
     ) {
-        let Some(scope) = self.find_scope(scope).filter(|_| old.has_terms()).map(|scope| scope.path.clone())
-        else {
+        if !old.has_terms() {
             return;
-        };
+        }
         let plain = Policy::new(Limit::Inherit, Default::default());
         let has =
             |policy, field| field != PolicyField::Limit && plain.changed(policy, Some(&[field])) != plain;
@@ -120,12 +152,14 @@ impl State {
             PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| has(old, *field) && !has(new, *field));
         let names: Vec<&str> = removed.map(|(_, name)| name).collect();
         if !names.is_empty() {
+            let verb =
+                if matches!(event.body.plain(), Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
             let text = format!(
-                "{scope} {} lost these settings: {}; a patch (--patch) keeps the settings that it does not name",
+                "{} {verb} these settings: {}; a patch (--patch) keeps the settings that it does not name",
                 self.resource(resource).name,
                 names.join(", ")
             );
-            self.add_note(event, Note { scope: Some(scope), text });
+            self.note_at(event, scope, &text);
         }
     }
 }
@@ -133,6 +167,7 @@ impl State {
 fn replaces_policy(command: &Command, event: &Event) -> bool {
     match command.unkeyed() {
         Command::SetQuota(set) => set.fields.is_none(),
+        Command::ApplyTemplate(_) => true,
         Command::Forced(forced) => replaces_policy(forced.command(), event),
         Command::Batch(batch) => {
             let part = event.part.and_then(|part| batch.commands().get(part.index as usize));

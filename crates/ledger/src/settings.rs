@@ -27,6 +27,8 @@ pub enum Setting {
     HoldLimit,
     /// How many holds one log entry charges for time or for a new price.
     AccrualBatch,
+    /// How far ahead a tenant's booking may end, in milliseconds; 0 for any time.
+    BookingHorizon,
 }
 
 /// A default is a rule: it never changes within a cluster version.
@@ -46,6 +48,7 @@ impl Setting {
         Self::ScopeLimit,
         Self::HoldLimit,
         Self::AccrualBatch,
+        Self::BookingHorizon,
     ];
 
     #[inline]
@@ -57,6 +60,7 @@ impl Setting {
             Self::ScopeLimit => ("scope_limit", 1, 10_000, 1_000_000_000),
             Self::HoldLimit => ("hold_limit", 0, 0, 1_000_000_000),
             Self::AccrualBatch => ("accrual_batch", 1, 8_192, 1_000_000_000),
+            Self::BookingHorizon => ("booking_horizon_ms", 0, 0, 36_600 * DAY_MS),
         };
         Bounds { field, least, default, most }
     }
@@ -65,7 +69,7 @@ impl Setting {
     #[doc(hidden)]
     pub const fn since(self) -> Version {
         match self {
-            Self::HoldLimit | Self::AccrualBatch => 14,
+            Self::HoldLimit | Self::AccrualBatch | Self::BookingHorizon => 14,
             _ => 13,
         }
     }
@@ -123,6 +127,7 @@ impl Settings {
     /// A default would also bind upgraded clusters.
     pub(super) fn begin_new_ledger(&mut self) {
         self.0.insert(Setting::HoldLimit, 100_000);
+        self.0.insert(Setting::BookingHorizon, 366 * DAY_MS);
     }
 
     pub(super) fn update(&mut self, changed: &Self) {

@@ -54,7 +54,11 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
         revoke.cascade.then_some((14, "a cascading revocation"))
     } else if let Some(update) = request.downcast_ref::<v1::UpdateClusterSettingsRequest>() {
         let settings = update.settings.as_ref()?;
-        settings.hold_limit.or(settings.accrual_batch).map(|_| (14, "a hold limit or an accrual batch"))
+        settings
+            .hold_limit
+            .or(settings.accrual_batch)
+            .or(settings.booking_horizon_ms)
+            .map(|_| (14, "this setting"))
     } else if let Some(apply) = request.downcast_ref::<v1::ApplyPlanRequest>() {
         plan(&apply.plan)
     } else {

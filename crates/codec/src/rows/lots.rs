@@ -13,6 +13,8 @@ pub(super) fn encode(scope: ScopeId, resource: ResourceId, lots: &[Lot]) -> stor
     let lot = |lot: &Lot| storage::LotRow {
         revision: lot.revision,
         merged: lot.is_merged,
+        unclaimed: lot.unclaimed.to_string(),
+        refunded: lot.refunded.to_string(),
         first_ms: lot.times.0,
         last_ms: lot.times.1,
         units: lot.units.to_string(),
@@ -20,6 +22,7 @@ pub(super) fn encode(scope: ScopeId, resource: ResourceId, lots: &[Lot]) -> stor
             budget_id: paid.budget.0,
             price: paid.price.normalize().to_string(),
             units: paid.units.to_string(),
+            baseline: paid.baseline.to_string(),
         }),
         meter_scope_ids: lot.meters.iter().map(|scope| scope.0).collect(),
     };
@@ -31,12 +34,14 @@ pub(super) fn decode(row: storage::LotsRow) -> Result<Row, Corrupt> {
         let budget = ResourceId(row.budget_id);
         let price = Some(decode_number(&row.price)?).filter(rust_decimal::Decimal::is_sign_positive);
         let price = price.ok_or_else(|| Corrupt::new(WHAT, "a lot's price is negative"))?;
-        Ok(Paid { budget, price, units: units(&row.units)? })
+        Ok(Paid { budget, price, units: units(&row.units)?, baseline: units(&row.baseline)? })
     };
     let lot = |row: storage::LotRow| {
         Ok(Lot {
             revision: row.revision,
             is_merged: row.merged,
+            unclaimed: units(&row.unclaimed)?,
+            refunded: units(&row.refunded)?,
             times: (row.first_ms, row.last_ms),
             units: units(&row.units)?,
             paid: row.paid.map(paid).transpose()?,
@@ -48,11 +53,12 @@ pub(super) fn decode(row: storage::LotsRow) -> Result<Row, Corrupt> {
 }
 
 pub(super) fn encode_receipt(hold_id: HoldId, receipt: &Receipt) -> storage::ReceiptRow {
-    let claim = |&Claim { place: (scope, resource), revision, units }| storage::ClaimRow {
+    let claim = |&Claim { place: (scope, resource), revision, units, baseline }| storage::ClaimRow {
         scope_id: scope.0,
         resource_id: resource.0,
         revision,
         units: units.to_string(),
+        baseline: baseline.to_string(),
     };
     let payers = receipt.payers.iter().map(ToString::to_string).collect();
     storage::ReceiptRow { hold_id, claims: receipt.claims.iter().map(claim).collect(), payers }
@@ -61,7 +67,12 @@ pub(super) fn encode_receipt(hold_id: HoldId, receipt: &Receipt) -> storage::Rec
 pub(super) fn decode_receipt(row: storage::ReceiptRow) -> Result<Row, Corrupt> {
     let claim = |row: storage::ClaimRow| {
         let place = (ScopeId(row.scope_id), ResourceId(row.resource_id));
-        Ok(Claim { place, revision: row.revision, units: units(&row.units)? })
+        Ok(Claim {
+            place,
+            revision: row.revision,
+            units: units(&row.units)?,
+            baseline: units(&row.baseline)?,
+        })
     };
     let claims = row.claims.into_iter().map(claim).collect::<Result<_, Corrupt>>()?;
     Ok(Row::Receipt(

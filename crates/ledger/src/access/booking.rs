@@ -12,8 +12,10 @@ use crate::booking::{BookedLine, Booking};
 use crate::calendar::Window;
 use crate::decide::quota_name;
 use crate::event::EventLine;
+
 use crate::price::Flow;
 use crate::quota::Planned;
+use crate::settings::Setting;
 use crate::{Amount, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
 impl<'a> Permit<'a> {
@@ -46,7 +48,28 @@ impl<'a> Permit<'a> {
                 budgets.extend(enforced.map(|(scope, quota)| ((scope.id, budget), quota)));
             }
         }
-        budgets.into_iter().try_for_each(|(place, quota)| self.check_budget(place, quota, &lines, windows))
+        budgets
+            .into_iter()
+            .try_for_each(|(place, quota)| self.check_budget(place, quota, &lines, windows))?;
+        self.check_horizon(windows)
+    }
+
+    /// Until its window, a booking keeps out every hold without a time to live.
+    fn check_horizon(self, windows: &[Window]) -> Allowed {
+        let horizon = self.state.settings().get(Setting::BookingHorizon);
+        if horizon == 0
+            || !self.rights.is_confined()
+            || windows.iter().all(|window| window.end.saturating_sub(self.now) <= horizon)
+        {
+            return Ok(());
+        }
+        Err(refusal(
+            "BOOKING_TOO_FAR",
+            format!(
+                "a booking must end within {} h; an administrator can raise that: quorate cluster settings --booking-horizon DURATION",
+                i128::from(horizon) / HOUR
+            ),
+        ))
     }
 
     /// The quotas on a path that the principal can neither change nor force.

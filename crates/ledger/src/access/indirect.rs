@@ -6,7 +6,11 @@ use crate::automation::AutomationEvent;
 use crate::command::Resize;
 use crate::price::COST;
 use crate::quota::Planned;
-use crate::{Body, Limit, Path, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::{Body, Limit, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId};
+
+fn governs(scope: &Scope, resource: ResourceId) -> bool {
+    scope.quota(resource).is_some_and(|quota| quota.policy.limit != Limit::Inherit)
+}
 
 impl Permit<'_> {
     /// Correcting budget that another principal committed is a refund.
@@ -37,11 +41,18 @@ impl Permit<'_> {
             }
             Body::BookingCreated { lines, windows, .. } => self.new_booking(lines, windows),
             Body::QuotaSet { scope, resource, policy, .. } => {
-                self.first_limit(*scope, *resource, policy.limit)
+                self.topmost_limit(*scope, *resource, |_| policy.clone())
+            }
+            Body::QuotaDeleted { scope, resource, .. } => {
+                self.topmost_limit(*scope, *resource, |old| old.with_limit(Limit::Inherit))
             }
             Body::QuotaScheduled { scope, resource, item, .. } => match &item.plan {
-                Planned::Change { policy, .. } => self.first_limit(*scope, *resource, policy.limit),
-                Planned::Override { limit, .. } => self.first_limit(*scope, *resource, *limit),
+                Planned::Change { policy, fields } => {
+                    self.topmost_limit(*scope, *resource, |old| old.changed(policy, fields.as_deref()))
+                }
+                Planned::Override { limit, .. } => {
+                    self.topmost_limit(*scope, *resource, |old| old.with_limit(*limit))
+                }
             },
             Body::Automation(event) => {
                 let AutomationEvent::RulePut(named, rule) = &**event else { return Ok(()) };
@@ -53,7 +64,10 @@ impl Permit<'_> {
                 template
                     .quotas
                     .iter()
-                    .try_for_each(|(resource, policy)| self.first_limit(scope.id, *resource, policy.limit))
+                    .filter(|(resource, policy)| {
+                        policy.limit != Limit::Inherit && self.is_unbounded(Some(scope.id), *resource)
+                    })
+                    .try_for_each(|(resource, _)| self.lift(scope.id, *resource))
             }
             Body::ScopeDeleted { scope, .. } => state.subtree(*scope).try_for_each(|gone| self.shed(gone)),
             Body::ScopeMoved { scope, to, .. } => {
@@ -64,25 +78,57 @@ impl Permit<'_> {
                     state.path_up(*scope).skip(1).filter(|above| !state.is_within(parent.id, above.id));
                 let mut entered = state.path_up(parent.id).filter(|above| !state.is_within(*scope, above.id));
                 left.try_for_each(|above| self.shed(above))?;
+                let from = state.scope(*scope).parent;
+                for moved in state.subtree(*scope) {
+                    for resource in moved.accounts().iter().map(|account| account.resource) {
+                        if governs(moved, resource)
+                            && self.is_unbounded(Some(parent.id), resource)
+                            && !self.is_unbounded(from, resource)
+                        {
+                            self.lift(parent.id, resource)?;
+                        }
+                    }
+                }
                 entered.try_for_each(|above| self.reprice(above))
             }
             _ => Ok(()),
         }
     }
 
-    /// A path without a limit admits nothing, so its first limit raises that of the whole tenant.
-    fn first_limit(self, scope: ScopeId, resource: ResourceId, limit: Limit) -> Allowed {
-        let governs =
-            |above: &Scope| above.quota(resource).is_some_and(|quota| quota.policy.limit != Limit::Inherit);
-        // Cost is charged without a limit too, so its first one only restricts.
-        if limit == Limit::Inherit
-            || self.state.resource(resource).name.as_str() == COST
-            || self.rights.top().has(Permission::Quotas)
-            || self.state.path_up(scope).any(governs)
-        {
+    /// A path without a limit admits nothing, so the topmost limit of a path bounds the whole tenant.
+    fn topmost_limit(self, id: ScopeId, resource: ResourceId, change: impl Fn(&Policy) -> Policy) -> Allowed {
+        let (state, scope) = (self.state, self.state.scope(id));
+        if !self.is_unbounded(scope.parent, resource) {
             return Ok(());
         }
-        let action = format!("setting the first limit of {} on a path", self.state.resource(resource).name);
+        let absent = Policy::new(Limit::Inherit, Default::default());
+        let old = scope.quota(resource).map_or(&absent, |quota| &quota.policy);
+        let new = change(old);
+        let restricts = match (old.limit, new.limit) {
+            (Limit::Inherit, Limit::Inherit) => true,
+            (Limit::Unlimited, Limit::Amount(_)) => old.with_limit(new.limit) == new,
+            (_, Limit::Inherit) => !state.subtree(id).skip(1).any(|below| governs(below, resource)),
+            (Limit::Amount(before), Limit::Amount(after)) => {
+                after <= before && old.with_limit(new.limit) == new
+            }
+            _ => false,
+        };
+        if restricts { Ok(()) } else { self.lift(id, resource) }
+    }
+
+    /// Whether a tenant's limit below a scope would have none above it. Cost is charged without a limit too, so its limits
+    /// only restrict.
+    fn is_unbounded(self, scope: Option<ScopeId>, resource: ResourceId) -> bool {
+        !self.rights.top().has(Permission::Quotas)
+            && self.state.resource(resource).name.as_str() != COST
+            && scope.is_none_or(|scope| !self.state.path_up(scope).any(|above| governs(above, resource)))
+    }
+
+    fn lift(self, scope: ScopeId, resource: ResourceId) -> Allowed {
+        let action = format!(
+            "setting or lifting the topmost limit of {} on a path",
+            self.state.resource(resource).name
+        );
         self.also(Permission::OwnLimit, Some(&self.state.scope(scope).path), &action)
     }
 

@@ -35,6 +35,10 @@ pub struct Lot {
     pub meters: Vec<ScopeId>,
     /// Whether lots of different terms were merged into it, on the worst of them.
     pub is_merged: bool,
+    /// Its newest units, on which no hold and no priced lot has a claim.
+    pub unclaimed: i128,
+    /// The total that refunds took beyond `unclaimed`. A refund names no spend, so it counts against every earlier claim.
+    pub refunded: i128,
 }
 
 /// The cost of a lot. It lies in the scope's lot of `budget` that spans the same revision.
@@ -43,6 +47,8 @@ pub struct Paid {
     pub budget: ResourceId,
     pub price: Decimal,
     pub units: i128,
+    /// As in [`Claim`].
+    pub baseline: i128,
 }
 
 /// The committed budget of a live hold.
@@ -60,6 +66,15 @@ pub struct Claim {
     pub place: (ScopeId, ResourceId),
     pub revision: Revision,
     pub units: i128,
+    /// The part of the lot's `refunded` that does not count against it.
+    pub baseline: i128,
+}
+
+impl Lot {
+    /// The units of a claim that no refund can have taken.
+    fn backed(&self, units: i128, baseline: i128) -> i128 {
+        (units - (self.refunded - baseline).max(0)).max(0)
+    }
 }
 
 /// The index of the lot that spans a revision.
@@ -70,6 +85,11 @@ fn spanning(lots: &[Lot], revision: Revision) -> Option<usize> {
 impl State {
     fn lots_at(&self, place: Place) -> &[Lot] {
         self.lots.get(&place).map_or(&[], Vec::as_slice)
+    }
+
+    /// The baseline of a claim on the newest lot.
+    fn baseline(&self, place: Place) -> i128 {
+        self.lots_at(place).last().map_or(0, |lot| lot.refunded)
     }
 
     /// The start of a meter's current period, if that still counts the spends of a revision.
@@ -119,13 +139,21 @@ impl State {
         };
         for (place, mut lots) in self.lots.clone() {
             for lot in &mut lots {
-                scale(place.1, &mut lot.units);
-                lot.paid.iter_mut().for_each(|paid| scale(paid.budget, &mut paid.units));
+                for units in [&mut lot.units, &mut lot.unclaimed, &mut lot.refunded] {
+                    scale(place.1, units);
+                }
+                if let Some(paid) = &mut lot.paid {
+                    scale(paid.budget, &mut paid.units);
+                    scale(paid.budget, &mut paid.baseline);
+                }
             }
             self.set_lots(place, lots);
         }
         for (hold, mut receipt) in self.receipts.clone() {
-            receipt.claims.iter_mut().for_each(|claim| scale(claim.place.1, &mut claim.units));
+            for claim in &mut receipt.claims {
+                scale(claim.place.1, &mut claim.units);
+                scale(claim.place.1, &mut claim.baseline);
+            }
             self.set_receipt(hold, receipt);
         }
     }

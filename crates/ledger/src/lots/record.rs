@@ -85,7 +85,12 @@ impl State {
 
     /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
     pub(crate) fn record_spends(&mut self, event: &Event, spends: Spends, time: LogTime) {
-        let Spends { mut lines, charges, reversal: Reversal { lots, mut receipt, unknown, .. } } = spends;
+        let Spends { mut lines, charges, reversal: Reversal { lots, mut receipt, unknown, notes, .. } } =
+            spends;
+        for ((scope, budget), text) in notes {
+            self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
+        }
+        let is_hold_live = hold_of(event.body.plain()).is_some_and(|hold| self.hold(hold).is_some());
         unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
         lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
         lines.retain(|_, units| *units > 0);
@@ -99,11 +104,17 @@ impl State {
         for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
             let paid = cost.and_then(|budget| {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
-                Some(Paid { budget, price: self.tariff().price(scope, priced, budget, time)?, units })
+                Some(Paid {
+                    budget,
+                    price: self.tariff().price(scope, priced, budget, time)?,
+                    units,
+                    baseline: self.baseline((scope, budget)),
+                })
             });
             let meters = self.enter_meters(place, time);
             let is_plain = meters.is_empty() && charges.is_empty() && !self.lots.contains_key(&place);
             if !is_plain {
+                let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
                 self.add_lot(
                     place,
                     Lot {
@@ -113,6 +124,8 @@ impl State {
                         paid,
                         meters,
                         is_merged: false,
+                        unclaimed: if is_claimed { 0 } else { units },
+                        refunded: 0,
                     },
                 );
             }
@@ -130,6 +143,7 @@ impl State {
             place,
             revision: event.revision,
             units,
+            baseline: self.baseline(place),
         }));
         receipt.claims = self.live_claims(hold, &receipt.claims);
         self.set_receipt(hold, receipt);
@@ -192,6 +206,9 @@ impl State {
         lots.dedup_by(|later, earlier| {
             let are_alike = later.meters == earlier.meters && terms(later) == terms(earlier);
             if are_alike {
+                if let Some((earlier, later)) = earlier.paid.as_mut().zip(later.paid) {
+                    earlier.baseline = earlier.baseline.max(later.baseline - earlier.units);
+                }
                 earlier.absorb(later);
             }
             are_alike
@@ -218,8 +235,12 @@ impl State {
                 let revision = lots[index].revision;
                 left -= units;
                 match live.last_mut().filter(|last| (last.place, last.revision) == (place, revision)) {
-                    Some(last) => last.units += units,
-                    None => live.push(Claim { place, revision, units }),
+                    // Refunds between the two claims took at most the earlier one.
+                    Some(last) => {
+                        last.baseline = claim.baseline.max(last.baseline - units);
+                        last.units += units;
+                    }
+                    None => live.push(Claim { revision, units, ..*claim }),
                 }
             }
         }
@@ -233,6 +254,8 @@ impl Lot {
     fn absorb(&mut self, later: &Self) -> &mut Self {
         self.times.1 = self.times.1.max(later.times.1);
         self.units += later.units;
+        self.unclaimed = later.unclaimed + if later.unclaimed == later.units { self.unclaimed } else { 0 };
+        self.refunded = (self.refunded + later.refunded).min(MAX_TOTAL);
         self.is_merged |= later.is_merged;
         self.meters.retain(|meter| later.meters.contains(meter));
         self.paid = self.paid.zip(later.paid).filter(|(one, other)| one.budget == other.budget).map(

@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::{Lot, Receipt, spanning};
+use super::{Claim, Lot, Paid, Receipt, spanning};
 use crate::billing::CostKey;
 use crate::booking::timeline::Place;
+use crate::bounds::MAX_TOTAL;
 use crate::decide::spend::own_spend;
 use crate::price::COST;
 use crate::{Hold, LogTime, State};
+
+const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
+const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
 
 /// The spends that are taken back first.
 #[derive(Clone, Copy)]
@@ -26,8 +30,10 @@ pub(crate) struct Reversal {
     pub(crate) costs: BTreeMap<CostKey, i128>,
     /// By meter: the change of its period, less the change of its lifetime total.
     pub(crate) offsets: BTreeMap<Place, i128>,
-    /// By line: the units that were unrecorded, in a merged lot, or cost that was refunded by itself.
+    /// By line: the units that were unrecorded, or in a merged lot.
     pub(super) unknown: BTreeMap<Place, i128>,
+    /// Other reasons for returning less.
+    pub(super) notes: BTreeMap<Place, &'static str>,
     pub(super) lots: BTreeMap<Place, Vec<Lot>>,
     pub(super) receipt: Receipt,
 }
@@ -53,6 +59,14 @@ impl State {
             Selection::At(time) => reversing.spent_at = time,
             Selection::Of(hold) => {
                 reversing.done.receipt = self.receipts.get(&hold.id).cloned().unwrap_or_default();
+                for Claim { place, revision, units, baseline } in &reversing.done.receipt.claims {
+                    let lots = self.lots_at(*place);
+                    if spanning(lots, *revision)
+                        .is_some_and(|index| lots[index].backed(*units, *baseline) < *units)
+                    {
+                        reversing.done.notes.insert(*place, REFUNDED);
+                    }
+                }
             }
         }
         // Lines of cost go first: the cost of another line gets only the rest.
@@ -82,9 +96,9 @@ impl Reversing<'_> {
         if let Some((earlier, later)) = lots[..end].last().zip(lots.get(end)) {
             end += usize::from(later.times.0 - time < time.saturating_sub(earlier.times.1));
         }
-        (0..end).rev().for_each(|index| left -= self.draw(place, index, left));
+        (0..end).rev().for_each(|index| left -= self.draw_refund(place, index, left));
         left -= self.unknown(place, left.min(unrecorded));
-        (end..lots.len()).for_each(|index| left -= self.draw(place, index, left));
+        (end..lots.len()).for_each(|index| left -= self.draw_refund(place, index, left));
         left
     }
 
@@ -95,8 +109,10 @@ impl Reversing<'_> {
         let mut claims = std::mem::take(&mut self.done.receipt.claims);
         for claim in claims.iter_mut().rev().filter(|claim| claim.place == place) {
             unclaimed -= claim.units;
-            let drawn = spanning(self.state.lots_at(place), claim.revision)
-                .map_or(0, |index| self.draw(place, index, left.min(claim.units)));
+            let drawn = spanning(self.state.lots_at(place), claim.revision).map_or(0, |index| {
+                let backed = self.lot(place, index).backed(claim.units, claim.baseline);
+                self.draw(place, index, left.min(backed))
+            });
             claim.units -= drawn;
             left -= drawn;
         }
@@ -109,6 +125,20 @@ impl Reversing<'_> {
         units
     }
 
+    fn lot(&mut self, place: Place, index: usize) -> &mut Lot {
+        &mut self.done.lots.entry(place).or_insert_with(|| self.state.lots_at(place).to_vec())[index]
+    }
+
+    fn draw_refund(&mut self, place: Place, index: usize, most: i128) -> i128 {
+        let spent_at = self.spent_at;
+        let lot = self.lot(place, index);
+        let units = most.min(lot.units);
+        let unclaimed = if spent_at < lot.times.1 { 0 } else { units.min(lot.unclaimed) };
+        lot.unclaimed -= unclaimed;
+        lot.refunded = (lot.refunded + units - unclaimed).min(MAX_TOTAL);
+        self.draw(place, index, units)
+    }
+
     /// Takes up to `most` units out of a lot, with their cost, and returns how many.
     fn draw(&mut self, place @ (scope, priced): Place, index: usize, most: i128) -> i128 {
         let state = self.state;
@@ -118,12 +148,16 @@ impl Reversing<'_> {
             return 0;
         }
         lot.units -= units;
+        lot.unclaimed = lot.unclaimed.min(lot.units);
         if lot.is_merged {
             *self.done.unknown.entry(place).or_default() += units;
         }
         for meter in lot.meters.iter().map(|scope| (*scope, priced)) {
-            if state.still_counts(meter, lot.revision, self.now).is_some_and(|start| start <= self.spent_at) {
+            let Some(start) = state.still_counts(meter, lot.revision, self.now) else { continue };
+            if start <= self.spent_at {
                 *self.done.offsets.entry(meter).or_default() -= units;
+            } else {
+                self.done.notes.insert(place, BACKDATED);
             }
         }
         let Some(paid) = &mut lot.paid else { return units };
@@ -131,11 +165,14 @@ impl Reversing<'_> {
         let cost_of = |units| state.cost_of(priced, units, paid.price, paid.budget);
         let spare = (paid.units - cost_of(lot.units)).max(0);
         let cost = if lot.units == 0 { spare } else { spare.min(cost_of(units)) };
+        let Paid { budget, units: claimed, baseline, .. } = *paid;
         paid.units -= cost;
-        let budget = paid.budget;
         if let Some(index) = spanning(state.lots_at((scope, budget)), lot.revision) {
-            let (owed, cost) = (cost, self.draw((scope, budget), index, cost));
-            self.unknown((scope, budget), owed - cost);
+            let backed = self.lot((scope, budget), index).backed(claimed, baseline);
+            let (owed, cost) = (cost, self.draw((scope, budget), index, cost.min(backed)));
+            if cost < owed {
+                self.done.notes.insert((scope, budget), REFUNDED);
+            }
             self.lower_totals((scope, budget), cost);
             *self.done.costs.entry(CostKey { scope, priced, budget }).or_default() += cost;
         }

@@ -283,3 +283,42 @@ fn commands_may_overtake_a_backlog_of_accruals() {
 fn the_journal_finds_the_errors_of_version_13() {
     assert!((0..10).all(|seed| run(13, seed).is_err()));
 }
+
+#[test]
+fn a_correction_never_returns_what_a_refund_took() {
+    for seed in 0..200 {
+        let Run { mut ledger, mut rng, .. } = Run::new(quorate_ledger::version::NEWEST, seed);
+        ledger.grant("price api_calls 1");
+        let cost = ledger.state.resource_id(&Name::parse("cost_usd").unwrap()).unwrap();
+        let mut spends: Vec<(Option<HoldId>, u64)> = vec![(None, 1)];
+        ledger.grant("consume acme@api_calls=1");
+        for _ in 0..40 {
+            let (units, index) = (rng.random_range(1..30), rng.random_range(0..spends.len()));
+            let total: u64 = spends.iter().map(|spend| spend.1).sum();
+            match (rng.random_range(0..4), spends[index]) {
+                (0, _) if units <= total => {
+                    ledger.grant(&format!("refund acme@api_calls={units}"));
+                    spends.iter_mut().rev().fold(units, |left, spend| {
+                        let back = left.min(spend.1);
+                        spend.1 -= back;
+                        left - back
+                    });
+                }
+                (1, (Some(hold), left)) => {
+                    ledger.ask(&format!("resize {hold} acme@api_calls=0"));
+                    let account =
+                        ledger.state.scope_at(&Path::parse("acme").unwrap()).unwrap().account(cost).unwrap();
+                    let back = total - u64::try_from(account.used.number()).unwrap();
+                    assert!(back <= left, "seed {seed}: {back} came back of {left}");
+                    spends[index] = (None, left - back);
+                }
+                (2, _) => spends
+                    .push((Some(ledger.grant(&format!("reserve acme@api_calls={units} commit"))), units)),
+                _ => {
+                    ledger.grant(&format!("consume acme@api_calls={units}"));
+                    spends.push((None, units));
+                }
+            }
+        }
+    }
+}

@@ -25,6 +25,7 @@
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
 //! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N] [hold_limit=N] [accrual_batch=N]
+//!     [booking_horizon=DURATION]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -253,6 +254,9 @@ scripts! {
     a_tenant_cannot_multiply_its_limits: "auth_tenant_limits",
     a_tenant_books_within_its_ttl_and_budget: "auth_bookings",
     downgrades_hold_and_reveal_nothing: "downgrades",
+    a_spend_is_returned_once: "double_refunds",
+    the_topmost_limit_bounds_a_tenant: "auth_topmost_limit",
+    notes_name_side_effects: "side_effect_notes",
     accruals_go_in_batches: "accrual_backlog",
     the_last_administrator_stays: "auth_last_admin",
     the_rule_with_precedence_wins_and_says_why: "rule_precedence",

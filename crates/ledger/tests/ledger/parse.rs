@@ -70,6 +70,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 "scope_limit",
                 "hold_limit",
                 "accrual_batch",
+                "booking_horizon",
             ])?;
             let values = [
                 (Setting::RequestCapacity, arguments.number("request_capacity")?),
@@ -78,6 +79,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 (Setting::ScopeLimit, arguments.number("scope_limit")?),
                 (Setting::HoldLimit, arguments.number("hold_limit")?),
                 (Setting::AccrualBatch, arguments.number("accrual_batch")?),
+                (Setting::BookingHorizon, arguments.key("booking_horizon").map(duration).transpose()?),
             ];
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))

@@ -116,9 +116,9 @@ impl Service {
             return Ok(());
         }
         Err(Malformed::new(
-            "alert.channels",
+            "alert",
             format!(
-                "of the alert {} at {scope} include one that the caller may not use, so this needs the permission alerts at the top (/)",
+                "{} at {scope} notifies a channel of the operator, so this needs the permission alerts at the top (/)",
                 alert.name
             ),
         ))

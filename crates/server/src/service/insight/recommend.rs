@@ -44,8 +44,16 @@ impl Demand<'_> {
                 let so_far = if period == own_period { taken } else { 0.0 };
                 let is_seen = length.is_multiple_of(HOUR_MS) && length <= hours.len() as u64 * HOUR_MS;
                 let which = if is_seen { "highest" } else { "estimated" };
+                // As in the cost report, the pace counts from the start of the period.
+                let since = subject
+                    .standing
+                    .period
+                    .filter(|_| period == own_period)
+                    .map_or(0, |own| self.now.saturating_sub(own.start));
+                let idle = usize::try_from(since / HOUR_MS).unwrap_or(0).saturating_sub(hours.len());
+                let padded = [&vec![0.0; idle], &hours[..]].concat();
                 (
-                    most_per_period(hours, length).max(so_far),
+                    most_per_period(&padded, length).max(so_far),
                     format!("the {which} spend per {}", span_text(length)),
                 )
             }

@@ -56,8 +56,7 @@ fn policy(
     for (field, text) in [("period", &*period), ("rate", &*rate)] {
         let unit = text.rsplit_once('/').map_or(text.as_str(), |(_, per)| per);
         if unit.trim_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ' ') == "M" {
-            let problem =
-                format!("is {text:?}, and M may mean minutes or months; write min, or the period month");
+            let problem = format!("is {text:?}, and M may mean minutes or months; write min or mo");
             return Err(malformed(field, problem));
         }
     }
