@@ -51,7 +51,12 @@ impl<'a> Permit<'a> {
         budgets
             .into_iter()
             .try_for_each(|(place, quota)| self.check_budget(place, quota, &lines, windows))?;
-        self.check_horizon(windows)
+        let mut binding = lines.iter().flat_map(|line| self.binding(line.scope, line.resource));
+        // Without a `max_ttl`, the principal could as well hold the amount until then.
+        if binding.any(|(_, quota)| quota.policy.terms().max_ttl_ms.is_some()) {
+            self.check_horizon(windows)?;
+        }
+        Ok(())
     }
 
     /// Until its window, a booking keeps out every hold without a time to live.

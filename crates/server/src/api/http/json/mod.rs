@@ -37,7 +37,7 @@ const NUMERIC: [&str; 12] = [
 ];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 15] = [
+const DURATIONS: [&str; 16] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -53,6 +53,7 @@ const DURATIONS: [&str; 15] = [
     "for_ms",
     "cooldown_ms",
     "within_ms",
+    "horizon_ms",
 ];
 
 /// The form of one value of a field.
