@@ -463,3 +463,37 @@ tests:
               summary: "A read or a projection has panicked on n1: see its log."
               runbook: docs/reads.md#when-a-read-panics
       - {alertname: QuoratePanics, eval_time: 25m, exp_alerts: []}
+
+  - name: one archive fails
+    interval: 1m
+    input_series:
+      - series: quorate_archive_failing{cluster="a", instance="n1"}
+        values: 1x20
+      - series: quorate_archive_failing{cluster="b", instance="n2"}
+        values: 0x20
+    alert_rule_test:
+      - {alertname: QuorateArchiveFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: QuorateArchiveFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "The archive of cluster a is failing."
+              runbook: docs/archive.md#failures
+
+  - name: one key table fills soon
+    interval: 1m
+    input_series:
+      - series: quorate_key_table_full_in_seconds{cluster="a", instance="n1"}
+        values: 3600x20
+      - series: quorate_key_table_full_in_seconds{cluster="b", instance="n2"}
+        values: 80000x20
+    alert_rule_test:
+      - {alertname: QuorateKeyTableFillingUp, eval_time: 14m, exp_alerts: []}
+      - alertname: QuorateKeyTableFillingUp
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "At this rate the idempotency key table of cluster a is full within 6 hours."
+              runbook: docs/idempotency.md#a-full-table

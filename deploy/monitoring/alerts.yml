@@ -136,6 +136,15 @@ groups:
           summary: "Node {{ $labels.instance }} has less free space than disk.reserve_bytes."
           runbook: docs/operations.md#low-disk-space
 
+      - alert: QuorateArchiveFailing
+        expr: max by (cluster) (quorate_archive_failing) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The archive of cluster {{ $labels.cluster }} is failing."
+          runbook: docs/archive.md#failures
+
       - alert: QuorateBackupOverdue
         expr: quorate_last_backup_age_seconds > 2 * quorate_backup_interval_seconds
         for: 15m
@@ -188,6 +197,15 @@ groups:
         annotations:
           summary: "Commands to cluster {{ $labels.cluster }} keep ending without a known outcome."
           runbook: docs/operations.md#leader-failover
+
+      - alert: QuorateKeyTableFillingUp
+        expr: min by (cluster) (quorate_key_table_full_in_seconds) < 6 * 3600
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "At this rate the idempotency key table of cluster {{ $labels.cluster }} is full within 6 hours."
+          runbook: docs/idempotency.md#a-full-table
 
       - alert: QuorateKeyTableNearlyFull
         expr: max by (cluster) (quorate_key_table_used / quorate_key_table_capacity) >= 0.9

@@ -22,7 +22,10 @@ use quorate_codec::block;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Hash;
 use quorate_codec::proof::signed_note::{Checkpoint, NoteError, NoteVerifier, SignedNote};
+use quorate_config::archive::ArchiveSettings;
 use quorate_describe::escape;
+use quorate_engine::archive;
+use quorate_engine::backup::roll_forward::OpenExport;
 use serde_json::json;
 use tokio::task::JoinHandle;
 
@@ -114,7 +117,7 @@ Exit codes: 0 it verifies, 1 it does not: the first event that does not fit is n
 #[derive(Debug, Args)]
 #[command(after_help = VERIFY_HELP)]
 pub struct VerifyArgs {
-    /// What `quorate events export` wrote; - for standard input
+    /// What `quorate events export` wrote, or an archive; - for standard input
     file: String,
     /// A file with a checkpoint from before, which must fit; may be given more than once
     #[arg(long, value_name = "FILE")]
@@ -130,7 +133,7 @@ pub struct VerifyArgs {
 /// Rebuild the state from an export of events, without any node
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
-    /// What `quorate events export` wrote; - for standard input
+    /// What `quorate events export` wrote, or an archive; - for standard input
     #[arg(long, value_name = "FILE")]
     from: String,
     /// Stop after this event [default: the last one]
@@ -382,6 +385,20 @@ pub(super) fn open(file: &str) -> Result<Box<dyn io::BufRead>, Failure> {
     Ok(Box::new(BufReader::with_capacity(READ_BYTES, opened)))
 }
 
+/// An export, or an archive: a folder or `s3://BUCKET/PREFIX`.
+pub(super) fn events(source: &str) -> Result<OpenExport, Failure> {
+    if !source.starts_with("s3://") && !std::path::Path::new(source).is_dir() {
+        let file = open(source)?;
+        return Ok(Box::new(|_| Ok(file)));
+    }
+    let ArchiveSettings(settings) = ArchiveSettings::at(source).map_err(Failure::Usage)?;
+    Ok(Box::new(|from| Ok(Box::new(archive::export::open(settings, from)?))))
+}
+
+pub(super) fn all_events(source: &str) -> Result<Box<dyn io::BufRead>, Failure> {
+    Ok(events(source)?(0)?)
+}
+
 impl VerifyArgs {
     pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
         let older = self.checkpoint.iter().map(|path| {
@@ -393,7 +410,7 @@ impl VerifyArgs {
             text.parse::<SignedNote>().map_err(|error| bad(error.to_string()))
         });
         let older = older.collect::<Result<Vec<_>, _>>()?;
-        let report = verify::verify(open(&self.file)?, &self.key, &older, self.part)?;
+        let report = verify::verify(all_events(&self.file)?, &self.key, &older, self.part)?;
         if output.is_json() {
             return Ok(output.line(&report_json(&report).to_string())?);
         }
@@ -447,7 +464,7 @@ fn report_text(report: &Report) -> String {
 
 impl ReplayArgs {
     pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let export = open(&self.from)?;
+        let export = all_events(&self.from)?;
         let last = self.to_revision.unwrap_or(u64::MAX);
         let mut shown = Ok(());
         let mut seen = 0;

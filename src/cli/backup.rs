@@ -16,7 +16,7 @@ use quorate_engine::backup::roll_forward::{RollForward, Target};
 use quorate_engine::backup::verify::{Verified, verify};
 use serde_json::json;
 
-use super::audit::{named, open};
+use super::audit::{events, named, open};
 use super::output::{Output, fields};
 use super::times::{Bound, utc};
 use super::{Context, Failure};
@@ -68,7 +68,7 @@ The backup is verified on the way; if it does not verify, nothing is left behind
 pub struct RestoreArgs {
     /// What `quorate backup create` wrote; - for standard input
     file: String,
-    /// Roll forward with the later events of this `quorate events export`
+    /// Roll forward with the later events of this `quorate events export`, or of this archive
     #[arg(long, value_name = "EXPORT")]
     events: Option<String>,
     /// Roll forward up to this event [default: the last in the export]
@@ -195,7 +195,7 @@ impl RestoreArgs {
             (None, None) => Target::End,
         };
         let forward =
-            self.events.as_deref().map(open).transpose()?.map(|export| RollForward { export, target });
+            self.events.as_deref().map(events).transpose()?.map(|export| RollForward { export, target });
         let Restored { backup, reached } =
             restore(&config, open(&self.file)?, &self.key, forward, SystemRng.secret()).await?;
         if let Target::Time(time) = target
@@ -203,6 +203,9 @@ impl RestoreArgs {
         {
             output
                 .note(&format!("the export has no event after {}: it may have been made before", utc(time)));
+        }
+        if reached.has_auth {
+            output.note(&format!("warning: API keys and grants are as of {}: any that were revoked or rotated since work again; revoke them again", utc(reached.time)));
         }
         let (revision, epoch) = (reached.revision, reached.epoch + 1);
         let others = config.members.iter().map(|member| member.node_id).filter(|id| *id != config.node_id);

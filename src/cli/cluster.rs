@@ -146,7 +146,9 @@ impl ClusterCommand {
                 let response = client.status(!no_digest, false).await?;
                 let idempotency = settings::newest(&response.nodes);
                 let windows = idempotency.map(settings::windows).unwrap_or_default();
-                context.output.show(&response, |response| nodes(&response.nodes) + &windows)?;
+                context.output.show(&response, |response| {
+                    nodes(&response.nodes) + &windows + &storage(&response.nodes)
+                })?;
                 for warning in idempotency.iter().flat_map(|status| &status.warnings) {
                     context.output.note(&format!("warning: {warning}"));
                 }
@@ -288,6 +290,20 @@ fn nodes(nodes: &[v1::NodeStatus]) -> String {
     let leaders = nodes.iter().filter(|node| node.role() == v1::Role::Leader);
     let leader = leaders.max_by_key(|node| node.term);
     table(&headers, nodes.iter().map(|node| node_row(node, leader, &problems(node, nodes))))
+}
+
+/// The archive and the disks that are filling up, below the table of nodes.
+fn storage(nodes: &[v1::NodeStatus]) -> String {
+    let archive = nodes
+        .iter()
+        .filter_map(|node| node.archived_revision)
+        .max()
+        .map(|last| format!("\narchive: up to revision {last}"));
+    let disks = nodes.iter().filter_map(|node| {
+        let (id, left) = (node.member.as_ref()?.node_id, quorate_describe::span_text(node.disk_full_in_ms?));
+        Some(format!("\ndisk of node {id}: down to its reserve in {left} at this rate"))
+    });
+    archive.into_iter().chain(disks).collect()
 }
 
 /// With the problems of its links, but for those to nodes whose own rows say that they are unreachable.

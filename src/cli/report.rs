@@ -84,7 +84,7 @@ impl ReportCommand {
         let Self::Compliance(arguments) = self;
         arguments.export.as_deref().map(|file| {
             let query = arguments.query()?;
-            arguments.write(&compliance::compute(audit::open(file)?, &arguments.key, &query)?, output)
+            arguments.write(&compliance::compute(audit::all_events(file)?, &arguments.key, &query)?, output)
         })
     }
 

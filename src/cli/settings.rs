@@ -144,6 +144,9 @@ pub(super) fn windows(status: &v1::IdempotencyStatus) -> String {
         line("request ids", status.request_window_ms, status.request_table_used, status.request_capacity);
     if status.key_capacity > 0 {
         text += &line("idempotency keys", status.key_window_ms, status.key_table_used, status.key_capacity);
+        text.extend(
+            status.key_table_full_in_ms.map(|ms| format!("; full in {} at this rate", span_text(ms))),
+        );
     }
     format!("\n{text}")
 }

@@ -32,14 +32,14 @@ fn words(words: &[&str]) -> Vec<String> {
     words.iter().map(|&word| word.to_owned()).collect()
 }
 
-async fn plant(client: &Client) {
+pub async fn plant(client: &Client) {
     let history = History::default();
     history.granted(client, create_scope("acme")).await;
     history.granted(client, set_quota("acme", RESOURCE, 1_000_000)).await;
 }
 
 /// Some hundred reservations at once; those that were not decided in time are sent once more.
-async fn reserve_all(client: &Client) {
+pub async fn reserve_all(client: &Client) {
     let request_id = new_request_id();
     eventually("all are granted", async || {
         (reserve_many(client, request_id).await.len() == MANY).then_some(())
@@ -327,4 +327,64 @@ async fn a_node_with_a_damaged_file_does_not_start_and_does_when_the_file_is_as_
     reserve_all(&client).await;
     cluster.start_node(follower);
     cluster.converge().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn compacting_events_frees_a_nearly_full_disk_without_further_writes() {
+    let directory = Directory::new();
+    let mut node = Node::new(directory.path(), 1);
+    let Some(disk) = SmallDisk::at(&node.data_dir, 384) else {
+        return writeln!(std::io::stderr(), "skipped: the test of a full disk needs user namespaces")
+            .expect("it is said");
+    };
+    node.write_config(
+        "test",
+        &[node.member()],
+        &Settings { nodes: 1, sections: "[disk]\nreserve_bytes = 16777216", ..Settings::default() },
+    );
+    node.under = disk.enter();
+    node.start();
+    node.told().await;
+    node.form().await;
+    let client = node.client();
+    plant(&client).await;
+    // Labels that replace each other leave events, and no state.
+    for round in 0..40 {
+        let label = |tag: u64, key: u8| {
+            (
+                format!("k{key}"),
+                Sha256::digest(format!("{round} {tag} {key}"))[..30]
+                    .iter()
+                    .map(|byte| format!("{byte:02x}"))
+                    .collect(),
+            )
+        };
+        let update = |tag| v1::BatchCommand {
+            tag,
+            command: Some(Command::UpdateScope(v1::UpdateScopeRequest {
+                path: "acme".into(),
+                labels: Some(v1::Labels { labels: (0..16).map(|key| label(tag, key)).collect() }),
+                ..Default::default()
+            })),
+        };
+        client
+            .batch(
+                new_request_id(),
+                v1::BatchRequest { commands: (0..500).map(update).collect(), ..Default::default() },
+            )
+            .await
+            .expect("a batch");
+    }
+    // A snapshot pins the files.
+    client.take_snapshot().await.expect("a snapshot");
+    disk.fill(14 * MIB);
+    let full = eventually("its disk is nearly full", async || {
+        node.status(false).await.filter(|it| it.disk_nearly_full)
+    })
+    .await;
+    let compact = v1::CompactEventsRequest { through_revision: full.revision, ..Default::default() };
+    client.compact_events(new_request_id(), compact).await.expect("it is admitted");
+    eventually("its disk has room", async || node.status(false).await.filter(|it| !it.disk_nearly_full))
+        .await;
+    client.reserve(new_request_id(), reserve_one()).await.expect("room");
 }

@@ -74,15 +74,25 @@ pub fn verify(
 pub fn follow(
     reader: impl BufRead,
     keys: &[NoteVerifier],
-    mut follow: impl FnMut(&Edge, Option<Recorded>) -> Result<(), AuditError>,
+    follow: impl FnMut(&Edge, Option<Recorded>) -> Result<(), AuditError>,
 ) -> Result<Report, AuditError> {
+    follow_to_trailer(reader, keys, follow).map(|(report, _)| report)
+}
+
+#[doc(hidden)]
+pub fn follow_to_trailer(
+    reader: impl BufRead,
+    keys: &[NoteVerifier],
+    mut follow: impl FnMut(&Edge, Option<Recorded>) -> Result<(), AuditError>,
+) -> Result<(Report, v1::ExportTrailer), AuditError> {
     let mut verification = Verification::new(keys, &[], true, None)?;
     export::read(reader, |parsed| {
         let event = if let Parsed::Event(exported) = &parsed { Some(exported.event.clone()) } else { None };
         verification.take(parsed)?;
         verification.begun.as_ref().map_or(Ok(()), |begun| follow(&begun.edge, event))
     })?;
-    verification.finish()
+    let trailer = verification.trailer.clone().unwrap_or_default();
+    Ok((verification.finish()?, trailer))
 }
 
 /// Verifies an export, which may be a part, and shows `visit` the events of each log entry. Returns the signed note

@@ -197,6 +197,10 @@ pub fn counted(revision: Revision) -> Vec<u8> {
 /// Before the first and after the last of those.
 pub const COUNTED: (&[u8], &[u8]) = (&[0], &[1]);
 
+/// The prefix of the rows of principals.
+#[doc(hidden)]
+pub const PRINCIPALS: &[u8] = &[6, 0xFF, 4];
+
 /// At the first record of rows, and after the last.
 pub const ROWS: (&[u8], &[u8]) = (&[1], &[0xFF]);
 

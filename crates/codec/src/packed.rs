@@ -37,6 +37,20 @@ pub fn pack(whole: &[u8]) -> Bytes {
     Bytes::from([&[PACKED], &room[..]].concat())
 }
 
+/// A plain frame, for other tools too.
+#[doc(hidden)]
+pub fn compress(whole: &[u8]) -> Bytes {
+    pack(whole).slice(1..)
+}
+
+#[doc(hidden)]
+pub fn decompress(what: &'static str, frame: &[u8], most: usize) -> Result<Vec<u8>, Corrupt> {
+    if length_in(frame).is_none_or(|length| length > most) {
+        return Err(Corrupt::new(what, "its header is not valid"));
+    }
+    unpack(what, &[&[PACKED], frame].concat()).map(Cow::into_owned)
+}
+
 /// What is in a frame, if something is packed.
 fn frame_of(stored: &[u8]) -> Option<&[u8]> {
     stored.split_first().filter(|(first, _)| **first == PACKED).map(|(_, frame)| frame)

@@ -8,6 +8,7 @@
 #![warn(unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+pub mod archive;
 pub mod auth;
 pub mod backup;
 pub mod channels;
@@ -106,6 +107,10 @@ pub struct Settings {
     pub node: Config,
     /// Scheduled backups.
     pub backup: Option<BackupSettings>,
+    #[doc(hidden)]
+    pub archive: Option<archive::ArchiveSettings>,
+    #[doc(hidden)]
+    pub proofs: archive::ProofSettings,
     /// The HTTP port; `None` when it is off.
     pub http: Option<HttpSettings>,
     /// What `/metrics` exports.
@@ -127,6 +132,8 @@ impl From<Config> for Settings {
         Self {
             node,
             backup: None,
+            archive: None,
+            proofs: archive::ProofSettings::default(),
             http: None,
             metrics: MetricsSettings::default(),
             usage: UsageSettings::default(),
@@ -325,7 +332,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
         problem: channels::explain(&text, &error),
     })?;
     let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
-    let usage = file.usage;
+    let (usage, archive, proofs) = (file.usage, file.archive.take(), file.proofs);
     let envoy = std::mem::take(&mut file.envoy);
     if let Some(listen) = http_listen {
         listen.clone_into(&mut http.listen);
@@ -343,11 +350,23 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     problems.extend(http.iter().flat_map(|http| http.problems(&config)));
     problems.extend(metrics.problems());
     problems.extend(usage.problems());
+    problems.extend(archive.iter().flat_map(|archive| archive.problems(&config.data_dir)));
     problems.extend(envoy.problems());
     problems.extend(security.problems());
     problems.extend(channels::problems(&channels));
     if problems.is_empty() {
-        return Ok(Settings { node: config, usage, backup, http, metrics, security, channels, envoy });
+        return Ok(Settings {
+            node: config,
+            usage,
+            backup,
+            archive,
+            proofs,
+            http,
+            metrics,
+            security,
+            channels,
+            envoy,
+        });
     }
     let located = |(key, mut problem): (String, String)| {
         let origin = origin(args, http_listen, path, &key);
@@ -405,6 +424,9 @@ struct File {
     #[serde(default)]
     log: LogSettings,
     backup: Option<BackupSettings>,
+    archive: Option<archive::ArchiveSettings>,
+    #[serde(default)]
+    proofs: archive::ProofSettings,
     #[serde(default)]
     http: HttpSettings,
     #[serde(default)]

@@ -35,6 +35,7 @@ pub(super) struct Context {
     pub faults: Faults,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
+    pub archive: Option<Arc<crate::archive::ArchiveReader>>,
 }
 
 impl Context {

@@ -8,8 +8,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use quorate_engine::raft::NodeId;
 use quorate_ledger::Request;
 use quorate_store::Health;
+use tokio::time::Instant;
 
 use super::context::Context;
+use super::disk_trend::DiskTrend;
 use super::{Error, ErrorKind};
 
 /// There is room again when this part of the reserve is free besides it: what is freed by and by does not
@@ -28,6 +30,7 @@ pub(super) struct Disk {
 pub(super) struct DiskSpace {
     reserve_bytes: u64,
     seen: Mutex<Seen>,
+    trend: Mutex<DiskTrend>,
 }
 
 #[derive(Default)]
@@ -44,11 +47,12 @@ pub(super) struct DiskStatus {
     pub free_bytes: u64,
     pub is_nearly_full: bool,
     pub problem: Option<String>,
+    pub full_in_ms: Option<u64>,
 }
 
 impl DiskSpace {
     pub(super) fn new(reserve_bytes: u64) -> Self {
-        Self { reserve_bytes, seen: Mutex::default() }
+        Self { reserve_bytes, seen: Mutex::default(), trend: Mutex::default() }
     }
 
     fn lock(&self) -> MutexGuard<'_, Seen> {
@@ -64,7 +68,9 @@ impl DiskSpace {
         } else {
             holds_up_writes.then(|| "its store holds up writes until it has put in order earlier ones".into())
         };
-        DiskStatus { free_bytes, is_nearly_full: seen.is_nearly_full, problem }
+        let trend = self.trend.lock().unwrap_or_else(PoisonError::into_inner);
+        let full_in_ms = trend.time_to_take(free_bytes.saturating_sub(self.reserve_bytes));
+        DiskStatus { free_bytes, is_nearly_full: seen.is_nearly_full, problem, full_in_ms }
     }
 
     /// Whether so few bytes are too few, after it was so or not.
@@ -77,6 +83,7 @@ impl DiskSpace {
     pub(super) fn note(&self, health: Health, is_nearly_full: bool, short: Option<Disk>) {
         let before = std::mem::replace(&mut *self.lock(), Seen { health, is_nearly_full, short });
         let (free_bytes, reserve_bytes) = (health.free_bytes, self.reserve_bytes);
+        self.trend.lock().unwrap_or_else(PoisonError::into_inner).note(Instant::now(), free_bytes);
         match (before.is_nearly_full, is_nearly_full) {
             (false, true) => tracing::warn!(
                 free_bytes,

@@ -17,6 +17,8 @@
 //! | `proofs` | signed checkpoints and Merkle proofs |
 //! | `backup` | backups as streams |
 //! | `membership/` | status, membership changes, leadership transfer |
+//! | `archive` | reads from the archive |
+//! | `disk_trend` | when the disk will be full |
 //! | `snapshot` | a Raft snapshot on request |
 //! | `backlog` | queue lengths and replication lag |
 //! | `background/` | tasks that no caller waits for |
@@ -30,12 +32,14 @@
 #![warn(unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+mod archive;
 pub mod background;
 mod backlog;
 pub(crate) mod backup;
 mod context;
 pub mod deadline;
 mod disk_space;
+mod disk_trend;
 mod error;
 pub mod membership;
 pub mod proofs;
@@ -67,6 +71,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::background::Background;
+use self::background::archiver::Archiver;
 use self::background::denial_counts::DenialRecorder;
 use self::background::disk_monitor::DiskMonitor;
 use self::background::election_delay::ElectionDelay;
@@ -132,6 +137,15 @@ pub struct Parts {
     pub reserve_bytes: u64,
 }
 
+/// The retention settings that [`Parts`] cannot gain without a break.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Keeping {
+    pub usage: usage::Retention,
+    pub archive: Option<quorate_engine::archive::BackupSettings>,
+    pub prunes_tree: Option<bool>,
+}
+
 /// One node.
 pub struct Node {
     context: Arc<Context>,
@@ -152,13 +166,13 @@ pub struct Node {
 impl Node {
     /// Begins to work; the tasks are added to `tasks` and end when the node is dropped.
     pub fn start(parts: Parts, tasks: &mut JoinSet<()>) -> Result<Arc<Self>, ProjectionError> {
-        Self::start_keeping(usage::Retention::default(), parts, tasks)
+        Self::start_keeping(Keeping::default(), parts, tasks)
     }
 
-    /// As [`Node::start`], with a retention for the usage projection.
+    /// As [`Node::start`], with the retention of projections and an archive.
     #[doc(hidden)]
     pub fn start_keeping(
-        usage_retention: usage::Retention,
+        Keeping { usage: usage_retention, archive, prunes_tree }: Keeping,
         parts: Parts,
         tasks: &mut JoinSet<()>,
     ) -> Result<Arc<Self>, ProjectionError> {
@@ -173,6 +187,7 @@ impl Node {
             faults: parts.faults,
             clock: parts.clock,
             rng: parts.rng,
+            archive: archive.as_ref().map(|_| Arc::default()),
         });
         let clock = Arc::new(LeaderClock::new(context.clone(), parts.max_clock_step_ms));
         let disk = Arc::new(DiskSpace::new(parts.reserve_bytes));
@@ -189,7 +204,8 @@ impl Node {
         ));
         let watches = Arc::new(Watches::new(context.clone(), reads.clone()));
         let events = Arc::new(EventReader::new(context.clone(), reads.clone()));
-        let (projections, projector) = read::projections::open(context.clone(), usage_retention)?;
+        let (projections, projector) =
+            read::projections::open(context.clone(), usage_retention, prunes_tree)?;
         let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));
 
         let verifier_key = parts.signer.verifier().to_string();
@@ -209,7 +225,7 @@ impl Node {
             disk.clone(),
             backups.clone(),
             projections.clone(),
-            verifier_key,
+            verifier_key.clone(),
         );
         let membership = Membership::new(&context, status, &tree);
 
@@ -230,6 +246,15 @@ impl Node {
                 events.clone(),
                 projections.clone(),
             )),
+            archiver: archive.zip(context.archive.clone()).map(|(settings, reader)| {
+                Arc::new(Archiver {
+                    context: context.clone(),
+                    settings,
+                    reader,
+                    prover: prover.clone(),
+                    verifier_key,
+                })
+            }),
             ticker: Arc::new(Ticker::new(context.clone(), clock.clone(), writes.clone())),
             election_delay: Arc::new(ElectionDelay::new(context.clone())),
             disk_monitor: Arc::new(DiskMonitor::new(
@@ -261,6 +286,9 @@ impl Node {
         tasks.spawn(background::member_keys::run(Arc::downgrade(&background.member_keys)));
         tasks.spawn(background::denial_counts::run(Arc::downgrade(&background.denial_recorder)));
         tasks.spawn(background::hold_index::run(Arc::downgrade(&context.replica)));
+        if let Some(archiver) = &background.archiver {
+            tasks.spawn(background::archiver::run(Arc::downgrade(archiver)));
+        }
         Ok(Arc::new(Self {
             context,
             writes,
@@ -463,6 +491,16 @@ impl Node {
     /// `to` (0 for everything acknowledged before the call).
     pub async fn export(&self, from: Revision, to: Revision, deadline: Instant) -> Result<Page, NoEvents> {
         self.events.export(from, to, deadline).await
+    }
+
+    #[doc(hidden)]
+    pub async fn export_with_archive(
+        &self,
+        from: Revision,
+        to: Revision,
+        deadline: Instant,
+    ) -> Result<Page, NoEvents> {
+        Box::pin(self.events.export_with_archive(from, to, deadline)).await
     }
 
     /// The events with some revisions, in that order, up to the one with which they have so many bytes. What was

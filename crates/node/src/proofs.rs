@@ -1,5 +1,6 @@
 //! Checkpoints and proofs of the event tree.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +11,7 @@ use quorate_codec::proof::merkle::Hash;
 use quorate_codec::proof::signed_note::{Checkpoint, NoteSigner};
 use quorate_codec::proof::{merkle, signed_note};
 use quorate_engine::projection::proofs;
+use quorate_engine::projection::proofs::{TILE_LEAVES, Tree};
 use quorate_ledger::Revision;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout_at};
@@ -157,7 +159,7 @@ impl Prover {
             _ => {}
         }
         self.projections.projected(proofs::ABOUT.name, size, deadline).await?;
-        self.tree.with_tree(|tree| {
+        let prove = |tree: &Tree<'_>| {
             let (hashes, subject) = match claim {
                 Claim::Includes(revision) => {
                     let index = revision - 1;
@@ -169,6 +171,26 @@ impl Prover {
                 Claim::Edge(old) => (tree.edge(old)?.nodes().to_vec(), None),
             };
             Ok(Proof { hashes, size, root: tree.root(size)?, subject })
-        })
+        };
+        let mut restored = BTreeMap::<u64, Vec<Hash>>::new();
+        loop {
+            let proven = self.tree.unless_pruned(|tree| {
+                restored.iter().try_for_each(|(tile, leaves)| tree.restore(*tile, leaves))?;
+                prove(tree)
+            });
+            let tile = match proven? {
+                Ok(proof) => return Ok(proof),
+                Err(tile) => tile,
+            };
+            let (first, last) = (tile * TILE_LEAVES + 1, (tile + 1) * TILE_LEAVES);
+            let Some(archive) = self.context.archive.as_ref().filter(|_| !restored.contains_key(&tile))
+            else {
+                return Err(Error::refused(format!(
+                    "the hashes of the events {first} to {last} were pruned, and no archive has those events; the sizes {} and {last} can still be proven",
+                    first - 1
+                )));
+            };
+            restored.insert(tile, Box::pin(archive.leaves(first, last, deadline)).await?);
+        }
     }
 }

@@ -17,6 +17,7 @@ mod transfer;
 
 use std::fmt;
 use std::future::Future;
+use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -46,6 +47,10 @@ pub type Done = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 /// Is shown each key with its value.
 pub type VisitAll = Box<dyn FnMut(&[u8], &[u8]) + Send>;
+
+/// [`Read::scan`] of one space.
+#[doc(hidden)]
+pub type Scan<'a> = dyn Fn(&[u8], &[u8], &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StoreError> + 'a;
 
 /// A store failed. This is always a fault of this node: nothing may be served or acknowledged on
 /// top of it, so whoever gets one stops the process.
@@ -228,6 +233,18 @@ pub trait StateStore: Read {
     /// Replaces everything in this store by a received snapshot, atomically and durably: after a
     /// crash there is either the old content or the new.
     fn install(&self, received: Received) -> Result<(), StoreError>;
+
+    /// Lends `read` a scan whose calls all see the same writes. The default suits a store without concurrent writers.
+    #[doc(hidden)]
+    fn scan_consistently(&self, space: Space, read: &mut dyn FnMut(&Scan<'_>)) {
+        read(&|from, to, visit| self.scan(space, from, to, visit));
+    }
+
+    /// Frees the disk space of a deleted range, if that is worth a compaction. Older snapshots still pin it.
+    #[doc(hidden)]
+    fn reclaim(&self, _space: Space, _range: Range<Vec<u8>>) -> Result<Option<StoreFuture<()>>, StoreError> {
+        Ok(None)
+    }
 
     /// Durably marks the data as of a newer storage format, which older releases refuse to open. Does nothing in a
     /// store that no other release can open.

@@ -1,5 +1,6 @@
 //! Backups, restores and recoveries, by the verbs of an operator.
 
+mod archive;
 mod create;
 mod large;
 mod recover;

@@ -191,3 +191,20 @@ async fn a_restore_rolls_forward_to_a_revision_or_a_time() {
         .failure(&format!("backup restore {late} --events {all} --config {config}"), 1, &["another history"])
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_of_a_closed_cluster_warns_of_revoked_keys() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    let (made, backup) = (shell.json("auth init").await, file(&shell, "closed.backup"));
+    shell
+        .answer(&format!("backup create -o {backup} --token {}", made["token"].as_str().expect("a token")))
+        .await;
+    drop(renew(&mut cluster, &[2]));
+    let restored =
+        shell.run(&format!("backup restore {backup} --config {}", text(&cluster.nodes[0].config))).await;
+    assert!(
+        restored.code == Some(0) && restored.stderr.contains("revoked or rotated since work again"),
+        "{restored:?}"
+    );
+}

@@ -139,3 +139,22 @@ async fn a_bucket_keeps_the_newest_backups() {
     drop(renew(&mut cluster, &[2]));
     assert_eq!(held(&restore_all(&mut cluster, &shell, &backup).await).await, "0");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn an_archive_in_a_bucket_verifies() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    let s3 = S3::start(shell.directory.path()).await;
+    let endpoint = format!("AWS_ENDPOINT_URL={}", s3.endpoint);
+    let under =
+        ["env", "AWS_ACCESS_KEY_ID=access", "AWS_SECRET_ACCESS_KEY=secret", "AWS_ALLOW_HTTP=true", &endpoint];
+    cluster.nodes[0].under = under.map(str::to_owned).into();
+    archive::configure(&mut cluster, "[archive]\ndestination = 's3://vault/events'\ninterval_ms = 1000")
+        .await;
+    furnish(&shell).await;
+    archive::archived(&cluster).await;
+    let verified =
+        crate::harness::run_under(&shell.directory, &under, &["verify", "s3://vault/events"]).await;
+    assert!(verified.stdout.contains("1 to 3: none is missing"), "{verified:?}");
+}

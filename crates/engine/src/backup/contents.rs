@@ -32,12 +32,13 @@ pub(super) struct Contents {
     rows: StoredRows,
     tree: Edge,
     applied: Option<storage::Applied>,
+    pub has_principals: bool,
 }
 
 impl Contents {
     /// `tree` is over the events that were removed.
     pub(super) fn new(tree: Edge) -> Self {
-        Self { rows: StoredRows::default(), tree, applied: None }
+        Self { rows: StoredRows::default(), tree, applied: None, has_principals: false }
     }
 
     pub(super) fn add(&mut self, space: Space, key: &[u8], value: &[u8]) -> Result<(), Corrupt> {
@@ -51,7 +52,10 @@ impl Contents {
                 let events = block::in_full(value)?;
                 merkle::leaves(&block::events(&events)?).into_iter().for_each(|leaf| self.tree.push(leaf));
             }
-            _ if records::WITH_REQUESTS.contains(&space) => self.rows.add(key, value)?,
+            _ if records::WITH_REQUESTS.contains(&space) => {
+                self.has_principals |= key.starts_with(keys::PRINCIPALS);
+                self.rows.add(key, value)?;
+            }
             _ => {}
         }
         Ok(())

@@ -26,8 +26,8 @@ const PARTS_IN_FLIGHT: usize = 2;
 const SUFFIX: &str = "Z.backup";
 
 pub struct Destination {
-    store: Box<dyn ObjectStore>,
-    prefix: Path,
+    pub(crate) store: Box<dyn ObjectStore>,
+    pub(crate) prefix: Path,
     cluster: String,
 }
 

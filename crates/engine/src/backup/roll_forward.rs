@@ -1,5 +1,6 @@
 //! Point-in-time recovery: adds exported events to a restored store. Each is decided again by the rules first.
 
+use std::io;
 use std::io::BufRead;
 
 use quorate_audit::AuditError;
@@ -26,8 +27,11 @@ pub enum Target {
     Time(LogTime),
 }
 
+/// Opens an export that may omit the events before a revision.
+pub type OpenExport = Box<dyn FnOnce(Revision) -> io::Result<Box<dyn BufRead>>>;
+
 pub struct RollForward {
-    pub export: Box<dyn BufRead>,
+    pub export: OpenExport,
     pub target: Target,
 }
 
@@ -39,6 +43,7 @@ pub struct Reached {
     pub epoch: u64,
     /// Whether no later event is known.
     pub is_the_end: bool,
+    pub has_auth: bool,
     pub(super) position: Position,
     pub(super) root: Hash,
 }
@@ -51,6 +56,7 @@ impl Reached {
             time: backup.applied.log_time_ms,
             epoch: backup.epoch,
             is_the_end: true,
+            has_auth: backup.has_auth,
             position: Position { term: id.leader_id.unwrap_or_default().term, index: id.index },
             root: backup.checkpoint.root,
         }
@@ -72,7 +78,8 @@ impl RollForward {
         let mut roller =
             Roller { store, backup, target: self.target, replay, reached, entry: Vec::new(), is_done: false };
         let mut own = None;
-        let report = follow(self.export, keys, |tree, event| {
+        let export = (self.export)(backup.checkpoint.size).map_err(BackupError::failed)?;
+        let report = follow(export, keys, |tree, event| {
             roller.take(tree, event).map_err(|error| {
                 own = Some(error);
                 AuditError::Checkpoint(String::new())
@@ -95,6 +102,7 @@ impl RollForward {
         Ok(Reached {
             epoch: roller.replay.state().epoch_count(),
             is_the_end: !roller.is_done,
+            has_auth: roller.replay.state().has_auth(),
             ..roller.reached
         })
     }

@@ -28,6 +28,7 @@ pub struct Verified {
     /// The events up to here are not in it.
     pub removed_through: Revision,
     pub bytes: u64,
+    pub(super) has_auth: bool,
     pub(super) applied: storage::Applied,
 }
 
@@ -65,6 +66,7 @@ pub(super) fn read(
     };
     let bytes = frames.finish()?;
     let (signed, signer) = signed(&trailer, &sealed, keys)?;
+    let has_auth = contents.has_principals;
     let (checkpoint, applied) = contents.finish(signed.origin.clone())?;
     if checkpoint != signed {
         return Err(BackupError::damaged("its state or its events are not those of its signed checkpoint"));
@@ -79,6 +81,7 @@ pub(super) fn read(
         removed_through: header.removed_through,
         bytes,
         applied,
+        has_auth,
     })
 }
 

@@ -3,6 +3,7 @@
 //! | key | value |
 //! |---|---|
 //! | hour, 8 bytes; path; 0; resource; 0; reason; 0; rule, 1 byte | `DenialCount` |
+//! | 0xff, 8 times | `UpkeepCursor` of the roll-up into the first hour of each day |
 //!
 //! Path and resource are empty when the reason names no quota. A root that is renamed takes its keys along.
 
@@ -17,6 +18,7 @@ use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
 use quorate_store::{Space, StateStore};
 
+use super::upkeep::{Page, Upkeep};
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Projection, ProjectionError};
 
@@ -33,6 +35,8 @@ pub const ABOUT: About = About {
 const WHAT: &str = "a record of denials";
 
 const HOUR: u64 = 3_600_000;
+
+const CURSOR: [u8; 8] = [0xff; 8];
 
 /// What is counted together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -211,6 +215,37 @@ impl Projection for Denials {
         Ok(())
     }
 
+    fn upkeep(
+        &mut self,
+        views: &Views<'_>,
+        batch: &mut ViewBatch<'_>,
+        upkeep: &Upkeep,
+    ) -> Result<(), ProjectionError> {
+        let cursor: storage::UpkeepCursor = views.message(&CURSOR)?.unwrap_or_default();
+        let end = hour_key(upkeep.days_before / HOUR);
+        if upkeep.days_before == 0 || *cursor.next_key >= end[..] || !self.renamed.is_empty() {
+            return Ok(());
+        }
+        let (page, mut days) = (Page::read(views, &cursor.next_key, &end)?, Self::default());
+        for (key, value) in &page.records {
+            let place = key.first_chunk().copied().map(u64::from_be_bytes).zip(kind_of(key));
+            let (hour, kind) = place.ok_or_else(|| Corrupt::new(WHAT, "its key makes no sense"))?;
+            if !hour.is_multiple_of(24) {
+                days.counts
+                    .entry((hour - hour % 24, kind))
+                    .or_default()
+                    .add(decode(&local::message(WHAT, value)?));
+                batch.delete(key);
+            }
+        }
+        let next_key = if page.next.is_empty() { end.to_vec() } else { page.next };
+        batch.put_message(
+            &CURSOR,
+            &storage::UpkeepCursor { days_before_ms: upkeep.days_before, next_key, ..cursor },
+        );
+        days.write(views, batch)
+    }
+
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
         for ((hour, kind), count) in std::mem::take(&mut self.counts) {
             let key = key(hour, &kind);
@@ -251,6 +286,8 @@ pub fn counts_where(
     let views = Views::new(store, ABOUT);
     let mut sums: BTreeMap<Kind, Count> = BTreeMap::new();
     let mut problem = None;
+    let rolled_up = views.message::<storage::UpkeepCursor>(&CURSOR)?.unwrap_or_default().days_before_ms;
+    let from = if from < rolled_up { from - from % (24 * HOUR) } else { from };
     let (from, to) = (hour_key(from / HOUR), hour_key(to.div_ceil(HOUR)));
     views.scan(&from, &to, &mut |key, value| {
         match (kind_of(key), local::message::<storage::DenialCount>(WHAT, value)) {

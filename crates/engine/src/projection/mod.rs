@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `runner` | folds events into all projections, and writes what they made of them |
 //! | `views` | what a projection reads and writes |
+//! | `upkeep` | indexing, roll-ups and pruning in the background |
 //! | `backlog` | what happened to accounts and is not yet in their own records |
 //! | `proofs` | the Merkle tree over the events |
 //! | `usage` | what was taken over time |
@@ -28,6 +29,7 @@ pub mod proofs;
 pub mod runner;
 #[cfg(test)]
 mod tests;
+pub mod upkeep;
 pub mod usage;
 pub mod views;
 
@@ -104,6 +106,17 @@ pub trait Projection: Send {
 
     /// Adds what changed since the last time to a batch that will be written.
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError>;
+
+    /// Adds one step of background work to a batch that may not be written.
+    #[doc(hidden)]
+    fn upkeep(
+        &mut self,
+        _views: &Views<'_>,
+        _batch: &mut ViewBatch<'_>,
+        _upkeep: &upkeep::Upkeep,
+    ) -> Result<(), ProjectionError> {
+        Ok(())
+    }
 
     /// Clears what is written so that it can be made anew from the events after `horizon`, which are all that
     /// are sure to be there. Returns the revision it has come to afterwards.

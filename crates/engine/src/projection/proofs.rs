@@ -4,16 +4,24 @@
 //! | key | value |
 //! |---|---|
 //! | level, 1 byte; number of the tile, 8 bytes | up to 256 hashes: nodes (8 × level, 256 × number + …) |
+//! | 0xfe | `UpkeepCursor`: the leaves up to its revision are pruned |
 //!
-//! Tiles stay when events are removed: whatever was once shown to be in the ledger stays provable.
+//! Pruning drops only tiles of level 0, and keeps the first, by which a node with few events is recognized. The rest still
+//! gives the root and the consistency proof of every size that is a multiple of 256.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::Corrupt;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::{Edge, Hash, Nodes};
 use quorate_ledger::Revision;
+use quorate_proto::storage::v1::UpkeepCursor;
 use quorate_store::{Space, StateStore};
 
+use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Projection, ProjectionError};
 
@@ -38,6 +46,24 @@ const HASH: usize = 32;
 
 /// Levels of tiles that a tree can have.
 const LEVELS: u8 = 8;
+
+const CURSOR: [u8; 1] = [0xfe];
+
+/// The leaves that are pruned together.
+#[doc(hidden)]
+pub const TILE_LEAVES: u64 = 1 << HEIGHT;
+
+/// The first tile of level 0 after the pruned ones.
+fn first_kept(views: &Views<'_>) -> Result<u64, ProjectionError> {
+    Ok(place(views.message::<UpkeepCursor>(&CURSOR)?.unwrap_or_default().revision).0.max(1))
+}
+
+/// The keys of the pruned tiles in their space.
+#[doc(hidden)]
+pub fn pruned_keys(store: &dyn StateStore) -> Result<Range<Vec<u8>>, ProjectionError> {
+    let views = Views::new(store, ABOUT);
+    Ok(views.key(&key(0, 1))..views.key(&key(0, first_kept(&views)?)))
+}
 
 /// The tile with a node of its level, and how many come before it in the tile.
 fn place(node: u64) -> (u64, usize) {
@@ -136,6 +162,23 @@ impl Projection for Proofs {
         Ok(())
     }
 
+    fn upkeep(
+        &mut self,
+        views: &Views<'_>,
+        batch: &mut ViewBatch<'_>,
+        upkeep: &Upkeep,
+    ) -> Result<(), ProjectionError> {
+        let (from, to) = (first_kept(views)?, place(upkeep.removed).0);
+        if upkeep.prunes_tree && from < to {
+            if from == 1 {
+                tracing::info!("old leaves of the event tree are pruned from now on");
+            }
+            batch.delete_range(&key(0, from), &key(0, to));
+            batch.put_message(&CURSOR, &UpkeepCursor { revision: to << HEIGHT, ..Default::default() });
+        }
+        Ok(())
+    }
+
     /// Of events that were removed the tiles are all there is: those stay.
     fn clear(
         &mut self,
@@ -180,6 +223,10 @@ fn tile(views: &Views<'_>, level: u8, number: u64, present: usize) -> Result<Vec
 pub struct Tree<'a> {
     views: Views<'a>,
     size: u64,
+    /// Pruned tiles that were computed again.
+    restored: BTreeMap<u64, Vec<u8>>,
+    /// The pruned tile that a read needed; 0 for none.
+    missed: AtomicU64,
 }
 
 impl<'a> Tree<'a> {
@@ -187,7 +234,33 @@ impl<'a> Tree<'a> {
     pub fn open(store: &'a dyn StateStore) -> Result<Self, ProjectionError> {
         let views = Views::new(store, ABOUT);
         let size = views.revision()?.unwrap_or(0);
-        Ok(Self { views, size })
+        Ok(Self { views, size, restored: BTreeMap::new(), missed: AtomicU64::new(0) })
+    }
+
+    /// After an error: the pruned tile that caused it. Without one the tree is damaged.
+    #[doc(hidden)]
+    pub fn missed_tile(&self) -> Option<u64> {
+        Some(self.missed.load(Ordering::Relaxed)).filter(|tile| *tile > 0)
+    }
+
+    /// Takes the leaves of a pruned tile, if they fit the tree.
+    #[doc(hidden)]
+    pub fn restore(&mut self, tile: u64, leaves: &[Hash]) -> Result<(), ProjectionError> {
+        if leaves.len() == WIDTH && merkle::above(leaves.to_vec()) == self.node(HEIGHT, tile)? {
+            self.restored.insert(tile, leaves.iter().flat_map(|leaf| leaf.0).collect());
+        }
+        Ok(())
+    }
+
+    fn tile(&self, level: u8, number: u64, present: usize) -> Result<Vec<u8>, ProjectionError> {
+        if let Some(hashes) = self.restored.get(&number).filter(|_| level == 0) {
+            return Ok(hashes[..present * HASH].to_vec());
+        }
+        let hashes = tile(&self.views, level, number, present);
+        if hashes.is_err() && level == 0 && number < first_kept(&self.views)? {
+            self.missed.store(number, Ordering::Relaxed);
+        }
+        hashes
     }
 
     /// How many leaves it has.
@@ -212,7 +285,7 @@ impl<'a> Tree<'a> {
         while next < to {
             let (number, first) = place(next);
             let last = usize::try_from(to - (number << HEIGHT)).map_or(WIDTH, |last| last.min(WIDTH));
-            let hashes = tile(&self.views, 0, number, last)?;
+            let hashes = self.tile(0, number, last)?;
             leaves.extend(nodes(&hashes[first * HASH..]));
             next = (number + 1) << HEIGHT;
         }
@@ -229,7 +302,7 @@ impl Nodes for Tree<'_> {
         // The first of the hashes below it in its tile, and their number.
         let (first, count) = (index << in_tile, 1usize << in_tile);
         let (number, offset) = place(first);
-        let hashes = tile(&self.views, level, number, offset + count)?;
+        let hashes = self.tile(level, number, offset + count)?;
         Ok(merkle::above(nodes(&hashes[offset * HASH..])))
     }
 }

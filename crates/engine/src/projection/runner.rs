@@ -14,9 +14,11 @@ use quorate_base::panics::isolate;
 use quorate_codec::event::abridged::Reader;
 use quorate_codec::event::stored::{Gist, Stored, Touched};
 use quorate_codec::{Corrupt, block};
-use quorate_ledger::Revision;
+use quorate_ledger::{LogTime, Revision};
 use quorate_store::Batch;
 
+use super::upkeep::Upkeep;
+use super::usage::Retention;
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Journal, Projection, ProjectionError, Written};
 
@@ -236,6 +238,36 @@ impl Runner {
             0 => Next::Idle,
             _ => Next::Write,
         })
+    }
+
+    /// One step of [`Upkeep`] for each projection. True if there may be more to do.
+    #[doc(hidden)]
+    pub fn upkeep(
+        &mut self,
+        retention: Retention,
+        prunes_tree: bool,
+        now: LogTime,
+    ) -> Result<bool, ProjectionError> {
+        if !self.to_write.is_empty() || self.generation != self.journal.generation() {
+            return Ok(true);
+        }
+        let stepped = Upkeep::of(&*self.journal, retention, prunes_tree, now).and_then(|upkeep| {
+            let mut has_more = false;
+            for slot in self.slots.iter_mut().filter(|slot| !slot.has_failed && !slot.is_catching_up) {
+                let (about, mut batch) = (slot.projection.about(), Batch::default());
+                let (views, mut part) =
+                    (Views::new(&**self.journal.store(), about), ViewBatch::new(&mut batch, about));
+                if slot.guard(|slot| slot.projection.upkeep(&views, &mut part, &upkeep))?.is_some()
+                    && !batch.ops.is_empty()
+                {
+                    self.journal.write(self.generation, batch)?;
+                    has_more = true;
+                }
+            }
+            Ok(has_more)
+        });
+        // An error may come of reading two generations.
+        if self.generation == self.journal.generation() { stepped } else { Ok(true) }
     }
 
     fn cancel_work(&mut self) {

@@ -16,6 +16,9 @@ const HEADER: &str = "the revision of a projection";
 /// Where that stands, wherever the records are: it changes with each write.
 const HEADERS: Space = Space::Views;
 
+pub(super) type TryScan<'a> = dyn Fn(&[u8], &[u8], &mut dyn FnMut(&[u8], &[u8]) -> Result<bool, Corrupt>) -> Result<(), ProjectionError>
+    + 'a;
+
 /// The records of one projection.
 pub struct Views<'a> {
     store: &'a dyn StateStore,
@@ -28,7 +31,7 @@ impl<'a> Views<'a> {
         Self { store, about }
     }
 
-    fn key(&self, key: &[u8]) -> Vec<u8> {
+    pub(super) fn key(&self, key: &[u8]) -> Vec<u8> {
         key_below(self.about.number, key)
     }
 
@@ -80,6 +83,25 @@ impl<'a> Views<'a> {
             result == Ok(true)
         })?;
         Ok(result.map(drop)?)
+    }
+
+    /// Runs `read` with a scan whose calls all see the same records.
+    pub(super) fn consistently<T>(
+        &self,
+        read: impl Fn(&TryScan<'_>) -> Result<T, ProjectionError>,
+    ) -> Result<T, ProjectionError> {
+        let (mut result, skipped) = (None, self.key(&[]).len());
+        self.store.scan_consistently(self.about.space, &mut |scan| {
+            result = Some(read(&|from, to, visit| {
+                let mut visited = Ok(true);
+                scan(&self.key(from), &self.key(to), &mut |key, value| {
+                    visited = visit(&key[skipped..], value);
+                    visited == Ok(true)
+                })?;
+                Ok(visited.map(drop)?)
+            }));
+        });
+        result.expect("a store lends its scan")
     }
 
     /// The last record of `from..to`.

@@ -36,7 +36,7 @@ impl From<Version> for SharedVersion {
 }
 
 impl SharedVersion {
-    pub(crate) fn get(&self) -> Version {
+    pub fn get(&self) -> Version {
         self.version.load(Ordering::Relaxed)
     }
 }

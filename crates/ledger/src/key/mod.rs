@@ -228,4 +228,11 @@ impl State {
     pub fn key_usage(&self, now: LogTime) -> KeyUsage {
         self.keys.usage(now)
     }
+
+    /// Milliseconds until the table is full at its recent rate; `None` if it holds that rate.
+    #[doc(hidden)]
+    pub fn key_table_full_in(&self, now: LogTime) -> Option<u64> {
+        let settings = self.settings();
+        self.keys.full_in(settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow), now)
+    }
 }

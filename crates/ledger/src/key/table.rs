@@ -13,6 +13,9 @@ use crate::outcome::{Grant, Granted, Verdict};
 use crate::request::weight;
 use crate::{LogTime, Revision};
 
+/// The span over which the rate of new keys is measured.
+const RATE_SECONDS: u64 = 300;
+
 const POSITION_BITS: u32 = 24;
 const LAST_SECOND: u64 = u64::MAX >> POSITION_BITS;
 
@@ -282,6 +285,25 @@ impl KeyTable {
         share + weight >= capacity
     }
 
+    pub(super) fn full_in(&self, capacity: u64, window_ms: u64, now: LogTime) -> Option<u64> {
+        let (now, window) = (now / 1_000, window_ms.div_ceil(1_000));
+        let span = window.min(RATE_SECONDS);
+        let recent: u64 =
+            self.seconds.range(now + window - span + 1..=now + window).map(|(_, second)| second.weight).sum();
+        if recent.saturating_mul(window) < capacity * span {
+            return None;
+        }
+        let seconds_left = |weight: u64| (capacity.saturating_sub(weight) * span).div_ceil(recent);
+        let mut weight = self.weight;
+        for (expiry, second) in &self.seconds {
+            if now + seconds_left(weight) < *expiry {
+                break;
+            }
+            weight -= second.weight;
+        }
+        Some(seconds_left(weight) * 1_000)
+    }
+
     pub(super) fn usage(&self, now: LogTime) -> KeyUsage {
         let mut usage = KeyUsage { keys: self.index.len() as u64, weight: self.weight };
         for (_, expired) in self.seconds.iter().take_while(|(second, _)| is_expired(**second, now)) {
@@ -306,6 +328,18 @@ mod tests {
             verdict: Ok(Grant::plain(what)),
             made_hold: true,
         }
+    }
+
+    #[test]
+    fn only_a_rate_that_overfills_the_window_has_a_forecast() {
+        let mut table = KeyTable::default();
+        for second in 1..=600 {
+            table.insert((second + 3_600) * 1_000, outcome(second));
+        }
+        assert_eq!(
+            [500, 1_000, 3_601].map(|capacity| table.full_in(capacity, 3_600_000, 600_000)),
+            [Some(0), Some(400_000), None]
+        );
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! | `tick` | an entry when something is due and nobody sends a command |
 //! | `clock_check` | asks the voters for their clocks again while the time is in doubt |
 //! | `retention` | compacts old events |
+//! | `archiver` | writes the archive, and reads it back |
 //! | `denial_counts` | records the denials that have no events |
 //! | `scrub` | checks the stored events for damage |
 //! | `tree_check` | detects diverged replicas |
@@ -14,6 +15,7 @@
 //! | `member_keys` | records the keys of a restored cluster's members |
 //! | `hold_index` | indexes new holds |
 
+pub(super) mod archiver;
 pub(super) mod clock_check;
 pub(super) mod denial_counts;
 pub(super) mod disk_monitor;
@@ -45,6 +47,7 @@ pub(super) struct Background {
     pub scrubber: Arc<Scrubber>,
     pub compactor: Arc<Compactor>,
     pub denial_recorder: Arc<DenialRecorder>,
+    pub archiver: Option<Arc<archiver::Archiver>>,
     pub ticker: Arc<Ticker>,
     pub election_delay: Arc<ElectionDelay>,
     pub disk_monitor: Arc<DiskMonitor>,

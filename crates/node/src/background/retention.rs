@@ -5,13 +5,14 @@ use std::error::Error;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Prepared;
 use quorate_codec::{block, keys};
 use quorate_engine::projection;
 use quorate_engine::replica::Written;
 use quorate_ledger::access::{Identity, SYSTEM};
-use quorate_ledger::{Command, Outcome, Rejection, RequestId, State};
+use quorate_ledger::{Command, Outcome, Rejection, RequestId, Revision, State};
 use quorate_store::{Batch, Space};
 use tokio::time::{Instant, sleep};
 
@@ -93,7 +94,7 @@ pub(crate) async fn run(compactor: Weak<Compactor>) {
             // Another leader, or this one later, does it.
             Err(error) => tracing::debug!(%error, "old events were not let go"),
         }
-        if let Err(error) = compactor.remove_events().await {
+        if let Err(error) = compactor.remove_events().and_then(|()| compactor.reclaim()).await {
             // It is reported: the process ends.
             compactor.context.broken("remove old events", &error);
         }
@@ -140,7 +141,8 @@ impl Compactor {
             Some(age) => self.events.last_before(times.log.saturating_sub(age), horizon, newest).await?,
             None => 0,
         };
-        let through = by_count.max(by_age).min(newest);
+        let archived = self.context.archive.as_ref().map_or(newest, |archive| archive.status().archived);
+        let through = by_count.max(by_age).min(newest).min(archived);
         let many = through.saturating_sub(horizon);
         if many < SOME || many < MANY && !is_long_ago {
             return Ok(None);
@@ -153,11 +155,36 @@ impl Compactor {
         self.writes.decide(request, Instant::now() + PATIENCE).await.map(Some)
     }
 
+    /// Frees the disk space of removed events and pruned leaves.
+    async fn reclaim(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
+        let (store, removed) = (self.context.replica.store(), self.context.replica.removed_through()?);
+        if removed == 0 {
+            return Ok(());
+        }
+        let events = keys::block(0).to_vec()..keys::block(removed).to_vec();
+        let mut has_compacted = false;
+        for (space, range) in
+            [(Space::Events, events), (Space::Proofs, projection::proofs::pruned_keys(&**store)?)]
+        {
+            if let Some(compaction) = store.reclaim(space, range)? {
+                compaction.await?;
+                has_compacted = true;
+            }
+        }
+        // The last snapshot has hard links to the old files.
+        if has_compacted {
+            self.context.raft.trigger().snapshot().await?;
+        }
+        Ok(())
+    }
+
     /// Removes what was let go of from the disk, once rows and projections are past it. A failed projection keeps all
     /// events, so that it can resume.
     async fn remove_events(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
         let generation = self.context.replica.generation();
-        let horizon = self.context.state().compacted_at();
+        let verified =
+            self.context.archive.as_ref().map_or(Revision::MAX, |archive| archive.status().verified);
+        let horizon = self.context.state().compacted_at().min(verified);
         if horizon == 0 || self.context.replica.removed_through()? >= horizon || !generation.is_multiple_of(2)
         {
             return Ok(());

@@ -138,7 +138,11 @@ impl Scrubber {
         if events.is_empty() {
             return Ok(None);
         }
-        let known = tree.leaves(first - 1, last)?;
+        let known = match tree.leaves(first - 1, last) {
+            // The events were removed meanwhile.
+            Err(_) if tree.missed_tile().is_some() => Vec::new(),
+            known => known?,
+        };
         for (revision, (leaf, known)) in (first..).zip(merkle::leaves(&events).into_iter().zip(known)) {
             if leaf != known {
                 let problem = format!("event {revision} is not what it was when it was decided");

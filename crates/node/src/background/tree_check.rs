@@ -71,8 +71,8 @@ impl TreeCheck {
         let mut different = BTreeMap::new();
         for (id, size, root) in join_all(asked).await.into_iter().flatten() {
             // It may have been begun anew meanwhile.
-            let same = |tree: &Tree<'_>| Ok(size > tree.size() || tree.root(size)? == root);
-            if size <= own && !self.tree.with_tree(same)? {
+            let same = |tree: &mut Tree<'_>| Ok(size > tree.size() || tree.root(size)? == root);
+            if size <= own && self.tree.unless_pruned(same)? == Ok(false) {
                 different.insert(id, size);
             }
         }

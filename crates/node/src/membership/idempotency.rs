@@ -25,6 +25,7 @@ pub(super) fn status(state: &State, clock_ms: u64) -> v1::IdempotencyStatus {
         key_table_used: usage.weight,
         key_capacity: of_keys(Setting::KeyCapacity),
         warnings: Vec::new(),
+        key_table_full_in_ms: state.key_table_full_in(clock_ms.max(state.time())),
     };
     status.warnings.extend(short_window(&status, has_settings));
     status.warnings.extend(few_keys_left(&status));

@@ -164,6 +164,10 @@ impl ClusterStatus {
         });
         let room = self.disk.seen();
         let backups = self.backups.schedule();
+        let (archived_revision, of_archive) = self.context.archive.as_ref().map_or((None, None), |archive| {
+            let status = archive.status();
+            (Some(status.archived), status.problem.clone())
+        });
         let member = metrics.membership_config.get_node(&id).or_else(|| {
             self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
         });
@@ -192,6 +196,7 @@ impl ClusterStatus {
                 room.problem,
                 of_time,
                 backups.problem,
+                of_archive.clone(),
                 of_channels,
                 self.projections.problem(),
             ]
@@ -212,6 +217,9 @@ impl ClusterStatus {
             epoch,
             epoch_id,
             last_backup_ms: backups.last_ms,
+            archived_revision,
+            archive_failing: of_archive.is_some(),
+            disk_full_in_ms: room.full_in_ms,
             ..Default::default()
         };
         self.security.get().inspect(|report| report(&mut status));

@@ -35,11 +35,23 @@ impl EventTree {
         &self,
         look: impl FnOnce(&Tree<'_>) -> Result<T, ProjectionError>,
     ) -> Result<T, Error> {
+        let pruned = |_| Error::unavailable("that part of the event tree has just been pruned; try again");
+        self.unless_pruned(|tree| look(tree))?.map_err(pruned)
+    }
+
+    /// As [`Self::with_tree`]; the inner error is a pruned tile that `look` needs.
+    pub(crate) fn unless_pruned<T>(
+        &self,
+        look: impl FnOnce(&mut Tree<'_>) -> Result<T, ProjectionError>,
+    ) -> Result<Result<T, u64>, Error> {
         let store = &**self.context.replica.store();
         let generation = self.context.replica.generation();
         let tree = Tree::open(store);
         let size = tree.as_ref().map_or(0, Tree::size);
-        tree.and_then(|tree| look(&tree)).map_err(|error| {
+        tree.and_then(|mut tree| {
+            look(&mut tree).map(Ok).or_else(|error| tree.missed_tile().map(Err).ok_or(error))
+        })
+        .map_err(|error| {
             let is_settled = !self.context.replica.is_replaced_since(generation)
                 && !self.projections.is_catching_up(proofs::ABOUT.name)
                 && Tree::open(store).is_ok_and(|tree| tree.size() == size);
@@ -47,12 +59,13 @@ impl EventTree {
         })
     }
 
-    /// The root over `size` events, or fewer when there are fewer.
+    /// The root over `size` events, or fewer when there are fewer or their tile is pruned.
     pub(crate) fn tree_head(&self, size: u64) -> Result<(u64, Hash), Error> {
-        self.with_tree(|tree| {
+        let head = self.unless_pruned(|tree| {
             let size = size.min(tree.size());
             Ok((size, tree.root(size)?))
-        })
+        })?;
+        head.or_else(|tile| self.tree_head(tile * proofs::TILE_LEAVES))
     }
 
     /// Whether what another node has are events of this one, or the other way round.
@@ -63,8 +76,12 @@ impl EventTree {
         deadline: Instant,
     ) -> Result<bool, Error> {
         let own = self.with_tree(|tree| Ok(tree.size()))?;
-        let theirs = self.ask_tree_head(id, member, own, deadline.min(Instant::now() + ANSWER)).await?;
+        let ask = |size| self.ask_tree_head(id, member, size, deadline.min(Instant::now() + ANSWER));
+        let mut theirs = ask(own).await?;
         let ours = self.tree_head(theirs.0)?;
+        if (1..theirs.0).contains(&ours.0) && theirs.0 - ours.0 < proofs::TILE_LEAVES {
+            theirs = ask(ours.0).await?;
+        }
         if ours.0 < theirs.0 {
             return Err(being_made_anew());
         }

@@ -17,7 +17,7 @@ use crate::watch::NoEvents;
 use crate::{Error, ErrorKind};
 
 /// A page has at most about so many bytes, or one event.
-const PAGE_BYTES: usize = 1 << 20;
+pub(crate) const PAGE_BYTES: usize = 1 << 20;
 
 /// How long to wait before something is read again that was being replaced.
 const SETTLE: std::time::Duration = std::time::Duration::from_millis(10);
@@ -155,6 +155,36 @@ impl EventReader {
                 Err(error) => return Err(self.context.broken("read events", &error).into()),
             }
         }
+    }
+
+    /// As [`Self::export`], with the archived events.
+    pub(crate) async fn export_with_archive(
+        &self,
+        from: Revision,
+        to: Revision,
+        deadline: Instant,
+    ) -> Result<Page, NoEvents> {
+        let Some(archive) = &self.context.archive else { return self.export(from, to, deadline).await };
+        let at = match self.export(from.max(1), to, deadline).await {
+            Err(NoEvents::Compacted { at }) => at,
+            page => return page,
+        };
+        let Some(oldest) = archive.first()?.filter(|oldest| *oldest <= at) else {
+            return self.export(from, to, deadline).await;
+        };
+        let first = if from == 0 { oldest } else { from };
+        let to = if to == 0 { self.context.state().revision() } else { to };
+        if first.min(to) < oldest {
+            return Err(NoEvents::Compacted { at: oldest - 1 });
+        }
+        let end = match self.export(to, to, deadline).await {
+            Err(NoEvents::Compacted { .. }) => archive.end_of_entry(to, deadline).await?,
+            page => page?.end,
+        };
+        if first > end {
+            return Ok(Page { first, block: Vec::new(), next: None, end });
+        }
+        Ok(archive.page(first, end, deadline).await?)
     }
 
     /// Waits a moment for a snapshot to be in place.

@@ -16,6 +16,7 @@ use quorate_store::{Batch, StateStore, StoreError};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use crate::archive::ArchiveReader;
 use crate::context::Context;
 use crate::{Error, ErrorKind};
 
@@ -30,6 +31,9 @@ const GATHER: Duration = Duration::from_millis(50);
 
 /// How long to wait for whoever replaces everything.
 const BUSY: Duration = Duration::from_millis(1);
+
+/// The pause of upkeep when it has nothing to do.
+const UPKEEP: Duration = Duration::from_secs(2);
 
 /// Where a node has its projections take their events from.
 pub fn journal(applied: &Arc<Replica>) -> Arc<dyn Journal> {
@@ -116,6 +120,10 @@ pub(crate) struct Worker {
     rebuild: mpsc::Receiver<&'static str>,
     events: watch::Receiver<replica::Progress>,
     faults: Faults,
+    replica: Arc<Replica>,
+    archive: Option<Arc<ArchiveReader>>,
+    retention: projection::usage::Retention,
+    prunes_tree: Option<bool>,
 }
 
 impl Worker {
@@ -124,6 +132,17 @@ impl Worker {
         let report = self.progress.borrow();
         let running = report.all.iter().filter(|progress| !report.failed.contains(&progress.about.name));
         running.map(|progress| progress.revision).min().unwrap_or(0)
+    }
+
+    /// True if there may be more to do.
+    fn upkeep(&mut self) -> Result<bool, ProjectionError> {
+        if self.replica.shared_version().get() < projection::upkeep::SINCE {
+            return Ok(false);
+        }
+        // Without the first events in the archive, pruning would lose their proofs.
+        let is_archived = || self.archive.as_ref().is_some_and(|archive| archive.is_complete());
+        let (prunes_tree, now) = (self.prunes_tree.unwrap_or_else(is_archived), self.events.borrow().time);
+        self.runner.upkeep(self.retention, prunes_tree, now)
     }
 
     /// Says how far the projections are.
@@ -139,14 +158,30 @@ impl Worker {
 pub(crate) fn open(
     context: Arc<Context>,
     retention: projection::usage::Retention,
+    prunes_tree: Option<bool>,
 ) -> Result<(Arc<Projections>, Worker), ProjectionError> {
     let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention))?;
     let (progress, shown) = watch::channel(Report::of(&runner));
     let (wanted, asked) = watch::channel(0);
     let (rebuild, to_rebuild) = mpsc::channel(16);
     let (events, faults) = (context.replica.progress(), context.faults.clone());
+    let (replica, archive) = (Arc::clone(&context.replica), context.archive.clone());
     let projections = Arc::new(Projections { context, progress: shown, wanted, rebuild });
-    Ok((projections, Worker { runner, progress, wanted: asked, rebuild: to_rebuild, events, faults }))
+    Ok((
+        projections,
+        Worker {
+            runner,
+            progress,
+            wanted: asked,
+            rebuild: to_rebuild,
+            events,
+            faults,
+            replica,
+            archive,
+            retention,
+            prunes_tree,
+        },
+    ))
 }
 
 /// Lets more events come together, unless somebody begins to wait for them.
@@ -162,6 +197,7 @@ async fn gather(wanted: &mut watch::Receiver<Revision>) {
 pub(crate) async fn run(mut worker: Worker) {
     // When what was folded last is to be written, if it is not written yet.
     let mut due: Option<Instant> = None;
+    let (mut upkeep_due, mut has_upkeep) = (Instant::now() + UPKEEP, false);
     loop {
         while let Ok(name) = worker.rebuild.try_recv() {
             worker.runner.rebuild(name);
@@ -173,7 +209,14 @@ pub(crate) async fn run(mut worker: Worker) {
         let wanted = *worker.wanted.borrow_and_update();
         let is_due = due.is_some_and(|due| due <= Instant::now());
         let is_long = worker.runner.has_much_to_do();
-        let next = match aside_if(is_long, || worker.runner.step(wanted, is_due)) {
+        let stepped = aside_if(is_long || has_upkeep, || {
+            if upkeep_due <= Instant::now() {
+                has_upkeep = worker.upkeep()?;
+                upkeep_due = Instant::now() + if has_upkeep { BUSY } else { UPKEEP };
+            }
+            worker.runner.step(wanted, is_due)
+        });
+        let next = match stepped {
             Ok(next) => next,
             Err(error) => {
                 worker.faults.report(format!("fold events: {error}"));
@@ -186,15 +229,9 @@ pub(crate) async fn run(mut worker: Worker) {
             Next::More => tokio::task::yield_now().await,
             Next::Later => sleep(BUSY).await,
             Next::Write | Next::Idle => {
-                let write = async {
-                    match due {
-                        Some(due) => sleep_until(due).await,
-                        None => std::future::pending().await,
-                    }
-                };
                 let gone = tokio::select! {
                     changed = worker.events.changed() => {
-                        if *worker.wanted.borrow() <= worker.least_written() {
+                        if !has_upkeep && *worker.wanted.borrow() <= worker.least_written() {
                             gather(&mut worker.wanted).await;
                         }
                         changed.is_err()
@@ -205,7 +242,7 @@ pub(crate) async fn run(mut worker: Worker) {
                         name.into_iter().for_each(|name| worker.runner.rebuild(name));
                         gone
                     }
-                    () = write => false,
+                    () = sleep_until(due.map_or(upkeep_due, |due| due.min(upkeep_due))) => false,
                 };
                 if gone {
                     return;

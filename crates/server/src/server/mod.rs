@@ -127,7 +127,19 @@ pub async fn run_with(
     parts: Parts,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
-    let Settings { node: config, usage, backup, http, metrics, security, channels, envoy, .. } = settings;
+    let Settings {
+        node: config,
+        usage,
+        backup,
+        archive,
+        proofs,
+        http,
+        metrics,
+        security,
+        channels,
+        envoy,
+        ..
+    } = settings;
     let protection = Protection::load(security, &config, http.as_ref()).map_err(ServerError::Security)?;
     let channels = Channels::open(&channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
@@ -182,11 +194,15 @@ pub async fn run_with(
 
     let mut tasks = JoinSet::new();
     let node = Node::start_keeping(
-        projection::usage::Retention([
-            usage.minutes_max_age_ms,
-            usage.hours_max_age_ms,
-            usage.days_max_age_ms,
-        ]),
+        node::Keeping {
+            usage: projection::usage::Retention([
+                usage.minutes_max_age_ms,
+                usage.hours_max_age_ms,
+                usage.days_max_age_ms,
+            ]),
+            archive: archive.map(|archive| archive.0),
+            prunes_tree: proofs.prune,
+        },
         node::Parts {
             id: config.node_id,
             cluster: config.cluster.clone(),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_codec::command;
 use quorate_codec::sum::Sum;
 use quorate_engine::projection::costs;
-use quorate_engine::projection::costs::{Group, Grouping, MINUTE};
+use quorate_engine::projection::costs::{Group, Grouping};
 use quorate_ledger::price::COST;
 use quorate_ledger::{LogTime, Malformed, State};
 use quorate_proto::v1;
@@ -54,16 +54,21 @@ impl Service {
         if request.to_ms != 0 && request.to_ms < request.from_ms {
             return Err(Malformed::new("to_ms", "is before from_ms").into());
         }
-        let (from_ms, to_ms) = (request.from_ms / MINUTE * MINUTE, request.to_ms / MINUTE * MINUTE);
-        let span = (from_ms, if request.to_ms == 0 { LogTime::MAX } else { to_ms });
+        let span = (request.from_ms, if request.to_ms == 0 { LogTime::MAX } else { request.to_ms });
         let wanted = self.wanted(caller, request.read).await?;
         let now = self.now_ms();
         let period = CostPeriod::of(&self.node.state(), &path, now, |_| true)?;
         let read = |store: &_| {
             let report = costs::Report::open(store, &path)?;
-            Ok((report.exact_sums(&by, span)?, period.project(&report)?))
+            Ok((
+                report.exact_sums(&by, span)?,
+                period.project(&report)?,
+                report.rounded(request.from_ms)?,
+                report.rounded(request.to_ms)?,
+            ))
         };
-        let ((sums, projection), revision) = self.read_views(costs::ABOUT, wanted, read).await?;
+        let ((sums, projection, from_ms, to_ms), revision) =
+            self.read_views(costs::ABOUT, wanted, read).await?;
         let sums = ranked(&self.node.state(), sums);
         let row =
             |(group, cost): &(String, Sum)| v1::CostRow { group: group.clone(), cost: cost.to_string() };

@@ -120,7 +120,7 @@ impl Service {
         request: v1::ExportEventsRequest,
     ) -> Result<v1::ExportEventsResponse, Failure> {
         let v1::ExportEventsRequest { from_revision, to_revision } = request;
-        let page = self.node.export(from_revision, to_revision, caller.deadline).await?;
+        let page = self.node.export_with_archive(from_revision, to_revision, caller.deadline).await?;
         Ok(v1::ExportEventsResponse {
             first_revision: page.first,
             block: page.block.into(),

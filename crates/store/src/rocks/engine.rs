@@ -9,14 +9,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    ColumnFamily, DB, DBPinnableSlice, FlushOptions, Range, ReadOptions, WriteBatch, WriteOptions, properties,
+    BottommostLevelCompaction, ColumnFamily, CompactOptions, DB, DBPinnableSlice, FlushOptions, Range,
+    ReadOptions, WriteBatch, WriteOptions, properties,
 };
 
 use super::explain::{explain, explain_open};
 use super::folder::DirectoryLock;
 use super::options::Shared;
 use super::{background, explain, options, records};
-use crate::{Batch, LOG_SPACES, Op, STATE_SPACES, Space, StoreError};
+use crate::{Batch, LOG_SPACES, Op, STATE_SPACES, Scan, Space, StoreError};
 
 /// Which of the two instances of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -197,6 +198,28 @@ impl Engine {
             return Ok(());
         }
         self.visit(action, column, within(space, from, to), from, visit)
+    }
+
+    pub(super) fn scan_consistently(&self, space: Space, read: &mut dyn FnMut(&Scan<'_>)) {
+        let (action, moment) = (self.instance.read(), self.db.snapshot());
+        read(&|from, to, visit| {
+            if from >= to {
+                return Ok(());
+            }
+            let mut options = within(space, from, to);
+            options.set_snapshot(&moment);
+            self.visit(action, self.column(action, space)?, options, from, visit)
+        });
+    }
+
+    /// `DeleteFilesInRange` needs no room, but can drop a tombstone and revive the keys below it.
+    pub(super) fn compact(&self, space: Space, from: &[u8], to: &[u8]) -> Result<(), StoreError> {
+        let action = self.instance.flush();
+        self.flush()?;
+        let mut options = CompactOptions::default();
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+        self.db.compact_range_cf_opt(self.column(action, space)?, Some(from), Some(to), &options);
+        self.check_background(action)
     }
 
     /// Visits everything of some spaces, as all of them are at one moment, until `visit` returns false.

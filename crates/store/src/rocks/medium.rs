@@ -38,7 +38,7 @@ impl Medium for Disk {
 }
 
 /// What is left for somebody without privileges.
-fn free_bytes(path: &Path) -> Result<u64, StoreError> {
+pub(super) fn free_bytes(path: &Path) -> Result<u64, StoreError> {
     let found = statvfs(path).map_err(|error| failed(LOOK, path)(error.into()))?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
 }

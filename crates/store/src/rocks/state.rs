@@ -4,6 +4,7 @@
 //! Knows nothing of rows and events, nor when it is right to flush.
 
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, RwLock, RwLockReadGuard};
@@ -17,11 +18,12 @@ use super::explain::{damaged, failed};
 use super::folder::{DirectoryLock, TemporaryFolder, remove_entries, sync_folder};
 use super::generation;
 use super::generation::GenerationId;
+use super::medium::free_bytes;
 use super::options::Shared;
 use super::snapshot::{Checkpointed, Receiver, Sealed};
 use super::threads::Threads;
 use crate::{
-    Batch, Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
+    Batch, Read, Received, Scan, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
     StoreFuture, VisitAll,
 };
 
@@ -31,6 +33,11 @@ const VISIT: &str = "read the state";
 const WRITE: &str = "write the state";
 const SNAPSHOT: &str = "take a snapshot";
 const INSTALL: &str = "install a snapshot";
+
+const LEAST_RECLAIMED: u64 = 1 << 20;
+
+/// The live data that compacting a deleted prefix may rewrite: level 0, the base level, and a file of each other level.
+const MOST_REWRITTEN: u64 = 512 << 20;
 
 pub(super) struct RocksState {
     live: RwLock<Arc<Generation>>,
@@ -186,6 +193,26 @@ impl StateStore for RocksState {
     fn receive(&self, files: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {
         let path = self.state_dir.join(generation::incoming(self.next_folder()));
         Ok(Box::new(Receiver::start(path, files, Arc::clone(&self.lock))?))
+    }
+
+    fn scan_consistently(&self, space: Space, read: &mut dyn FnMut(&Scan<'_>)) {
+        self.live().engine.scan_consistently(space, read);
+    }
+
+    fn reclaim(
+        &self,
+        space: Space,
+        Range { start, end }: Range<Vec<u8>>,
+    ) -> Result<Option<StoreFuture<()>>, StoreError> {
+        let live = self.live();
+        let dead = live.engine.size(space, &start, &end)?;
+        let rewritten = live.engine.size(space, &end, &[u8::MAX])?.min(MOST_REWRITTEN);
+        // A compaction that fills the disk would stop the node.
+        let is_due = dead >= LEAST_RECLAIMED.max(rewritten / 8)
+            && free_bytes(&self.state_dir)? > rewritten + rewritten / 4 + LEAST_RECLAIMED;
+        Ok(is_due.then(|| {
+            self.threads.run(FLUSH, "state-reclaim", move |_| live.engine.compact(space, &start, &end))
+        }))
     }
 
     fn raise_format(&self, format: u32) -> Result<(), StoreError> {

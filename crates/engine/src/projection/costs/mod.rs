@@ -5,11 +5,16 @@
 //! | 0; minute, 8 bytes; first revision of the stretch, 8 bytes; page, 8 bytes | `CostSums` |
 //! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
 //! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
+//! | 3; path, with 1 for `/`; 0; minute, 8 bytes; `CostSum` without scope and cost | the cost, as text |
+//! | 4 | `UpkeepCursor` of `index` |
 //!
 //! Sums are append-only and keep the path that their scope had at the time. Each sum covers one *stretch* of events,
 //! which ends at a flush, a scope move or a scope deletion. No move or deletion falls inside a stretch, so `report`
-//! finds a sum's current path by replaying those that follow the first revision of its stretch.
+//! finds a sum's current path by replaying those that follow the first revision of its stretch. From cluster version 14
+//! on they stay only until `index` has merged them.
 
+mod index;
+mod moves;
 mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +32,7 @@ use quorate_store::Space;
 use rust_decimal::Decimal;
 
 pub use self::report::{Group, Grouping, Report};
+use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Projection, ProjectionError};
 
@@ -48,6 +54,8 @@ const WHAT: &str = "a record of costs";
 const SUMS: u8 = 0;
 const MOVES: u8 = 1;
 const HOLDS: u8 = 2;
+const INDEX: u8 = 3;
+const CURSOR: u8 = 4;
 
 /// Most sums of one record.
 const PAGE: usize = if cfg!(test) { 2 } else { 256 };
@@ -97,6 +105,7 @@ pub struct Costs {
     /// Of live holds with a line of `cost_usd`: their later events have no labels.
     labels: BTreeMap<HoldId, Labels>,
     changed_holds: BTreeSet<HoldId>,
+    index_resume: Vec<u8>,
 }
 
 impl Costs {
@@ -203,7 +212,8 @@ impl Projection for Costs {
     }
 
     fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
-        *self = Self { has_sums: views.last(&[SUMS], &[SUMS + 1])?.is_some(), ..Self::default() };
+        let has = |kind: u8| views.last(&[kind], &[kind + 1]).map(|last| last.is_some());
+        *self = Self { has_sums: has(INDEX)? || has(SUMS)?, ..Self::default() };
         views.try_scan(&[HOLDS], &[HOLDS + 1], |key, value| {
             self.labels.insert(number_in(key, 0)?, local::message::<storage::CostSum>(WHAT, value)?.labels);
             Ok(true)
@@ -231,6 +241,15 @@ impl Projection for Costs {
             _ => {}
         }
         Ok(())
+    }
+
+    fn upkeep(
+        &mut self,
+        views: &Views<'_>,
+        batch: &mut ViewBatch<'_>,
+        upkeep: &Upkeep,
+    ) -> Result<(), ProjectionError> {
+        index::Indexer::step(views, batch, &mut self.index_resume, upkeep)
     }
 
     fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {

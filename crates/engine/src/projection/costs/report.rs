@@ -1,18 +1,19 @@
 //! Sums of the stored costs, at the paths that their scopes have now.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use quorate_codec::sum::Sum;
 use quorate_codec::{Corrupt, local};
-use quorate_ledger::{LogTime, Path, ResourceId, Revision};
+use quorate_ledger::{LogTime, Path, ResourceId};
 use quorate_proto::storage::v1 as storage;
-use quorate_proto::v1;
 use quorate_store::StateStore;
 use rust_decimal::Decimal;
 
-use super::{ABOUT, MINUTE, MOVES, SUMS, WHAT, key, number_in, parent};
+use super::moves::Moves;
+use super::{ABOUT, CURSOR, MINUTE, MOVES, SUMS, WHAT, index, key, number_in};
 use crate::projection::ProjectionError;
-use crate::projection::views::Views;
+use crate::projection::views::{TryScan, Views};
 
 /// What a row of a report is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,36 +42,18 @@ pub enum Group {
 pub struct Report<'a> {
     views: Views<'a>,
     scope: &'a str,
-    /// By the path that was left: when, ascending, and for which one. A deleted scope has none.
-    moves: BTreeMap<String, Vec<(Revision, String)>>,
 }
 
 impl<'a> Report<'a> {
-    /// Reads the moves and deletions.
+    /// The costs of a subtree in a store.
     pub fn open(store: &'a dyn StateStore, scope: &'a Path) -> Result<Self, ProjectionError> {
-        let views = Views::new(store, ABOUT);
-        let mut moves: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        views.try_scan(&[MOVES], &[MOVES + 1], |key, value| {
-            let moved: v1::ScopeMoved = local::message(WHAT, value)?;
-            moves.entry(moved.from).or_default().push((number_in(key, 0)?, moved.to));
-            Ok(true)
-        })?;
-        Ok(Self { views, scope: scope.as_str(), moves })
+        Ok(Self { views: Views::new(store, ABOUT), scope: scope.as_str() })
     }
 
-    /// Who has now what was spent at a path at a revision; `None` when its tree was deleted.
-    fn heir(&self, mut path: String, mut since: Revision) -> Option<String> {
-        loop {
-            let next = std::iter::successors(Some(path.as_str()), |path| parent(path)).filter_map(|from| {
-                let moves = self.moves.get(from)?;
-                let (revision, to) = moves.get(moves.partition_point(|(revision, _)| *revision <= since))?;
-                Some((*revision, from, to))
-            });
-            let Some((revision, from, to)) = next.min() else { return Some(path) };
-            path =
-                if to.is_empty() { parent(from)?.to_owned() } else { format!("{to}{}", &path[from.len()..]) };
-            since = revision;
-        }
+    /// A time, rounded down to the minute, or to the hour or day where sums are rolled up.
+    #[doc(hidden)]
+    pub fn rounded(&self, time: LogTime) -> Result<LogTime, ProjectionError> {
+        Ok(index::bucket(&self.views.message(&[CURSOR])?.unwrap_or_default(), time / MINUTE) * MINUTE)
     }
 
     /// The scope itself or the child of it that a path lies in; `None` for a path outside it.
@@ -84,7 +67,7 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// The groups that cost something in a span, whose times are rounded down to the minute; to 28 digits.
+    /// The groups that cost something in a span, whose times are rounded down to their buckets; to 28 digits.
     pub fn sums(
         &self,
         by: &Grouping,
@@ -99,27 +82,67 @@ impl<'a> Report<'a> {
         by: &Grouping,
         (from, to): (LogTime, LogTime),
     ) -> Result<BTreeMap<Group, Sum>, ProjectionError> {
-        let mut sums: BTreeMap<Group, Sum> = BTreeMap::new();
-        if from / MINUTE >= to / MINUTE {
-            return Ok(sums);
-        }
-        self.views.try_scan(&key(SUMS, &[from / MINUTE]), &key(SUMS, &[to / MINUTE]), |key, value| {
-            let stretch = number_in(key, 1)?;
-            for mut sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
-                let path = self.heir(sum.scope, stretch);
-                let Some(branch) = path.as_deref().and_then(|path| self.branch(path)) else { continue };
+        self.views.consistently(|scan| {
+            let (mut cursor, mut moves) = (storage::UpkeepCursor::default(), Moves::default());
+            scan(&[CURSOR], &[CURSOR + 1], &mut |_, value| {
+                cursor = local::message(WHAT, value)?;
+                Ok(false)
+            })?;
+            scan(&[MOVES], &[MOVES + 1], &mut |key, value| moves.add(key, value).map(|()| true))?;
+            let minutes = index::bucket(&cursor, from / MINUTE)..index::bucket(&cursor, to / MINUTE);
+            let mut sums: BTreeMap<Group, Sum> = BTreeMap::new();
+            let mut add = |mut sum: storage::CostSum, since| {
+                let path = moves.heir(sum.scope, since);
+                let Some(branch) = path.as_deref().and_then(|path| self.branch(path)) else { return Ok(()) };
                 let group = match by {
                     Grouping::Scope => Group::Named(branch.to_owned()),
                     Grouping::Resource => Group::Priced(sum.priced_id.map(ResourceId)),
                     Grouping::Consumer => Group::Named(sum.consumer),
                     Grouping::Label(label) => Group::Named(sum.labels.remove(label).unwrap_or_default()),
                 };
-                *sums.entry(group).or_default() +=
-                    Sum::parse(&sum.cost).ok_or_else(|| Corrupt::new(WHAT, "a cost is no number"))?;
+                index::cost(sum.cost.as_bytes()).map(|cost| *sums.entry(group).or_default() += cost)
+            };
+            scan(&key(SUMS, &[minutes.start]), &key(SUMS, &[minutes.end]), &mut |key, value| {
+                for sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
+                    add(sum, number_in(key, 1)?)?;
+                }
+                Ok(true)
+            })?;
+            // A move that the index has not applied yet may lead into the subtree.
+            let mut ranges: Vec<_> =
+                moves.sources(cursor.revision).chain([self.scope]).map(index::subtree).collect();
+            ranges.sort_by(|one, other| one.start.cmp(&other.start));
+            ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
+            for range in ranges {
+                skip_scan(scan, range, &minutes, |sum| add(sum, cursor.revision))?;
             }
-            Ok(true)
-        })?;
-        sums.retain(|_, cost| !cost.is_zero());
-        Ok(sums)
+            sums.retain(|_, cost| !cost.is_zero());
+            Ok(sums)
+        })
     }
+}
+
+/// Visits the indexed sums of some minutes, and seeks past the others of each scope.
+fn skip_scan(
+    scan: &TryScan<'_>,
+    keys: Range<Vec<u8>>,
+    minutes: &Range<u64>,
+    mut visit: impl FnMut(storage::CostSum) -> Result<(), Corrupt>,
+) -> Result<(), ProjectionError> {
+    let mut next = Some(keys.start);
+    while let Some(start) = next.take() {
+        scan(&start, &keys.end, &mut |key, value| {
+            let (minute, sum) = index::decode(key, value)?;
+            if minutes.contains(&minute) {
+                return visit(sum).map(|()| true);
+            }
+            next = Some(if minute < minutes.start {
+                index::key_at(&sum.scope, minutes.start)
+            } else {
+                index::prefix(&sum.scope, 1)
+            });
+            Ok(false)
+        })?;
+    }
+    Ok(())
 }

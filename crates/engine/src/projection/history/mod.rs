@@ -12,12 +12,14 @@
 //! | stretch, 4 bytes; 4; hold, its first 7 bytes; first revision, 8 bytes | `Revisions` that closed holds (`ends`) |
 //! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` of denials (`denied`) |
 //! | 0xff, 4 times; 6; revision, 8 bytes | `ScopeMoved`, its paths only |
+//! | 0xff, 4 times; 7 | `UpkeepCursor` of `prune` |
 //!
 //! The revision that created a hold follows from its id. Older releases stored closing revisions under tag 2.
 
 pub mod denied;
 mod ends;
 mod jobs;
+mod prune;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -36,6 +38,7 @@ use smallvec::SmallVec;
 use self::ends::Ends;
 use self::jobs::Jobs;
 use super::backlog::{Backlog, Tally};
+use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Projection, ProjectionError, backlog, denials};
 
@@ -261,6 +264,15 @@ impl Projection for History {
             _ => {}
         }
         Ok(())
+    }
+
+    fn upkeep(
+        &mut self,
+        views: &Views<'_>,
+        batch: &mut ViewBatch<'_>,
+        upkeep: &Upkeep,
+    ) -> Result<(), ProjectionError> {
+        prune::step(views, batch, upkeep)
     }
 
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {

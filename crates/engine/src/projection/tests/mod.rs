@@ -6,6 +6,7 @@
 mod expected;
 mod isolation;
 mod source;
+mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};

@@ -68,6 +68,32 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
     }
 
     let seconds = |ms: u64| ms as f64 / 1_000.0;
+    let archived = status.archived_revision;
+    let optional = [
+        (
+            "quorate_archive_failing",
+            "1 while the archive cannot be written or read back.",
+            archived.map(|_| status.archive_failing.into()),
+        ),
+        (
+            "quorate_archive_lag_events",
+            "Events that this node has not seen in the archive.",
+            archived.map(|last| status.revision.saturating_sub(last) as f64),
+        ),
+        (
+            "quorate_disk_full_in_seconds",
+            "Until free space falls to the reserve.",
+            status.disk_full_in_ms.map(seconds),
+        ),
+        (
+            "quorate_key_table_full_in_seconds",
+            "Until the key table is full.",
+            idempotency.key_table_full_in_ms.map(seconds),
+        ),
+    ];
+    for (name, help, value) in optional {
+        value.into_iter().for_each(|value| gauge(registry, name, help, value));
+    }
     if let Some(interval) = backup_interval_ms {
         gauge(
             registry,

@@ -37,7 +37,7 @@ const NUMERIC: [&str; 12] = [
 ];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 16] = [
+const DURATIONS: [&str; 17] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -54,6 +54,7 @@ const DURATIONS: [&str; 16] = [
     "cooldown_ms",
     "within_ms",
     "horizon_ms",
+    "full_in_ms",
 ];
 
 /// The form of one value of a field.

@@ -1,0 +1,134 @@
+//! This node's knowledge of the archive, and reads from it. `background::archiver` writes it.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quorate_base::long_work::aside;
+use quorate_codec::block;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Hash;
+use quorate_engine::archive::segment::Segment;
+use quorate_engine::archive::{Archive, ArchiveError, Listing, SegmentName};
+use quorate_ledger::Revision;
+use tokio::time::{Instant, timeout_at};
+
+use crate::Error;
+use crate::read::events::{PAGE_BYTES, Page};
+
+/// An export needs the segments of its next and its last event.
+const CACHED: usize = 2;
+
+#[derive(Default)]
+pub(crate) struct ArchiveStatus {
+    /// The archive has the stored events up to here.
+    pub archived: Revision,
+    /// This node has read them back up to here, and may remove them.
+    pub verified: Revision,
+    pub problem: Option<String>,
+    pub listed: Option<(Arc<Archive>, Arc<Listing>)>,
+}
+
+#[derive(Default)]
+pub(crate) struct ArchiveReader {
+    status: Mutex<ArchiveStatus>,
+    /// The most recently used last. The lock also bounds the memory of concurrent reads.
+    cache: tokio::sync::Mutex<VecDeque<Arc<Segment>>>,
+}
+
+pub(crate) async fn fetch(archive: &Archive, name: SegmentName) -> Result<Segment, ArchiveError> {
+    let frame = archive.get(name).await?;
+    aside(|| Segment::decode(name, &frame))
+}
+
+fn unreadable(problem: impl std::fmt::Display) -> Error {
+    Error::unavailable(format!("the archive cannot be read: {problem}"))
+}
+
+impl ArchiveReader {
+    pub(crate) fn status(&self) -> MutexGuard<'_, ArchiveStatus> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn clear_cache(&self) {
+        self.cache.try_lock().iter_mut().for_each(|cache| cache.clear());
+    }
+
+    fn listed(&self) -> Result<(Arc<Archive>, Arc<Listing>), Error> {
+        let status = self.status();
+        status
+            .listed
+            .clone()
+            .ok_or_else(|| unreadable(status.problem.as_deref().unwrap_or("it is not listed yet")))
+    }
+
+    /// Whether it has every removed event.
+    pub(crate) fn is_complete(&self) -> bool {
+        let status = self.status();
+        status.listed.as_ref().is_some_and(|(_, listing)| (1..=listing.reach(0)).contains(&status.verified))
+    }
+
+    /// The oldest archived event.
+    pub(crate) fn first(&self) -> Result<Option<Revision>, Error> {
+        Ok(self.listed()?.1.from(0).first().map(|name| name.first))
+    }
+
+    async fn segment(&self, revision: Revision, deadline: Instant) -> Result<Arc<Segment>, Error> {
+        let (archive, listing) = self.listed()?;
+        let read = async {
+            let (name, mut cache) = (listing.find(revision)?, self.cache.lock().await);
+            let cached =
+                cache.iter().position(|segment| segment.name == name).and_then(|at| cache.remove(at));
+            let segment = match cached {
+                Some(segment) => segment,
+                None => Arc::new(fetch(&archive, name).await?),
+            };
+            if cache.len() == CACHED {
+                cache.pop_front();
+            }
+            cache.push_back(Arc::clone(&segment));
+            Ok::<_, ArchiveError>(segment)
+        };
+        timeout_at(deadline, read).await.map_err(unreadable)?.map_err(unreadable)
+    }
+
+    pub(crate) async fn end_of_entry(
+        &self,
+        revision: Revision,
+        deadline: Instant,
+    ) -> Result<Revision, Error> {
+        Ok(self.segment(revision, deadline).await?.end_of_entry(revision))
+    }
+
+    pub(crate) async fn page(
+        &self,
+        first: Revision,
+        end: Revision,
+        deadline: Instant,
+    ) -> Result<Page, Error> {
+        let mut page = Page { first, block: Vec::new(), next: None, end };
+        for (event, revision) in self.segment(first, deadline).await?.events_from(first).zip(first..=end) {
+            if revision > first && page.block.len() + event.len() > PAGE_BYTES {
+                break;
+            }
+            block::push(event, &mut page.block);
+            page.next = (revision < end).then_some(revision + 1);
+        }
+        Ok(page)
+    }
+
+    /// The leaf hashes of the events `first..=last`.
+    pub(crate) async fn leaves(
+        &self,
+        first: Revision,
+        last: Revision,
+        deadline: Instant,
+    ) -> Result<Vec<Hash>, Error> {
+        let (mut leaves, mut next) = (Vec::new(), first);
+        while next <= last {
+            let segment = self.segment(next, deadline).await?;
+            leaves.extend(segment.events_from(next).zip(next..=last).map(|(event, _)| merkle::leaf(event)));
+            next = segment.name.last + 1;
+        }
+        Ok(leaves)
+    }
+}

@@ -1,0 +1,187 @@
+//! The leader writes segments to the archive. Every node reads them back, and compares them with its own event tree,
+//! before it removes their events. A failure is no fault: the node serves on, keeps its events, and reports it.
+
+use std::pin::pin;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use quorate_base::long_work::aside;
+use quorate_base::panics::Isolated;
+use quorate_codec::proof::merkle::Hash;
+use quorate_codec::{Corrupt, block};
+use quorate_engine::archive::segment::{TARGET_BYTES, Writer};
+use quorate_engine::archive::{Archive, ArchiveError, BackupSettings, Listing, SegmentName};
+use quorate_ledger::Revision;
+use quorate_proto::v1;
+use tokio::time::{Instant, sleep};
+
+use crate::archive::{ArchiveReader, fetch};
+use crate::context::Context;
+use crate::proofs::{Claim, Prover};
+
+const POLL: Duration = Duration::from_secs(1);
+const RETRY: Duration = Duration::from_secs(10);
+
+/// For a checkpoint, which reads the whole state.
+const TIMEOUT: Duration = Duration::from_secs(600);
+
+pub(crate) struct Archiver {
+    pub context: Arc<Context>,
+    pub settings: BackupSettings,
+    pub reader: Arc<ArchiveReader>,
+    pub prover: Arc<Prover>,
+    pub verifier_key: String,
+}
+
+pub(crate) async fn run(archiver: Weak<Archiver>) {
+    let mut due = Instant::now();
+    while let Some(archiver) = archiver.upgrade() {
+        let interval = Duration::from_millis(archiver.settings.interval_ms);
+        let (is_due, mut pause) = (due <= Instant::now(), POLL);
+        let awaits_removal = archiver.context.compacted_at() > archiver.reader.status().verified;
+        if archiver.context.applied_index() > 0 && (is_due || awaits_removal) {
+            let round = Isolated::new("the archiver", pin!(archiver.round(is_due))).await;
+            let failure = round.unwrap_or_else(|panicked| Err(crate::Error::panicked(panicked).into())).err();
+            let problem = failure
+                .map(|error| format!("the archive at {} is failing: {error}", archiver.settings.destination));
+            let mut status = archiver.reader.status();
+            match &problem {
+                Some(problem) => {
+                    if status.problem.is_none() {
+                        tracing::error!("{problem}");
+                    }
+                    (due, pause) = (Instant::now(), RETRY.min(interval));
+                }
+                None if is_due => due = Instant::now() + interval,
+                None => {}
+            }
+            status.problem = problem;
+        }
+        drop(archiver);
+        sleep(pause).await;
+    }
+}
+
+fn deadline() -> Instant {
+    Instant::now() + TIMEOUT
+}
+
+impl Archiver {
+    async fn round(&self, is_due: bool) -> Result<(), ArchiveError> {
+        self.reader.clear_cache();
+        let archive = Arc::new(Archive::open(&self.settings)?);
+        let (removed, compacted) = (self.context.replica.removed_through()?, self.context.compacted_at());
+        let mut listing = self.list(&archive).await?;
+        if self.context.raft.is_leader() && (is_due || listing.reach(removed) < compacted) {
+            self.append(&archive, &listing, removed).await?;
+            listing = self.list(&archive).await?;
+        }
+        let newest = self.context.state().revision();
+        self.reader.status().archived = listing.reach(removed).min(newest);
+        let mut verified = self.reader.status().verified.max(removed);
+        self.reader.status().verified = verified;
+        while verified < compacted {
+            let name = listing.find(verified + 1)?;
+            self.read_back(&archive, name).await?;
+            verified = name.last;
+            self.reader.status().verified = verified;
+        }
+        // A lifecycle rule may expire the oldest segments, but a gap is a loss.
+        let unbroken = listing.from(0).first().map_or(removed, |oldest| listing.reach(oldest.first - 1));
+        if unbroken < removed {
+            listing.find(unbroken + 1)?;
+        }
+        Ok(())
+    }
+
+    async fn list(&self, archive: &Arc<Archive>) -> Result<Arc<Listing>, ArchiveError> {
+        let listing = Arc::new(archive.list().await?);
+        self.reader.status().listed = Some((Arc::clone(archive), Arc::clone(&listing)));
+        Ok(listing)
+    }
+
+    async fn read_back(&self, archive: &Archive, name: SegmentName) -> Result<(), ArchiveError> {
+        let root = fetch(archive, name).await?.root;
+        match self.prover.proof(Claim::Edge(0), Some(name.last), deadline()).await {
+            Ok(own) if own.root == root => Ok(()),
+            Err(error) if error.kind != crate::ErrorKind::Invalid => Err(error.into()),
+            _ => Err(format!(
+                "the segment {name} is of another history, as after a restore; see docs/archive.md"
+            )
+            .into()),
+        }
+    }
+
+    /// Writes the stored events that no segment has, so a lost segment is replaced while its events are here.
+    async fn append(
+        &self,
+        archive: &Archive,
+        listing: &Listing,
+        removed: Revision,
+    ) -> Result<(), ArchiveError> {
+        if let Some(newest) = listing.from(removed).last() {
+            self.read_back(archive, *newest).await?;
+        }
+        let mut reached = listing.reach(removed);
+        if reached >= self.context.state().revision() {
+            return Ok(());
+        }
+        let (checkpoint, note) = self.prover.checkpoint(false, deadline()).await?;
+        let prove = async |claim| self.prover.proof(claim, Some(checkpoint.size), deadline()).await;
+        while reached < checkpoint.size && self.context.raft.is_leader() {
+            let first = reached + 1;
+            let end = listing.from(first).first().map_or(checkpoint.size, |next| next.first - 1);
+            let mut writer =
+                Writer::begin(&checkpoint.origin, &prove(Claim::Edge(reached)).await?.hashes, first);
+            let last = aside(|| self.copy_events(first, end, &mut writer))?;
+            let trailer = v1::ExportTrailer {
+                to_revision: last,
+                checkpoint: note.clone(),
+                consistency: prove(Claim::Extends(last))
+                    .await?
+                    .hashes
+                    .iter()
+                    .map(|Hash(hash)| hash.to_vec())
+                    .collect(),
+                verifier_keys: vec![self.verifier_key.clone()],
+            };
+            let name = SegmentName { first, last };
+            archive.put(name, aside(|| writer.end(trailer).compress())).await?;
+            self.read_back(archive, name).await?;
+            tracing::debug!(%name, "segment archived");
+            reached = listing.reach(last);
+        }
+        Ok(())
+    }
+
+    /// Reads the store itself: a compaction by hand hides events from readers before they are archived.
+    fn copy_events(
+        &self,
+        first: Revision,
+        end: Revision,
+        writer: &mut Writer,
+    ) -> Result<Revision, ArchiveError> {
+        let (mut next, mut result) = (first, Ok(true));
+        let mut copy = |stored: &[u8]| -> Result<bool, Corrupt> {
+            let events = block::events(stored)?;
+            let start = block::event(events.first().copied().unwrap_or_default())?.revision;
+            for (event, revision) in events.into_iter().zip(start..=end) {
+                if revision == next {
+                    writer.push(event);
+                    next += 1;
+                }
+            }
+            Ok(start < next && next <= end && writer.0.len() < TARGET_BYTES)
+        };
+        self.context.replica.blocks(first, &mut |stored| {
+            result = copy(stored);
+            result == Ok(true)
+        })?;
+        result?;
+        if next == first {
+            Err(format!("event {first} is no longer on this node").into())
+        } else {
+            Ok(next - 1)
+        }
+    }
+}
