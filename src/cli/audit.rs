@@ -25,7 +25,7 @@ use quorate_codec::proof::signed_note::{Checkpoint, NoteError, NoteVerifier, Sig
 use quorate_config::archive::ArchiveSettings;
 use quorate_describe::escape;
 use quorate_engine::archive;
-use quorate_engine::backup::roll_forward::OpenExport;
+use quorate_engine::backup::roll_forward::{OpenExport, Target};
 use serde_json::json;
 use tokio::task::JoinHandle;
 
@@ -389,14 +389,14 @@ pub(super) fn open(file: &str) -> Result<Box<dyn io::BufRead>, Failure> {
 pub(super) fn events(source: &str) -> Result<OpenExport, Failure> {
     if !source.starts_with("s3://") && !std::path::Path::new(source).is_dir() {
         let file = open(source)?;
-        return Ok(Box::new(|_| Ok(file)));
+        return Ok(Box::new(|_, _| Ok(file)));
     }
     let ArchiveSettings(settings) = ArchiveSettings::at(source).map_err(Failure::Usage)?;
-    Ok(Box::new(|from| Ok(Box::new(archive::export::open(settings, from)?))))
+    Ok(Box::new(|from, target| Ok(Box::new(archive::export::open(settings, from, target)?))))
 }
 
 pub(super) fn all_events(source: &str) -> Result<Box<dyn io::BufRead>, Failure> {
-    Ok(events(source)?(0)?)
+    Ok(events(source)?(0, Target::End)?)
 }
 
 impl VerifyArgs {

@@ -18,6 +18,9 @@ use crate::read::events::{PAGE_BYTES, Page};
 /// An export needs the segments of its next and its last event.
 const CACHED: usize = 2;
 
+/// The key of the destination that had the events which were removed last. It tells a lost archive from a new one.
+pub(crate) const DESTINATION: &[u8] = b"archive";
+
 #[derive(Default)]
 pub(crate) struct ArchiveStatus {
     /// The archive has the stored events up to here.
@@ -28,8 +31,8 @@ pub(crate) struct ArchiveStatus {
     pub listed: Option<(Arc<Archive>, Arc<Listing>)>,
 }
 
-#[derive(Default)]
 pub(crate) struct ArchiveReader {
+    pub destination: String,
     status: Mutex<ArchiveStatus>,
     /// The most recently used last. The lock also bounds the memory of concurrent reads.
     cache: tokio::sync::Mutex<VecDeque<Arc<Segment>>>,
@@ -45,6 +48,10 @@ fn unreadable(problem: impl std::fmt::Display) -> Error {
 }
 
 impl ArchiveReader {
+    pub(crate) fn new(destination: String) -> Self {
+        Self { destination, status: Mutex::default(), cache: tokio::sync::Mutex::default() }
+    }
+
     pub(crate) fn status(&self) -> MutexGuard<'_, ArchiveStatus> {
         self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -114,6 +121,11 @@ impl ArchiveReader {
             page.next = (revision < end).then_some(revision + 1);
         }
         Ok(page)
+    }
+
+    /// Needs no earlier segment, which may have expired.
+    pub(crate) async fn edge(&self, size: u64, deadline: Instant) -> Result<Vec<Hash>, Error> {
+        Ok(self.segment(size + 1, deadline).await?.edge_before(size + 1).nodes().to_vec())
     }
 
     /// The leaf hashes of the events `first..=last`.

@@ -97,6 +97,7 @@ impl Backups {
         turn: Option<OwnedSemaphorePermit>,
         deadline: Instant,
     ) -> Result<Chunks, Error> {
+        let _pin = Arc::clone(&self.context.tree_pins);
         if !local {
             self.reads.linearize(deadline).await?;
         } else if self.context.progress.borrow().index.is_none() {

@@ -36,6 +36,8 @@ pub(super) struct Context {
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub archive: Option<Arc<crate::archive::ArchiveReader>>,
+    /// The event tree is not pruned while this has a clone.
+    pub tree_pins: Arc<()>,
 }
 
 impl Context {

@@ -70,6 +70,7 @@ use quorate_store::{Medium, StateStore};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use self::archive::ArchiveReader;
 use self::background::Background;
 use self::background::archiver::Archiver;
 use self::background::denial_counts::DenialRecorder;
@@ -187,7 +188,8 @@ impl Node {
             faults: parts.faults,
             clock: parts.clock,
             rng: parts.rng,
-            archive: archive.as_ref().map(|_| Arc::default()),
+            archive: archive.as_ref().map(|it| Arc::new(ArchiveReader::new(it.destination.clone()))),
+            tree_pins: Arc::default(),
         });
         let clock = Arc::new(LeaderClock::new(context.clone(), parts.max_clock_step_ms));
         let disk = Arc::new(DiskSpace::new(parts.reserve_bytes));

@@ -190,6 +190,16 @@ impl Prover {
                     first - 1
                 )));
             };
+            if matches!(claim, Claim::Edge(old) if old / TILE_LEAVES == tile)
+                && let Ok(root) = self.tree.unless_pruned(|tree| tree.root(size))?
+            {
+                return Ok(Proof {
+                    hashes: Box::pin(archive.edge(asked, deadline)).await?,
+                    size,
+                    root,
+                    subject: None,
+                });
+            }
             restored.insert(tile, Box::pin(archive.leaves(first, last, deadline)).await?);
         }
     }

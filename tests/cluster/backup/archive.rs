@@ -115,6 +115,19 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
     reports(&cluster.nodes[0], name).await;
     fs::write(&path, whole).expect("written");
 
+    let expired: Vec<_> = segments(&folder)
+        .into_iter()
+        .filter(|name| name[16..31].parse::<u64>().expect("a revision") <= ends[0])
+        .collect();
+    let places = |name: &String| (format!("{folder}/{name}"), file(&shell, name));
+    expired.iter().map(places).for_each(|(inside, outside)| fs::rename(inside, outside).expect("moved"));
+    eventually("the rest is exported", async || {
+        shell.run(&format!("events export -o {part}")).await;
+        (shell.json(&format!("verify {part} --part")).await["from_revision"] == ends[0] + 1).then_some(())
+    })
+    .await;
+    expired.iter().map(places).for_each(|(inside, outside)| fs::rename(outside, inside).expect("moved"));
+
     drop(renew(&mut cluster, &[4]));
     let restored =
         restore_all(&mut cluster, &shell, &format!("{backup} --events {folder} --to-revision {}", ends[1]))
@@ -161,6 +174,8 @@ async fn events_stay_until_their_segment_is_read_back() {
     fs::remove_file(format!("{folder}/{name}")).expect("removed");
     beyond(ends[1]).await;
     audit(&shell).await;
+    fs::rename(&folder, file(&shell, "elsewhere")).expect("moved");
+    reports(node, "has lost all events").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,6 +7,7 @@ mod recover;
 mod restore;
 mod runbook;
 mod schedule;
+mod steady;
 
 use std::path::Path;
 

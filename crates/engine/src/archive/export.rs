@@ -4,23 +4,24 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::{io, thread};
 
-use quorate_codec::proof::merkle;
+use quorate_codec::block;
 use quorate_config::BackupSettings;
 use quorate_ledger::Revision;
 
 use super::segment::{Segment, Writer};
 use super::{Archive, ArchiveError};
+use crate::backup::roll_forward::Target;
 
 type Piece = Result<Vec<u8>, ArchiveError>;
 
-/// The export begins with the first segment that reaches `from`, and has the checkpoint of the last. A missing or
+/// The export begins with the first segment that reaches `from`, and ends with the first that passes `target`. A missing or
 /// altered segment is an error of the reader.
 #[expect(clippy::disallowed_methods, reason = "only offline verbs call it: no simulation does")]
-pub fn open(settings: BackupSettings, from: Revision) -> io::Result<impl BufRead> {
+pub fn open(settings: BackupSettings, from: Revision, target: Target) -> io::Result<impl BufRead> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (sender, pieces) = sync_channel(0);
     thread::spawn(move || {
-        if let Err(error) = runtime.block_on(join(&settings, from, &sender)) {
+        if let Err(error) = runtime.block_on(join(&settings, from, target, &sender)) {
             // The reader may have stopped first.
             drop(sender.send(Err(error)));
         }
@@ -31,6 +32,7 @@ pub fn open(settings: BackupSettings, from: Revision) -> io::Result<impl BufRead
 async fn join(
     settings: &BackupSettings,
     from: Revision,
+    target: Target,
     sender: &SyncSender<Piece>,
 ) -> Result<(), ArchiveError> {
     let archive = Archive::open(settings)?;
@@ -44,11 +46,7 @@ async fn join(
         let next = before.as_ref().map_or(name.first, |before| before.name.last + 1);
         listing.find(next)?;
         let segment = Segment::decode(*name, &archive.get(*name).await?)?;
-        let mut edge = segment.edge.clone();
-        segment
-            .events_from(name.first)
-            .zip(name.first..next)
-            .for_each(|(event, _)| edge.push(merkle::leaf(event)));
+        let edge = segment.edge_before(next);
         let mut piece = match before {
             None => Writer::begin(&segment.origin, edge.nodes(), next),
             Some(before) if before.root == edge.root() => Writer::default(),
@@ -59,8 +57,9 @@ async fn join(
             }
         };
         segment.events_from(next).for_each(|event| piece.push(event));
-        if name == last {
-            piece = piece.end(segment.trailer.clone());
+        let time = block::event(segment.events_from(name.last).next().unwrap_or_default())?.log_time_ms;
+        if name == last || !target.includes(name.last + 1, time) {
+            return Ok(sender.send(Ok(piece.end(segment.trailer).0))?);
         }
         sender.send(Ok(piece.0))?;
         before = Some(segment);

@@ -5,6 +5,7 @@ use quorate_audit::export::Form;
 use quorate_audit::{export, verify};
 use quorate_codec::event::Position;
 use quorate_codec::packed;
+use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_ledger::Revision;
 use quorate_proto::v1;
@@ -23,7 +24,7 @@ pub struct Segment {
     pub name: SegmentName,
     pub origin: String,
     /// The tree before its first event.
-    pub edge: Edge,
+    edge: Edge,
     /// The root after its last event.
     pub root: Hash,
     pub trailer: v1::ExportTrailer,
@@ -58,6 +59,15 @@ impl Segment {
 
     pub fn events_from(&self, revision: Revision) -> impl Iterator<Item = &[u8]> {
         self.tail(revision).iter().map(|(_, event)| event.as_slice())
+    }
+
+    pub fn edge_before(&self, revision: Revision) -> Edge {
+        let mut edge = self.edge.clone();
+        self.events
+            .iter()
+            .zip(self.name.first..revision)
+            .for_each(|((_, event), _)| edge.push(merkle::leaf(event)));
+        edge
     }
 
     /// The last event of the log entry with one of its events.

@@ -27,8 +27,8 @@ pub enum Target {
     Time(LogTime),
 }
 
-/// Opens an export that may omit the events before a revision.
-pub type OpenExport = Box<dyn FnOnce(Revision) -> io::Result<Box<dyn BufRead>>>;
+/// Opens an export that may omit the events before a revision, and those after a target.
+pub type OpenExport = Box<dyn FnOnce(Revision, Target) -> io::Result<Box<dyn BufRead>>>;
 
 pub struct RollForward {
     pub export: OpenExport,
@@ -78,7 +78,7 @@ impl RollForward {
         let mut roller =
             Roller { store, backup, target: self.target, replay, reached, entry: Vec::new(), is_done: false };
         let mut own = None;
-        let export = (self.export)(backup.checkpoint.size).map_err(BackupError::failed)?;
+        let export = (self.export)(backup.checkpoint.size, self.target).map_err(BackupError::failed)?;
         let report = follow(export, keys, |tree, event| {
             roller.take(tree, event).map_err(|error| {
                 own = Some(error);
@@ -120,7 +120,7 @@ impl Target {
         )))
     }
 
-    fn includes(self, revision: Revision, time: LogTime) -> bool {
+    pub(crate) fn includes(self, revision: Revision, time: LogTime) -> bool {
         match self {
             Self::End => true,
             Self::Revision(last) => revision <= last,

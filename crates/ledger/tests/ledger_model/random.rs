@@ -226,7 +226,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         4 => (at(), labels(), schema(), some(0.6, child_policy())).prop_map(
             |(at, labels, schema, child_policy)| Wish::Update { at, labels, schema, child_policy },
         ),
-        10 => (at(), prop_oneof![4 => at(), 1 => Just(At::Deepest)], some(0.7, select(&SEGMENTS[..])), any::<bool>())
+        10 => (at(), prop_oneof![2 => at(), 1 => Just(At::Deepest)], some(0.7, select(&SEGMENTS[..])), any::<bool>())
             .prop_map(|(from, below, name, force)| Wish::Move { from, below, name, force }),
         1 => (at(), select(&["a", "a", "y", "z"][..])).prop_map(|(at, name)| Wish::Rename(at, name)),
         2 => (at(), any::<bool>()).prop_map(|(at, recursive)| Wish::Delete { at, recursive }),

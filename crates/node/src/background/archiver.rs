@@ -13,9 +13,10 @@ use quorate_engine::archive::segment::{TARGET_BYTES, Writer};
 use quorate_engine::archive::{Archive, ArchiveError, BackupSettings, Listing, SegmentName};
 use quorate_ledger::Revision;
 use quorate_proto::v1;
+use quorate_store::Space;
 use tokio::time::{Instant, sleep};
 
-use crate::archive::{ArchiveReader, fetch};
+use crate::archive::{ArchiveReader, DESTINATION, fetch};
 use crate::context::Context;
 use crate::proofs::{Claim, Prover};
 
@@ -36,26 +37,19 @@ pub(crate) struct Archiver {
 pub(crate) async fn run(archiver: Weak<Archiver>) {
     let mut due = Instant::now();
     while let Some(archiver) = archiver.upgrade() {
-        let interval = Duration::from_millis(archiver.settings.interval_ms);
-        let (is_due, mut pause) = (due <= Instant::now(), POLL);
-        let awaits_removal = archiver.context.compacted_at() > archiver.reader.status().verified;
-        if archiver.context.applied_index() > 0 && (is_due || awaits_removal) {
-            let round = Isolated::new("the archiver", pin!(archiver.round(is_due))).await;
+        let (compacted, mut pause) = (archiver.context.compacted_at(), POLL);
+        if archiver.context.applied_index() > 0 && (due <= Instant::now() || archiver.has_work(compacted)) {
+            let round = Isolated::new("the archiver", pin!(archiver.round(&mut due))).await;
             let failure = round.unwrap_or_else(|panicked| Err(crate::Error::panicked(panicked).into())).err();
             let problem = failure
                 .map(|error| format!("the archive at {} is failing: {error}", archiver.settings.destination));
-            let mut status = archiver.reader.status();
-            match &problem {
-                Some(problem) => {
-                    if status.problem.is_none() {
-                        tracing::error!("{problem}");
-                    }
-                    (due, pause) = (Instant::now(), RETRY.min(interval));
+            let before = std::mem::replace(&mut archiver.reader.status().problem, problem.clone());
+            if let Some(problem) = problem {
+                pause = RETRY.min(Duration::from_millis(archiver.settings.interval_ms));
+                if before.is_none() {
+                    tracing::error!("{problem}");
                 }
-                None if is_due => due = Instant::now() + interval,
-                None => {}
             }
-            status.problem = problem;
         }
         drop(archiver);
         sleep(pause).await;
@@ -67,21 +61,49 @@ fn deadline() -> Instant {
 }
 
 impl Archiver {
-    async fn round(&self, is_due: bool) -> Result<(), ArchiveError> {
+    fn has_work(&self, compacted: Revision) -> bool {
+        let status = self.reader.status();
+        let next = status.listed.as_ref().and_then(|(_, listing)| listing.find(status.verified + 1).ok());
+        status.problem.is_some() || next.map_or(status.verified + 1, |name| name.last) <= compacted
+    }
+
+    async fn round(&self, due: &mut Instant) -> Result<(), ArchiveError> {
         self.reader.clear_cache();
         let archive = Arc::new(Archive::open(&self.settings)?);
         let (removed, compacted) = (self.context.replica.removed_through()?, self.context.compacted_at());
         let mut listing = self.list(&archive).await?;
-        if self.context.raft.is_leader() && (is_due || listing.reach(removed) < compacted) {
+        let (reached, is_due) = (listing.reach(removed), *due <= Instant::now());
+        let mut verified = self.reader.status().verified.clamp(removed, reached);
+        self.reader.status().verified = verified;
+        let relied_on = self.context.replica.store().get(Space::Meta, DESTINATION)?;
+        if removed > 0
+            && relied_on.as_deref() == Some(self.reader.destination.as_bytes())
+            && listing.from(0).first().is_none_or(|oldest| oldest.first > removed)
+        {
+            return Err(format!("it has lost all events up to {removed}; is its volume mounted?").into());
+        }
+        // A follower may have events that the leader had removed before the archive began.
+        let is_lacking = reached < compacted;
+        let writes = if self.context.raft.is_leader() {
+            is_due || is_lacking
+        } else {
+            is_lacking && !listing.from(reached + 1).is_empty()
+        };
+        if writes {
             self.append(&archive, &listing, removed).await?;
             listing = self.list(&archive).await?;
         }
         let newest = self.context.state().revision();
         self.reader.status().archived = listing.reach(removed).min(newest);
-        let mut verified = self.reader.status().verified.max(removed);
-        self.reader.status().verified = verified;
+        if is_due {
+            *due = Instant::now() + Duration::from_millis(self.settings.interval_ms);
+        }
         while verified < compacted {
             let name = listing.find(verified + 1)?;
+            // Only whole segments go, so that a restore into the middle of one can write it again.
+            if name.last > compacted {
+                break;
+            }
             self.read_back(&archive, name).await?;
             verified = name.last;
             self.reader.status().verified = verified;
@@ -128,7 +150,9 @@ impl Archiver {
         }
         let (checkpoint, note) = self.prover.checkpoint(false, deadline()).await?;
         let prove = async |claim| self.prover.proof(claim, Some(checkpoint.size), deadline()).await;
-        while reached < checkpoint.size && self.context.raft.is_leader() {
+        while reached < checkpoint.size
+            && (self.context.raft.is_leader() || reached < self.context.compacted_at())
+        {
             let first = reached + 1;
             let end = listing.from(first).first().map_or(checkpoint.size, |next| next.first - 1);
             let mut writer =

@@ -16,6 +16,7 @@ use quorate_ledger::{Command, Outcome, Rejection, RequestId, Revision, State};
 use quorate_store::{Batch, Space};
 use tokio::time::{Instant, sleep};
 
+use crate::archive::DESTINATION;
 use crate::context::Context;
 use crate::read::events::EventReader;
 use crate::read::projections::Projections;
@@ -225,6 +226,10 @@ impl Compactor {
         }
         let mut batch = Batch::default();
         batch.delete_range(Space::Events, keys::block(0), end);
+        match &self.context.archive {
+            Some(archive) => batch.put(Space::Meta, DESTINATION, archive.destination.clone()),
+            None => batch.delete(Space::Meta, DESTINATION),
+        }
         match self.context.replica.write_views(generation, batch)? {
             Written::Done => {
                 tracing::info!(through = horizon, "old events were removed");

@@ -1,6 +1,6 @@
 //! Keeps the projections up to date, and lets reads wait for them.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -124,6 +124,7 @@ pub(crate) struct Worker {
     archive: Option<Arc<ArchiveReader>>,
     retention: projection::usage::Retention,
     prunes_tree: Option<bool>,
+    tree_pins: Weak<()>,
 }
 
 impl Worker {
@@ -139,10 +140,11 @@ impl Worker {
         if self.replica.shared_version().get() < projection::upkeep::SINCE {
             return Ok(false);
         }
+        let has_begun = !projection::proofs::pruned_keys(&**self.replica.store())?.is_empty();
         // Without the first events in the archive, pruning would lose their proofs.
-        let is_archived = || self.archive.as_ref().is_some_and(|archive| archive.is_complete());
+        let is_archived = || self.archive.as_ref().is_some_and(|archive| has_begun || archive.is_complete());
         let (prunes_tree, now) = (self.prunes_tree.unwrap_or_else(is_archived), self.events.borrow().time);
-        self.runner.upkeep(self.retention, prunes_tree, now)
+        self.runner.upkeep(self.retention, prunes_tree && self.tree_pins.strong_count() == 1, now)
     }
 
     /// Says how far the projections are.
@@ -166,6 +168,7 @@ pub(crate) fn open(
     let (rebuild, to_rebuild) = mpsc::channel(16);
     let (events, faults) = (context.replica.progress(), context.faults.clone());
     let (replica, archive) = (Arc::clone(&context.replica), context.archive.clone());
+    let tree_pins = Arc::downgrade(&context.tree_pins);
     let projections = Arc::new(Projections { context, progress: shown, wanted, rebuild });
     Ok((
         projections,
@@ -180,6 +183,7 @@ pub(crate) fn open(
             archive,
             retention,
             prunes_tree,
+            tree_pins,
         },
     ))
 }

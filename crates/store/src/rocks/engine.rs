@@ -212,6 +212,18 @@ impl Engine {
         });
     }
 
+    /// An upper bound of the bytes that a flush writes.
+    pub(super) fn unflushed_bytes(&self) -> Result<u64, StoreError> {
+        let action = self.instance.read();
+        let of = |space: &Space| {
+            let size = self
+                .db
+                .property_int_value_cf(self.column(action, *space)?, properties::CUR_SIZE_ALL_MEM_TABLES);
+            size.map(Option::unwrap_or_default).map_err(|error| self.failed(action, &error))
+        };
+        self.instance.spaces().iter().map(of).sum()
+    }
+
     /// `DeleteFilesInRange` needs no room, but can drop a tombstone and revive the keys below it.
     pub(super) fn compact(&self, space: Space, from: &[u8], to: &[u8]) -> Result<(), StoreError> {
         let action = self.instance.flush();

@@ -209,7 +209,8 @@ impl StateStore for RocksState {
         let rewritten = live.engine.size(space, &end, &[u8::MAX])?.min(MOST_REWRITTEN);
         // A compaction that fills the disk would stop the node.
         let is_due = dead >= LEAST_RECLAIMED.max(rewritten / 8)
-            && free_bytes(&self.state_dir)? > rewritten + rewritten / 4 + LEAST_RECLAIMED;
+            && free_bytes(&self.state_dir)?
+                > rewritten + rewritten / 4 + live.engine.unflushed_bytes()? + LEAST_RECLAIMED;
         Ok(is_due.then(|| {
             self.threads.run(FLUSH, "state-reclaim", move |_| live.engine.compact(space, &start, &end))
         }))
