@@ -340,7 +340,7 @@ async fn compacting_events_frees_a_nearly_full_disk_without_further_writes() {
     node.write_config(
         "test",
         &[node.member()],
-        &Settings { nodes: 1, sections: "[disk]\nreserve_bytes = 16777216", ..Settings::default() },
+        &Settings { nodes: 1, sections: "[disk]\nreserve_bytes = 16777216\n", ..Settings::default() },
     );
     node.under = disk.enter();
     node.start();

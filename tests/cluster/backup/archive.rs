@@ -94,8 +94,8 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
     let verified = shell.json(&format!("verify {folder}")).await;
     assert!(verified["to_revision"] == last && verified["state_digest"].is_string(), "{verified}");
     let report =
-        async |source: &str| shell.run(&format!("report compliance acme --output json {source}")).await;
-    for source in [String::new(), format!("--export {folder}")] {
+        async |source: &str| shell.run(&format!("report compliance acme --output json{source}")).await;
+    for source in [String::new(), format!(" --export {folder}")] {
         let report = report(&source).await;
         assert!(
             report.stdout.contains("\"retention\"") && !report.stdout.contains("\"unknown\""),
@@ -180,7 +180,7 @@ async fn events_stay_until_their_segment_is_read_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pruned_tree_without_an_archive_proves_whole_tiles() {
-    let cluster = Cluster::form(Settings { sections: "[proofs]\nprune = true", ..alone() }).await;
+    let cluster = Cluster::form(Settings { sections: "[proofs]\nprune = true\n", ..alone() }).await;
     let (client, shell) = (cluster.client(0), Shell::new(&cluster));
     plant(&client).await;
     reserve_all(&client).await;
