@@ -85,6 +85,11 @@ class Kubelet:
     def files(self, volume: Any) -> dict[str, str]:
         if "configMap" in volume:
             return self.get(f"configmaps/{volume['configMap']['name']}")["data"]
+        if "projected" in volume:
+            present = {secret["metadata"]["name"] for secret in self.get("secrets")["items"]}
+            sources = [source["secret"] for source in volume["projected"]["sources"]]
+            sources = [source for source in sources if source["name"] in present or not source.get("optional")]
+            return {item["path"]: self.secret(it["name"])[item["key"]] for it in sources for item in it["items"]}
         if "secret" not in volume:
             return {}
         data = self.secret(volume["secret"]["secretName"])

@@ -19,6 +19,7 @@ from containers import Container, Kubelet, Network, Pod
 from guide import blocks, run_guide
 from harness import PATIENCE, ROOT, call, eventually
 from nodes import execute, isolated_env
+from pki import ISSUER, ROOT_CA, Certificate
 
 GUIDE = "docs/deployment.md"
 CHART = ROOT / "deploy/helm/quorate"
@@ -162,6 +163,9 @@ def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
         ("nodes={1,2,4}", "would never form"),
         ("config=workers: 2", "config: toml: line 1"),
         ("auth.existingSecret=tokens", "auth.adminTokenHash"),
+        ("tls.issuerRef.kind=Issuer", "set tls.issuerRef.name"),
+        ("tls.secretPrefix=a,tls.existingSecret=b", "excludes"),
+        ("tls.caSecret=a", "tls.caSecret needs"),
         ("backup.storage.enabled=false", "backups need"),
         ("webhook.enabled=true", "set webhook.cluster"),
         ("webhook.fail=never", "/webhook/fail"),
@@ -230,6 +234,71 @@ def test_an_upgrade_renews_certificates_and_replaces_a_token_and_a_node_without_
     eventually(is_upgraded)
     release.quorate("auth", "whoami", "--token", token, code=6)
     assert "helm-metrics" in release.quorate("auth", "whoami", "--token", release.token("metrics"))
+
+
+CERTIFICATE_CRD = """
+metadata: {name: certificates.cert-manager.io}
+spec:
+  group: cert-manager.io
+  scope: Namespaced
+  names: {kind: Certificate, plural: certificates}
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+"""
+
+
+def issue_certificates(release: Release) -> None:
+    """Stands in for cert-manager with an intermediate CA: writes the Secret of each Certificate."""
+    secrets = "/api/v1/namespaces/ledger/secrets"
+    for resource in release.kubelet.get("certificates", "apis/cert-manager.io/v1")["items"]:
+        spec = resource["spec"]
+        issued = Certificate("", ISSUER, spec["dnsNames"], spec["usages"])
+        data = {"tls.crt": issued.chain, "tls.key": issued.key, "ca.crt": ROOT_CA.pem}
+        secret = {"metadata": {"name": spec["secretName"]}, "type": "kubernetes.io/tls", "stringData": data}
+        release.server.call("DELETE", f"{secrets}/{spec['secretName']}", check=False)
+        release.server.call("POST", secrets, secret)
+
+
+@pytest.mark.full
+def test_the_secrets_of_cert_manager_form_renew_and_grow_a_cluster_without_restarts(release: Release) -> None:
+    server = release.server
+    server.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", yaml.safe_load(CERTIFICATE_CRD))
+    eventually(server.kubectl, "get", "certificates")
+    release.helm("install", CHART, IMAGE, WEBHOOK, "--create-namespace", "-f-", stdin=blocks(GUIDE, "cert-manager")[0])
+    assert "quorate-ca" not in server.kubectl("get", "-nledger", "secrets").stdout
+    issue_certificates(release)
+    release.ca.write_text(ROOT_CA.pem)
+    release.env |= {"QUORATE_TOKEN": release.token("admin"), "QUORATE_CA_CERT": str(release.ca)}
+    pods = release.start()
+    template, old = release.statefulset()["spec"]["template"], release.certificate(pods[0], SERVICE)
+
+    deployment = release.kubelet.get("deployments/quorate-kube", "apis/apps/v1")
+    kubeconfig = server.kubeconfig_of("ledger", "quorate-kube")
+    webhook = Pod(release.kubelet, "webhook", deployment, f"--kubeconfig={kubeconfig}")
+    eventually(webhook.probe, "readiness", release.ca)
+    assert release.certificate(webhook, "quorate-kube.ledger.svc")
+    registration = server.kubectl("get", "validatingwebhookconfigurations", "-oyaml").stdout
+    assert "cert-manager.io/inject-ca-from: ledger/quorate-kube-tls" in registration
+
+    release.helm("upgrade", CHART, "--reuse-values", "--set=nodes={1,2,3,7}")
+    issue_certificates(release)
+    for pod in pods:
+        pod.sync_volumes()
+    release.node(3)
+    release.job().completes()
+
+    def is_upgraded() -> None:
+        assert release.voters() == {1, 2, 3, 7}
+        assert release.certificate(pods[0], SERVICE) != old
+
+    eventually(is_upgraded)
+    assert release.statefulset()["spec"]["template"] == template
+    release.helm("upgrade", CHART, IMAGE, "--set=tls.secretPrefix=quorate-tls-,tls.caSecret=quorate-tls-0")
+    assert release.statefulset()["spec"]["template"] == template
+    assert "needs its own" in release.helm("upgrade", CHART, IMAGE, "--set=tls.existingSecret=quorate-tls-0", code=1)
 
 
 @pytest.mark.full

@@ -32,10 +32,16 @@ service:
 tls:
   # Further DNS names under which clients reach the nodes.
   hosts: []
-  # The lifetime of certificates. Every `helm upgrade` renews them.
+  # The lifetime of certificates. Every `helm upgrade` renews generated ones.
   days: 365
   # In place of generated ones: a Secret with ca.pem, and nodeID.pem and nodeID.key for each node.
   existingSecret: ""
+  # Or have cert-manager issue them, and the webhook's: {name: NAME, kind: Issuer or ClusterIssuer}.
+  issuerRef: {}
+  # Or a Secret for each pod, named by this prefix and the pod's ordinal, with tls.crt, tls.key and ca.crt.
+  secretPrefix: ""
+  # With either: a Secret whose ca.crt has the CAs to trust, in place of the first pod's.
+  caSecret: ""
 
 auth:
   # In place of generated tokens: a Secret with admin, metrics and kube, each "qrt_" and 64 hexadecimal digits.

@@ -42,8 +42,31 @@ podAntiAffinity:
 {{- range $ordinal, $_ := .Values.nodes }}{{ if $ordinal }},{{ end }}{{ include "quorate.host" (list $ $ordinal) }}:7101{{ end }}
 {{- end }}
 
+{{/* The names in a node's certificate, as JSON. Takes (list $ ORDINAL). */}}
+{{- define "quorate.nodeHosts" -}}
+{{- $root := first . }}
+{{- $identity := printf "node-%d.%s.quorate.internal" (index $root.Values.nodes (last .) | int) $root.Values.cluster }}
+{{- concat (list $identity (include "quorate.host" .) "localhost") (include "quorate.serviceHosts" $root | fromJsonArray) | toJson }}
+{{- end }}
+
+{{/* Empty unless each pod has a Secret of its own. */}}
+{{- define "quorate.secretPrefix" -}}
+{{ if .Values.tls.secretPrefix }}{{ .Values.tls.secretPrefix }}{{ else if .Values.tls.issuerRef }}{{ include "quorate.name" . }}-tls-{{ end }}
+{{- end }}
+
+{{/* The Secret with the nodes' CA, and the CA's key in it. */}}
 {{- define "quorate.tlsSecret" -}}
-{{ .Values.tls.existingSecret | default (print (include "quorate.name" .) "-tls") }}
+{{- with include "quorate.secretPrefix" . }}{{ $.Values.tls.caSecret | default (print . 0) }}
+{{- else }}{{ .Values.tls.existingSecret | default (print (include "quorate.name" .) "-tls") }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.caKey" -}}
+{{ if and .Values.nodes (include "quorate.secretPrefix" .) }}ca.crt{{ else }}ca.pem{{ end }}
+{{- end }}
+
+{{- define "quorate.webhookSecret" -}}
+{{ with .Values.webhook.existingSecret }}{{ . }}{{ else }}{{ include "quorate.name" . }}-kube{{ if .Values.tls.issuerRef }}-tls{{ end }}{{ end }}
 {{- end }}
 
 {{- define "quorate.tokenSecret" -}}
@@ -55,7 +78,9 @@ podAntiAffinity:
 {{- if not .Values.generated }}
   {{- $name := include "quorate.name" . }}
   {{- $generated := dict "tokens" dict }}
-  {{- if or (and .Values.nodes (not .Values.tls.existingSecret)) (and .Values.webhook.enabled (not .Values.webhook.existingSecret)) }}
+  {{- $_ := set $generated "forNodes" (and .Values.nodes (not (or .Values.tls.existingSecret (include "quorate.secretPrefix" .)))) }}
+  {{- $_ := set $generated "forWebhook" (and .Values.webhook.enabled (not (or .Values.webhook.existingSecret .Values.tls.issuerRef))) }}
+  {{- if or $generated.forNodes $generated.forWebhook }}
     {{- with (lookup "v1" "Secret" .Release.Namespace (print $name "-ca")).data }}
       {{- $_ := set $generated "ca" (buildCustomCert (get . "ca.pem") (get . "ca.key")) }}
     {{- else }}

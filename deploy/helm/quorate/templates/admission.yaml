@@ -3,6 +3,7 @@
 {{- $name := print (include "quorate.name" .) "-kube" }}
 {{- $clusterWide := print $name "." .Release.Namespace }}
 {{- $webhook := .Values.webhook }}
+{{- $isInjected := and .Values.tls.issuerRef (not $webhook.existingSecret) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -30,6 +31,10 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
   name: {{ $clusterWide }}
+  {{- if $isInjected }}
+  annotations:
+    cert-manager.io/inject-ca-from: {{ .Release.Namespace }}/{{ include "quorate.webhookSecret" . }}
+  {{- end }}
 webhooks:
   - name: quota.quorate.io
     admissionReviewVersions: [v1]
@@ -38,7 +43,9 @@ webhooks:
     timeoutSeconds: 10
     clientConfig:
       service: {namespace: {{ quote .Release.Namespace }}, name: {{ $name }}, port: 8443, path: /validate}
+      {{- if not $isInjected }}
       caBundle: {{ or $webhook.ca (.Values.generated.ca).Cert | b64enc }}
+      {{- end }}
     namespaceSelector:
       matchExpressions:
         # The webhook and the ledger must be able to start while they are down.

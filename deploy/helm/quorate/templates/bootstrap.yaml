@@ -66,5 +66,5 @@ spec:
         - name: ca
           secret:
             secretName: {{ include "quorate.tlsSecret" . | quote }}
-            items: [{key: ca.pem, path: ca.pem}]
+            items: [{key: {{ include "quorate.caKey" . }}, path: ca.pem}]
 {{- end }}

@@ -21,8 +21,9 @@ backup.keep = {{ int .Values.backup.keep }}
 {{- include "quorate.sharedConfig" $root }}
 node_id = {{ $id }}
 http.allowed_hosts = {{ append (include "quorate.serviceHosts" $root | fromJsonArray) (include "quorate.host" .) | toJson }}
-tls.certificate = "/etc/quorate/tls/node{{ $id }}.pem"
-tls.key = "/etc/quorate/tls/node{{ $id }}.key"
+{{- $file := empty (include "quorate.secretPrefix" $root) | ternary (print "node" $id) (print "pod" (last .)) }}
+tls.certificate = "/etc/quorate/tls/{{ $file }}.pem"
+tls.key = "/etc/quorate/tls/{{ $file }}.key"
 auth.first_token_hash = "{{ $values.auth.adminTokenHash | default (get $values.generated.tokens "admin" | sha256sum) }}"
 {{- if le $id (int $values.initialNodes) }}
 {{- range until (int $values.initialNodes) }}

@@ -31,7 +31,7 @@ data:
   {{ $key }}: {{ b64enc $token }}
   {{- end }}
 {{- end }}
-{{- if and .Values.nodes (not .Values.tls.existingSecret) }}
+{{- if .Values.generated.forNodes }}
 ---
 apiVersion: v1
 kind: Secret
@@ -41,15 +41,13 @@ metadata:
 data:
   ca.pem: {{ b64enc $ca.Cert }}
   {{- range $ordinal, $id := .Values.nodes }}
-  {{- $identity := printf "node-%d.%s.quorate.internal" (int $id) $.Values.cluster }}
-  {{- $own := list $identity (include "quorate.host" (list $ $ordinal)) "localhost" }}
-  {{- $hosts := concat $own (include "quorate.serviceHosts" $ | fromJsonArray) }}
+  {{- $hosts := include "quorate.nodeHosts" (list $ $ordinal) | fromJsonArray }}
   {{- $issued := genSignedCertWithKey (print "node-" (int $id)) (list "127.0.0.1") $hosts $days $ca (genPrivateKey "ecdsa") }}
   node{{ int $id }}.pem: {{ b64enc $issued.Cert }}
   node{{ int $id }}.key: {{ b64enc $issued.Key }}
   {{- end }}
 {{- end }}
-{{- if and .Values.webhook.enabled (not .Values.webhook.existingSecret) }}
+{{- if .Values.generated.forWebhook }}
 {{- $hosts := list (printf "%s-kube.%s.svc" $name .Release.Namespace) }}
 {{- $issued := genSignedCertWithKey "webhook" (list "127.0.0.1") $hosts $days $ca (genPrivateKey "ecdsa") }}
 ---

@@ -114,7 +114,22 @@ spec:
         - name: config
           configMap: {name: {{ $name }}}
         - name: tls
+          {{- with $prefix := include "quorate.secretPrefix" . }}
+          projected:
+            sources:
+              - secret:
+                  name: {{ include "quorate.tlsSecret" $ | quote }}
+                  items: [{key: ca.crt, path: ca.pem}]
+              {{- /* With spares, so that adding a node restarts no pod. */}}
+              {{- range until (max 9 (len $.Values.nodes) | int) }}
+              - secret:
+                  name: "{{ $prefix }}{{ . }}"
+                  optional: true
+                  items: [{key: tls.crt, path: pod{{ . }}.pem}, {key: tls.key, path: pod{{ . }}.key}]
+              {{- end }}
+          {{- else }}
           secret: {secretName: {{ include "quorate.tlsSecret" . | quote }}}
+          {{- end }}
         {{- range .Values.volumes }}
         - {{ toJson . }}
         {{- end }}

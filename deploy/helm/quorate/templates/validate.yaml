@@ -23,6 +23,21 @@
 {{- range $key, $text := dict "config" .Values.config "webhook.config" $webhook.config }}
   {{- with (fromToml $text).Error }}{{ fail (printf "%s: %s" $key .) }}{{ end }}
 {{- end }}
+{{- if and .Values.tls.issuerRef (not .Values.tls.issuerRef.name) }}
+  {{- fail "set tls.issuerRef.name" }}
+{{- end }}
+{{- if and .Values.tls.existingSecret (include "quorate.secretPrefix" .) }}
+  {{- fail "tls.existingSecret excludes tls.issuerRef and tls.secretPrefix" }}
+{{- end }}
+{{- if and .Values.tls.caSecret (not (include "quorate.secretPrefix" .)) }}
+  {{- fail "tls.caSecret needs tls.issuerRef or tls.secretPrefix" }}
+{{- end }}
+{{- with .Values.tls.existingSecret }}
+  {{- $data := (lookup "v1" "Secret" $.Release.Namespace .).data | default dict }}
+  {{- if and (hasKey $data "tls.crt") (not (hasKey $data "ca.pem")) }}
+    {{- fail "tls.existingSecret has one certificate, and each node needs its own: set tls.issuerRef or tls.secretPrefix" }}
+  {{- end }}
+{{- end }}
 {{- if ne (empty .Values.auth.existingSecret) (empty .Values.auth.adminTokenHash) }}
   {{- fail "set both auth.existingSecret and auth.adminTokenHash, or neither" }}
 {{- end }}

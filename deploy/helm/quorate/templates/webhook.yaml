@@ -109,9 +109,9 @@ spec:
         - name: config
           configMap: {name: {{ $name }}}
         - name: tls
-          secret: {secretName: {{ $webhook.existingSecret | default $name | quote }}}
+          secret: {secretName: {{ include "quorate.webhookSecret" . | quote }}}
         - name: ca
           secret:
             secretName: {{ $webhook.ledger.secret | default (include "quorate.tlsSecret" .) | quote }}
-            items: [{key: ca.pem, path: ca.pem}]
+            items: [{key: {{ include "quorate.caKey" . }}, path: ca.pem}]
 {{- end }}
