@@ -25,6 +25,9 @@ pub struct BackupSettings {
     pub s3_endpoint: Option<String>,
     /// By default `AWS_REGION`, or us-east-1.
     pub s3_region: Option<String>,
+    /// Whether uploads carry SHA-256 checksums, as Object Lock requires.
+    #[serde(default)]
+    pub s3_checksum: bool,
 }
 
 fn default_interval_ms() -> u64 {
@@ -45,7 +48,7 @@ impl BackupSettings {
 
     /// Keys with what is wrong about them.
     pub(super) fn problems(&self, data_dir: &Path) -> Vec<(String, String)> {
-        let Self { destination, interval_ms, keep, s3_endpoint, s3_region } = self;
+        let Self { destination, interval_ms, keep, s3_endpoint, s3_region, s3_checksum } = self;
         let mut problems = Vec::new();
         let mut add = |key: &str, problem: String| problems.push((format!("backup.{key}"), problem));
         let is_folder = self.bucket().is_none();
@@ -64,8 +67,12 @@ impl BackupSettings {
         if *keep == 0 {
             add("keep", "is 0; keep at least one backup".to_owned());
         }
-        for (key, value) in [("s3_endpoint", s3_endpoint), ("s3_region", s3_region)] {
-            if is_folder && value.is_some() {
+        for (key, is_set) in [
+            ("s3_endpoint", s3_endpoint.is_some()),
+            ("s3_region", s3_region.is_some()),
+            ("s3_checksum", *s3_checksum),
+        ] {
+            if is_folder && is_set {
                 add(key, "is set, but the destination is no s3://BUCKET/PREFIX".to_owned());
             }
         }

@@ -1,6 +1,10 @@
 //! Scheduled backups, in a folder and on a real S3 server.
 
 use std::fs;
+use std::sync::{Arc, Mutex};
+
+use hyper_util::rt::TokioIo;
+use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::harness::{Port, Process};
@@ -157,4 +161,50 @@ async fn an_archive_in_a_bucket_verifies() {
     let verified =
         crate::harness::run_under(&shell.directory, &under, &["verify", "s3://vault/events"]).await;
     assert!(verified.stdout.contains("1 to 3: none is missing"), "{verified:?}");
+}
+
+/// Passes requests on to `target`, and notes whether each upload has a checksum: AWS demands one under Object Lock,
+/// and SeaweedFS does not.
+async fn note_checksums(listener: TcpListener, target: String, uploads: Arc<Mutex<Vec<bool>>>) {
+    while let Ok((near, _)) = listener.accept().await {
+        let (target, uploads) = (target.clone(), Arc::clone(&uploads));
+        let pass = hyper::service::service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
+            if request.method() == "PUT" {
+                uploads.lock().unwrap().push(request.headers().contains_key("x-amz-checksum-sha256"));
+            }
+            let far = TcpStream::connect(target.clone());
+            async move {
+                let far = TokioIo::new(far.await.expect("the server listens"));
+                let (mut sender, connection) = hyper::client::conn::http1::handshake(far).await?;
+                tokio::spawn(connection);
+                sender.send_request(request).await
+            }
+        });
+        tokio::spawn(hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(near), pass));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn uploads_go_to_the_configured_endpoint_with_checksums_if_asked() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    let s3 = S3::start(shell.directory.path()).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let (address, uploads) = (listener.local_addr().expect("bound"), Arc::new(Mutex::new(Vec::new())));
+    tokio::spawn(note_checksums(listener, s3.endpoint.replace("http://", ""), Arc::clone(&uploads)));
+    let node = &mut cluster.nodes[0];
+    let variables = format!(
+        "env AWS_ACCESS_KEY_ID=access AWS_SECRET_ACCESS_KEY=secret AWS_ENDPOINT_URL_S3={}",
+        s3.endpoint
+    );
+    node.under = variables.split(' ').map(str::to_owned).collect();
+    for (key, has_checksum) in [("", false), ("s3_checksum = true", true)] {
+        schedule(node, &format!("destination = 's3://vault'\ns3_endpoint = 'http://{address}'\n{key}")).await;
+        backs_up(node, 2).await;
+        assert_eq!(uploads.lock().unwrap().last(), Some(&has_checksum));
+        assert!(node.log().contains("AWS_ENDPOINT_URL_S3 is ignored"));
+        node.start();
+        node.told().await;
+    }
 }

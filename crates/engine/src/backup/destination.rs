@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, RetryConfig, WriteMultipart};
@@ -52,7 +52,10 @@ impl Destination {
             RetryConfig { max_retries: 3, retry_timeout: Duration::from_secs(60), ..Default::default() };
         let mut s3 = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry);
         if let Some(endpoint) = &settings.s3_endpoint {
-            s3 = s3.with_endpoint(endpoint).with_allow_http(endpoint.starts_with("http://"));
+            s3 = with_endpoint(s3, endpoint);
+        }
+        if settings.s3_checksum {
+            s3 = s3.with_checksum_algorithm(Checksum::SHA256);
         }
         if let Some(region) = &settings.s3_region {
             s3 = s3.with_region(region);
@@ -120,6 +123,20 @@ impl Destination {
         }
         Ok(())
     }
+}
+
+/// The configuration wins over both variables, which may be meant for other programs.
+fn with_endpoint(mut s3: AmazonS3Builder, endpoint: &str) -> AmazonS3Builder {
+    for (key, variable) in [
+        (AmazonS3ConfigKey::Endpoint, "AWS_ENDPOINT_URL"),
+        (AmazonS3ConfigKey::S3Endpoint, "AWS_ENDPOINT_URL_S3"),
+    ] {
+        if s3.get_config_value(&key).is_some_and(|other| other != endpoint) {
+            tracing::warn!("{variable} is ignored, because s3_endpoint is set");
+        }
+        s3 = s3.with_config(key, endpoint);
+    }
+    s3.with_allow_http(endpoint.starts_with("http://"))
 }
 
 /// The S3 client panics on a value that does not fit into a URL or a header, such as a secret with a line break.
