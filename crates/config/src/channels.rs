@@ -5,6 +5,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use rustls::pki_types::DnsName;
 use serde::Deserialize;
 
 use super::backup::is_label;
@@ -48,7 +49,9 @@ impl ChannelKind {
         match self {
             Self::Webhook => (&["url", "secret"], &["group"]),
             Self::Slack => (&["url"], &["group"]),
-            Self::Email => (&["server", "from", "to"], &["tls", "username", "password", "group"]),
+            Self::Email => {
+                (&["server", "from", "to"], &["tls", "hello_name", "username", "password", "group"])
+            }
             Self::PagerDuty => (&["routing_key"], &["url"]),
         }
     }
@@ -84,6 +87,7 @@ pub struct ChannelSettings {
     routing_key_file: Option<PathBuf>,
     server: Option<String>,
     pub tls: Option<SmtpTls>,
+    pub hello_name: Option<String>,
     pub username: Option<String>,
     password: Option<Secret>,
     password_file: Option<PathBuf>,
@@ -152,10 +156,16 @@ impl ChannelSettings {
         );
         check(!(100..=120_000).contains(&self.timeout_ms), "timeout_ms", "must be from 100 to 120000");
         check(!(10..=60_000).contains(&self.retry_ms), "retry_ms", "must be from 10 to 60000");
+        check(
+            self.hello_name.as_deref().is_some_and(|name| DnsName::try_from(name).is_err()),
+            "hello_name",
+            "must be a host name, such as q1.example.com",
+        );
         let mut given = vec![
             ("group", self.group.is_some()),
             ("server", self.server.is_some()),
             ("tls", self.tls.is_some()),
+            ("hello_name", self.hello_name.is_some()),
             ("username", self.username.is_some()),
             ("from", !self.from.is_empty()),
             ("to", !self.to.is_empty()),

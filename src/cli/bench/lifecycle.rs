@@ -76,7 +76,7 @@ impl LifecycleArgs {
     }
 }
 
-fn security(count: u64) -> Result<Security, rcgen::Error> {
+fn security(count: u64) -> Result<Security, Box<dyn std::error::Error>> {
     let ca = authority::new_authority(CLUSTER_NAME, now_ms())?;
     let (hosts, mut nodes) = (["127.0.0.1".to_owned()], Vec::new());
     for node_id in 1..=count {

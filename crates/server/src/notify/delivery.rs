@@ -11,9 +11,9 @@ use quorate_ledger::{Command, Revision};
 use quorate_node::Node;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::Channel;
 use super::message::{Item, Message};
 use super::transport::SendError;
+use super::{Channel, deferred};
 
 /// Polling, because a wake-up for every log entry would cost the write path.
 const POLL: Duration = Duration::from_millis(100);
@@ -183,6 +183,8 @@ impl Delivery<'_> {
         let sending = Box::pin(self.channel.transport.send(Message(items), self.node.clock_ms()));
         let sent = timeout(limit, async { Isolated::new("a notification", sending).await? }).await;
         let sent = sent.unwrap_or_else(|_| Err(SendError::new(format!("no answer within {limit:?}"))));
+        let sent =
+            sent.map(|remainder| remainder.into_iter().for_each(|it| deferred::take(self.channel, it, 0)));
         let mut health = self.channel.health();
         if sent.is_ok() {
             health.delivered += items.len() as u64;

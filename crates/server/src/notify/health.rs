@@ -9,9 +9,9 @@ use super::transport::SendError;
 /// Failed rounds in a row that open the breaker.
 const OPEN_AFTER: u32 = 5;
 /// An open breaker waits for this many times `retry_ms`.
-const OPEN_FACTOR: u64 = 60;
+pub(super) const OPEN_FACTOR: u64 = 60;
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3_600);
-const DISCARD_SHOWN: Duration = Duration::from_secs(3_600);
+const LOSS_SHOWN: Duration = Duration::from_secs(3_600);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Breaker {
@@ -41,7 +41,7 @@ pub(crate) struct Health {
     pub(crate) failures: u64,
     streak: u32,
     error: Option<String>,
-    last_discard: Option<(Instant, String)>,
+    last_loss: Option<(Instant, String)>,
 }
 
 impl Health {
@@ -72,13 +72,18 @@ impl Health {
 
     pub(super) fn note_discard(&mut self, problem: String) {
         self.discarded += 1;
-        self.last_discard = Some((Instant::now(), problem));
+        self.note_loss(problem);
     }
 
-    /// The current failure, or else the last discard.
+    /// A notification has not reached some or all of its recipients.
+    pub(super) fn note_loss(&mut self, problem: String) {
+        self.last_loss = Some((Instant::now(), problem));
+    }
+
+    /// The current failure, or else the last loss.
     pub(crate) fn last_error(&self) -> String {
-        let discard = self.last_discard.as_ref().map(|(_, problem)| problem);
-        self.error.as_ref().or(discard).cloned().unwrap_or_default()
+        let loss = self.last_loss.as_ref().map(|(_, problem)| problem);
+        self.error.as_ref().or(loss).cloned().unwrap_or_default()
     }
 
     /// For `cluster status`; it reads after the name of the channel.
@@ -86,8 +91,8 @@ impl Health {
         if self.breaker != Breaker::Closed && backlog > 0 {
             return Some(format!("fails, with {backlog} undelivered: {}", self.last_error()));
         }
-        let (when, problem) = self.last_discard.as_ref()?;
-        (when.elapsed() < DISCARD_SHOWN).then(|| problem.clone())
+        let (when, problem) = self.last_loss.as_ref()?;
+        (when.elapsed() < LOSS_SHOWN).then(|| problem.clone())
     }
 }
 

@@ -4,10 +4,12 @@
 //! | file | subject |
 //! |---|---|
 //! | `delivery` | the task of one channel: order, grouping, poison messages |
+//! | `deferred` | mail that only some recipients got |
 //! | `health` | backoff, the circuit breaker and counters |
 //! | `message` | ids, and the payload of each kind |
 //! | `transport`, `http`, `smtp` | one attempt, and why it failed |
 
+mod deferred;
 mod delivery;
 mod health;
 mod http;
@@ -36,6 +38,7 @@ pub(crate) struct Channel {
     settings: ChannelSettings,
     transport: Transport,
     health: Mutex<Health>,
+    deferred: deferred::Queue,
 }
 
 impl Channel {
@@ -49,6 +52,7 @@ impl Channel {
             settings: settings.clone(),
             transport: Transport::open(settings)?,
             health: Mutex::default(),
+            deferred: deferred::Queue::default(),
         })
     }
 
@@ -85,6 +89,7 @@ impl Channels {
         node.report_channels(Box::new(move |state: &State| channels.problem(state)));
         for channel in self.0.as_slice() {
             tasks.spawn(delivery::run(Arc::clone(node), Arc::clone(channel)));
+            tasks.spawn(deferred::run(Arc::clone(channel)));
         }
     }
 

@@ -7,7 +7,7 @@ use quorate_config::channels::{ChannelKind, ChannelSettings};
 
 use super::http::{Endpoint, Signer};
 use super::message::Message;
-use super::smtp::Mailer;
+use super::smtp::{Mailer, Remainder};
 
 const PAGERDUTY_URL: &str = "https://events.pagerduty.com/v2/enqueue";
 
@@ -53,6 +53,10 @@ impl Transport {
             .transpose()
             .map_err(|error| format!("read ca: {error}"))?;
         let ca = ca.as_deref();
+        if ca.is_some_and(|pem| !reqwest::Certificate::from_pem_bundle(pem).is_ok_and(|all| !all.is_empty()))
+        {
+            return Err("ca is no certificate in PEM".to_owned());
+        }
         let required = |key: &str| settings.reveal(key)?.ok_or_else(|| format!("{key} is missing"));
         Ok(match settings.kind {
             ChannelKind::Webhook => {
@@ -86,7 +90,11 @@ impl Transport {
     }
 
     /// The caller sets the timeout.
-    pub(super) async fn send(&self, message: Message<'_>, now_ms: u64) -> Result<(), SendError> {
+    pub(super) async fn send(
+        &self,
+        message: Message<'_>,
+        now_ms: u64,
+    ) -> Result<Option<Remainder>, SendError> {
         let (endpoint, headers, body) = match self {
             Self::Webhook(endpoint, signer) => {
                 let body = message.webhook().to_string();
@@ -98,6 +106,6 @@ impl Transport {
             }
             Self::Email(mailer) => return mailer.send(message).await,
         };
-        endpoint.post(headers, body, now_ms).await
+        endpoint.post(headers, body, now_ms).await.map(|()| None)
     }
 }
