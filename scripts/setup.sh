@@ -86,6 +86,7 @@ update_lists() {
 if [[ ${1:-} == --tests ]]; then
     command -v shellcheck >/dev/null || install_packages shellcheck
     command -v curl >/dev/null || install_packages curl
+    command -v openssl >/dev/null || install_packages openssl
     command -v datefudge >/dev/null || install_packages datefudge
     # For the .deb of --full.
     command -v dpkg-shlibdeps >/dev/null || ! command -v apt-get >/dev/null || install_packages dpkg-dev

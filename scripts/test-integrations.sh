@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests PROGRAM, a build of quorate, with what it plugs into: kube-apiserver, Envoy, Helm, job scripts.
+# Tests PROGRAM, a build of quorate, with what it plugs into: kube-apiserver, Envoy, Helm, nginx, Mailpit, job scripts.
 #
 #   scripts/test-integrations.sh PROGRAM [PYTEST-ARGS]          a short test of each
 #   scripts/test-integrations.sh --full PROGRAM [PYTEST-ARGS]   also those marked `full`

@@ -169,6 +169,11 @@ impl Failure {
                         "error: {self}\ncheck --ca-cert, and that the nodes speak TLS under this name\n"
                     );
                 }
+                if self.to_string().contains("received fatal alert") {
+                    return format!(
+                        "error: {self}\nthe node refused the TLS handshake: check --client-cert\n"
+                    );
+                }
                 format!("error: {self}\ncheck that the cluster runs, or name its nodes with --endpoints\n")
             }
             // It may end with the log of a node.

@@ -120,7 +120,7 @@ impl Common {
         let trusted = directory.join("ca.pem");
         let before = std::fs::read_to_string(&trusted).unwrap_or_default();
         if !before.contains(ca.certificate.trim()) {
-            write(&trusted, &(before + &ca.certificate))?;
+            write(&trusted, format!("{}\n{}", before.trim_end(), ca.certificate).trim_start())?;
         }
         write_pair(directory, "node", &issued)
     }

@@ -16,6 +16,7 @@ mod check;
 mod dev;
 pub mod envoy;
 mod http;
+pub mod proxy;
 mod security;
 pub mod source;
 pub mod telemetry;
@@ -125,6 +126,9 @@ pub struct Settings {
     /// The rules of Envoy's rate limit service.
     #[doc(hidden)]
     pub envoy: envoy::EnvoySettings,
+    /// The trusted reverse proxies.
+    #[doc(hidden)]
+    pub proxy: proxy::ProxySettings,
 }
 
 impl From<Config> for Settings {
@@ -140,6 +144,7 @@ impl From<Config> for Settings {
             security: Security::default(),
             channels: Vec::new(),
             envoy: envoy::EnvoySettings::default(),
+            proxy: proxy::ProxySettings::default(),
         }
     }
 }
@@ -334,6 +339,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
     let (usage, archive, proofs) = (file.usage, file.archive.take(), file.proofs);
     let envoy = std::mem::take(&mut file.envoy);
+    let proxy = std::mem::take(&mut file.proxy);
     if let Some(listen) = http_listen {
         listen.clone_into(&mut http.listen);
     }
@@ -366,6 +372,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
             security,
             channels,
             envoy,
+            proxy,
         });
     }
     let located = |(key, mut problem): (String, String)| {
@@ -441,6 +448,8 @@ struct File {
     envoy: envoy::EnvoySettings,
     #[serde(default)]
     channels: Vec<channels::ChannelSettings>,
+    #[serde(default)]
+    proxy: proxy::ProxySettings,
 }
 
 fn default_max_clock_step_ms() -> u64 {

@@ -1,15 +1,19 @@
 //! A certificate authority for one cluster, and the certificates of its nodes.
 
+use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
+use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use super::node_name;
+use super::material::{parse, pem_blocks};
+use super::{node_name, verify};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const AUTHORITY_DAYS: u32 = 3_650;
@@ -49,15 +53,19 @@ pub fn cluster_of(certificate: &str) -> Option<String> {
     subject.strip_prefix(AUTHORITY_OF).map(str::to_owned)
 }
 
-/// For a node that clients reach under `hosts`.
+/// For a node that clients reach under `hosts`. Fails if peers would refuse the result.
 pub fn issue(
     authority: &Issued,
     (cluster, node_id): (&str, u64),
     hosts: &[String],
     now_ms: u64,
     days: u32,
-) -> Result<Issued, rcgen::Error> {
-    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
+) -> Result<Issued, Box<dyn Error>> {
+    let ca_key =
+        KeyPair::from_pem(&authority.key).map_err(|_| "ca.key is no unencrypted PKCS #8 key in PEM")?;
+    let bundle = decode(&authority.certificate)?;
+    let signer = signer(&bundle, &ca_key, now_ms)?;
+    let issuer = Issuer::from_ca_cert_der(signer, ca_key)?;
     let names = [node_name(cluster, node_id)].into_iter().chain(hosts.iter().cloned()).collect();
     let mut parameters = parameters(format!("Quorate node {node_id}"), names, now_ms, days)?;
     parameters.is_ca = IsCa::ExplicitNoCa;
@@ -66,5 +74,41 @@ pub fn issue(
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     parameters.use_authority_key_identifier_extension = true;
     let key = KeyPair::generate()?;
-    Ok(Issued { certificate: parameters.signed_by(&key, &issuer)?.pem(), key: key.serialize_pem() })
+    let mut certificate = parameters.signed_by(&key, &issuer)?.pem();
+    if !verify::is_root(signer) {
+        // Clients may trust the root alone.
+        let blocks = pem_blocks(&authority.certificate).zip(&bundle);
+        certificate.extend(blocks.filter(|(_, der)| !verify::is_root(der)).map(|(pem, _)| pem));
+    }
+    let mut roots = RootCertStore::empty();
+    roots.add(signer.clone())?;
+    verify::for_peers(&decode(&certificate)?, Arc::new(roots), &node_name(cluster, node_id), now_ms)
+        .map_err(|defect| format!("the new certificate {defect}"))?;
+    Ok(Issued { certificate, key: key.serialize_pem() })
+}
+
+fn decode(pem: &str) -> Result<Vec<CertificateDer<'static>>, &'static str> {
+    CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().map_err(|_| "ca.pem is not PEM")
+}
+
+/// The newest certificate of `key` in a bundle, if it may sign. rustls checks none of this of a trust anchor, but
+/// OpenSSL and browsers do.
+fn signer<'a>(
+    bundle: &'a [CertificateDer<'static>],
+    key: &KeyPair,
+    now_ms: u64,
+) -> Result<&'a CertificateDer<'static>, String> {
+    let (der, parsed) = bundle
+        .iter()
+        .filter_map(|der| Some((der, parse(der)?)))
+        .filter(|(_, parsed)| *parsed.public_key().subject_public_key.data == *key.public_key_raw())
+        .max_by_key(|(_, parsed)| parsed.validity().not_after)
+        .ok_or("ca.key goes with no certificate in ca.pem")?;
+    // X.509 version 1 has no extensions.
+    let is_ca = parsed.is_ca() || parsed.extensions().is_empty();
+    if !is_ca || matches!(parsed.key_usage(), Ok(Some(usage)) if !usage.value.key_cert_sign()) {
+        return Err("ca.pem is no CA: it needs CA:TRUE and the key usage keyCertSign".to_owned());
+    }
+    verify::in_date(der, now_ms).map_err(|defect| format!("ca.pem {defect}"))?;
+    Ok(der)
 }

@@ -1,6 +1,6 @@
 //! From PEM files to what rustls needs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_describe::utc;
@@ -13,13 +13,13 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 
-use super::{node_in, node_name};
+use super::{node_in, node_name, verify};
 use crate::{TlsMode, TlsSettings};
 
 const NOTICE_MS: u64 = 30 * 24 * 3_600_000;
 
 /// The content of each file, by its key in `[tls]`.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(super) struct Files(BTreeMap<&'static str, Vec<u8>>);
 
 impl Files {
@@ -38,6 +38,16 @@ impl Files {
             Ok((key, bytes))
         });
         read.collect::<Result<_, String>>().map(Self)
+    }
+
+    /// These files, with the authorities of `other` added to `ca`.
+    pub(super) fn also_trusting(&self, other: &Self) -> Self {
+        let mut files = self.clone();
+        if let Some((own, more)) = files.0.get_mut("ca").zip(other.0.get("ca")) {
+            let both = String::from_utf8_lossy(&[own.as_slice(), more].concat()).into_owned();
+            *own = pem_blocks(&both).collect::<BTreeSet<_>>().into_iter().collect::<String>().into_bytes();
+        }
+        files
     }
 
     fn certificates(&self, key: &str) -> Result<Vec<CertificateDer<'static>>, String> {
@@ -96,8 +106,23 @@ pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn parse<'a>(der: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+pub(super) fn parse<'a>(der: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     X509Certificate::from_der(der).ok().map(|(_, certificate)| certificate)
+}
+
+/// Each certificate of a bundle, as PEM that ends with a line break.
+pub(super) fn pem_blocks(bundle: &str) -> impl Iterator<Item = String> {
+    let blocks = bundle.split_inclusive("-----END CERTIFICATE-----");
+    blocks.filter_map(|block| Some(format!("{}\n", &block[block.find("-----BEGIN CERTIFICATE-----")?..])))
+}
+
+/// The start and the end of a certificate's validity.
+pub(super) fn validity_ms(der: &CertificateDer<'_>) -> Option<[u64; 2]> {
+    let validity = parse(der)?.validity().clone();
+    Some(
+        [validity.not_before, validity.not_after]
+            .map(|time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000),
+    )
 }
 
 /// The common name of a certificate's subject.
@@ -123,9 +148,7 @@ pub(super) struct Lifetime {
 
 impl Lifetime {
     fn of(key: &'static str, der: &CertificateDer<'_>) -> Option<Self> {
-        let validity = parse(der)?.validity().clone();
-        let [start_ms, end_ms] = [validity.not_before, validity.not_after]
-            .map(|time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000);
+        let [start_ms, end_ms] = validity_ms(der)?;
         Some(Self { key, start_ms, end_ms })
     }
 
@@ -139,6 +162,10 @@ impl Lifetime {
 }
 
 pub(super) struct Material {
+    pub(super) files: Files,
+    node_name: String,
+    /// The key of the certificate that clients are shown, if any.
+    shown: Option<&'static str>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) http: Arc<ServerConfig>,
     /// To accept and to dial; `None` when nodes speak plaintext.
@@ -148,7 +175,7 @@ pub(super) struct Material {
 
 impl Material {
     pub(super) fn new(
-        files: &Files,
+        files: Files,
         settings: &TlsSettings,
         cluster: &str,
         node_id: u64,
@@ -190,6 +217,48 @@ impl Material {
                 all.min_by_key(|it| it.end_ms)
             });
         }
-        Ok(Self { grpc, http, peers, lifetimes })
+        let shown = (settings.clients != TlsMode::Off).then_some(public[0]);
+        Ok(Self { files, node_name: node_name(cluster, node_id), shown, grpc, http, peers, lifetimes })
+    }
+
+    pub(super) fn check_for_peers(&self, now_ms: u64) -> Result<(), String> {
+        if self.peers.is_none() {
+            return Ok(());
+        }
+        let (chain, roots) = (self.files.certificates("certificate")?, self.files.roots("ca")?);
+        verify::for_peers(&chain, roots, &self.node_name, now_ms)
+            .map_err(|defect| format!("tls.certificate {defect}"))
+    }
+
+    pub(super) fn check_for_clients(&self, now_ms: u64) -> Result<(), String> {
+        let Some(key) = self.shown else { return Ok(()) };
+        verify::for_clients(&self.files.certificates(key)?, now_ms)
+            .map_err(|defect| format!("tls.{key} {defect}"))
+    }
+
+    /// Why peers or clients would refuse it.
+    pub(super) fn defects(&self, now_ms: u64) -> Vec<String> {
+        let checks = [self.check_for_peers(now_ms), self.check_for_clients(now_ms)];
+        let expired = self.lifetimes.iter().filter(|it| it.key.ends_with("ca") && it.end_ms <= now_ms);
+        let mut defects: Vec<_> = checks.into_iter().filter_map(Result::err).collect();
+        defects.extend(expired.filter_map(|authority| authority.problem(now_ms)));
+        defects.dedup();
+        defects
+    }
+
+    /// Fails on a defect that `old` lacks. One that both have must not block the renewal of another file.
+    pub(super) fn check_against(&self, old: &Self, now_ms: u64) -> Result<(), String> {
+        let known = old.defects(now_ms);
+        if let Some(defect) = self.defects(now_ms).into_iter().find(|defect| !known.contains(defect)) {
+            return Err(defect);
+        }
+        let Some(key) = self.shown else { return Ok(()) };
+        let (before, chain) = (old.files.certificates(key)?, self.files.certificates(key)?);
+        match [&before, &chain].map(|within| verify::intermediate_of(&chain[0], within)) {
+            [Some(_), None] => {
+                Err(format!("tls.{key} lacks the intermediate certificate that it had before"))
+            }
+            _ => Ok(()),
+        }
     }
 }

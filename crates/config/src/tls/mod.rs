@@ -3,24 +3,27 @@
 //! | file | subject |
 //! |---|---|
 //! | `material` | certificates from their files |
+//! | `verify` | whether the other end would accept them |
+//! | `renewal` | adopting changed files |
 //! | `handshake` | accepting and dialling |
 //! | `authority` | a CA of the cluster's own |
 
 pub mod authority;
 mod handshake;
 mod material;
+mod renewal;
+mod verify;
 
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
+use quorate_base::clock::{Clock as _, SystemClock};
 use quorate_proto::v1;
+use tokio::time::Instant;
 
 pub use self::handshake::{PeerNet, Port};
 pub use self::material::provider;
 use self::material::{Files, Material};
 use crate::TlsSettings;
-
-const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The name in the certificate of a node, which binds it to its cluster and its id.
 fn node_name(cluster: &str, node_id: u64) -> String {
@@ -42,8 +45,8 @@ pub struct Tls {
 
 struct Current {
     material: Arc<Material>,
-    /// What it was made from.
-    files: Files,
+    /// When a failed handshake was last logged, by port.
+    warned: [Option<Instant>; 3],
     /// Why what is in the files now is not used.
     problem: Option<String>,
 }
@@ -51,8 +54,9 @@ struct Current {
 impl Tls {
     pub fn load(settings: TlsSettings, cluster: &str, node_id: u64) -> Result<Arc<Self>, String> {
         let files = Files::read(&settings)?;
-        let material = Arc::new(Material::new(&files, &settings, cluster, node_id)?);
-        let current = Mutex::new(Current { material, files, problem: None });
+        let material = Arc::new(Material::new(files, &settings, cluster, node_id)?);
+        material.defects(SystemClock.now_ms()).iter().for_each(|defect| tracing::warn!("{defect}"));
+        let current = Mutex::new(Current { material, warned: [None; 3], problem: None });
         Ok(Arc::new(Self { settings, cluster: cluster.to_owned(), node_id, current }))
     }
 
@@ -64,27 +68,14 @@ impl Tls {
         Arc::clone(&self.current().material)
     }
 
-    /// For ever. New connections get what has changed; those that are open go on.
-    pub async fn keep_current(self: Arc<Self>) {
-        loop {
-            tokio::time::sleep(RELOAD_INTERVAL).await;
-            let problem =
-                self.reload().err().map(|problem| format!("the old certificates stay in use: {problem}"));
-            let before = std::mem::replace(&mut self.current().problem, problem.clone());
-            if let Some(problem) = problem.filter(|problem| before.as_ref() != Some(problem)) {
-                tracing::warn!("{problem}");
-            }
-        }
+    /// Fails if other nodes would refuse this node's certificate.
+    pub fn check_for_peers(&self) -> Result<(), String> {
+        self.material().check_for_peers(SystemClock.now_ms())
     }
 
-    fn reload(&self) -> Result<(), String> {
-        let files = Files::read(&self.settings)?;
-        if files != self.current().files {
-            let material = Arc::new(Material::new(&files, &self.settings, &self.cluster, self.node_id)?);
-            *self.current() = Current { material, files, problem: None };
-            tracing::info!("the certificates were reloaded");
-        }
-        Ok(())
+    /// Fails if clients would refuse the certificate that they are shown.
+    pub fn check_for_clients(&self) -> Result<(), String> {
+        self.material().check_for_clients(SystemClock.now_ms())
     }
 
     /// Adds the first expiry to a status, and what needs an operator.
@@ -94,8 +85,11 @@ impl Tls {
         status.certificate_expires_at_ms =
             lifetimes.iter().map(|lifetime| lifetime.end_ms).min().unwrap_or(0);
         let expiring = lifetimes.iter().filter_map(|lifetime| lifetime.problem(status.clock_ms));
+        let mut problems = current.material.defects(status.clock_ms);
+        problems.extend(expiring.chain(current.problem.clone()));
+        problems.sort();
+        problems.dedup();
         let own = Some(status.problem.clone()).filter(|problem| !problem.is_empty());
-        status.problem =
-            own.into_iter().chain(expiring).chain(current.problem.clone()).collect::<Vec<_>>().join("; ");
+        status.problem = own.into_iter().chain(problems).collect::<Vec<_>>().join("; ");
     }
 }

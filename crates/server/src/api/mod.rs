@@ -1,5 +1,6 @@
 //! Transports: adapters that decode a call, hand it to `service`, and encode the result.
 
+pub(crate) mod forwarded;
 mod grpc;
 pub(crate) mod http;
 mod metadata;

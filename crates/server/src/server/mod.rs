@@ -140,7 +140,8 @@ pub async fn run_with(
         envoy,
         ..
     } = settings;
-    let protection = Protection::load(security, &config, http.as_ref()).map_err(ServerError::Security)?;
+    let protection =
+        Protection::load(security, settings.proxy, &config, http.as_ref()).map_err(ServerError::Security)?;
     let channels = Channels::open(&channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
     planted::choose();
@@ -225,7 +226,7 @@ pub async fn run_with(
         &mut tasks,
     )?;
     announce(&config, &*clients, &*peers, web.as_ref().map(|(listener, _)| &**listener));
-    protection.start(&node, &mut tasks);
+    protection.start(&node, parts.net, &mut tasks);
     channels.start(&node, &mut tasks);
     if let Some(backup) = backup {
         tasks.spawn(backup_schedule::run(Arc::clone(&node), parts.clock, backup));
@@ -420,7 +421,14 @@ fn serve_clients(
             let health = health.clone();
             async move { health.is_serving().await }.boxed()
         });
-        let parts = api::http::Parts { service: service.clone(), config: config.clone(), settings, is_ready };
+        let proxies = Arc::clone(&protection.proxies);
+        let parts = api::http::Parts {
+            service: service.clone(),
+            config: config.clone(),
+            settings,
+            proxies,
+            is_ready,
+        };
         http::serve(listen::incoming(listener, most, protection.port(Port::Http)), parts, finished.clone())
     });
     let health = HealthServer::new(health)
@@ -428,6 +436,12 @@ fn serve_clients(
         .max_decoding_message_size(QUESTION_BYTES);
     let others = reflection::add_to(Routes::new(health));
     let services = api::Services::of(service, config.client.max_message_bytes, others);
+    let proxies = Arc::clone(&protection.proxies);
+    let services =
+        tower::util::MapRequest::new(services, move |mut request: hyper::Request<tonic::body::Body>| {
+            proxies.resolve(&mut request);
+            request
+        });
     let grpc = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
         services,
         listen::incoming(listener, places, protection.port(Port::Grpc)),

@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use quorate_base::net::Net;
 use quorate_config::auth::oidc::Provider;
+use quorate_config::proxy::ProxySettings;
 use quorate_config::tls::{PeerNet, Port, Tls};
 use quorate_config::{Config, HttpSettings, Security, TlsMode, is_loopback};
 use quorate_node::Node;
 use quorate_proto::v1;
 use tokio::task::JoinSet;
 
+use crate::api::forwarded::Proxies;
 use crate::service::Gate;
 
 pub(super) struct Protection {
     pub(super) tls: Option<Arc<Tls>>,
+    pub(super) proxies: Arc<Proxies>,
     pub(super) gate: Arc<Gate>,
     /// The keys of the addresses beyond loopback.
     exposed: Vec<(&'static str, Port)>,
@@ -22,11 +25,17 @@ pub(super) struct Protection {
 impl Protection {
     pub(super) fn load(
         security: Security,
+        proxy: ProxySettings,
         config: &Config,
         http: Option<&HttpSettings>,
     ) -> Result<Arc<Self>, String> {
+        let proxies = Arc::new(Proxies::new(proxy, &security));
         let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
         let oidc = security.oidc.map(Provider::new).transpose()?;
+        // A node on its own serves clients whatever peers would say; its status has the defect.
+        if let Some(tls) = tls.as_ref().filter(|_| config.members.len() != 1) {
+            tls.check_for_peers().map_err(|defect| format!("other nodes would refuse this one: {defect}"))?;
+        }
         let ports = [
             ("client.listen", Port::Grpc, &config.client.listen),
             ("peer.listen", Port::Peer, &config.peer.listen),
@@ -35,6 +44,7 @@ impl Protection {
         let exposed =
             ports.filter(|(.., address)| !is_loopback(address)).map(|(key, port, _)| (key, port)).collect();
         Ok(Arc::new(Self {
+            proxies,
             tls,
             gate: Arc::new(Gate::new(security.auth, oidc, Some(config.data_dir.clone()))),
             exposed,
@@ -53,9 +63,10 @@ impl Protection {
     }
 
     /// Keeps certificates and signing keys current, and has the node report on them.
-    pub(super) fn start(self: &Arc<Self>, node: &Arc<Node>, tasks: &mut JoinSet<()>) {
+    pub(super) fn start(self: &Arc<Self>, node: &Arc<Node>, net: Arc<dyn Net>, tasks: &mut JoinSet<()>) {
         if let Some(tls) = &self.tls {
-            tasks.spawn(Arc::clone(tls).keep_current());
+            let node = Arc::clone(node);
+            tasks.spawn(Arc::clone(tls).keep_current_among(net, move || node.list_members().members));
         }
         if let Some(oidc) = &self.gate.oidc {
             tasks.spawn(Arc::clone(oidc).keep_current());

@@ -268,13 +268,7 @@ impl Addresses {
         let Some(claim) =
             claim.clone().filter(|claim| own.is_some() || claim.peer_address != recorded.peer_address)
         else {
-            return own.is_none().then(|| {
-                format!(
-                    "no call to {} has reached node {me}, so it neither votes nor replicates; if it has moved, run: \
-                     quorate cluster move {me} --client-address HOST:PORT --peer-address HOST:PORT",
-                    recorded.peer_address
-                )
-            });
+            return own.is_none().then(|| self.unreached(&recorded.peer_address));
         };
         if own.as_ref().is_none_or(|own| own.peer_address != claim.peer_address)
             && let Err(problem) = self.check_cleared(&claim, own.as_ref(), replies, outdated).await
@@ -292,6 +286,21 @@ impl Addresses {
             self.wake.notify_one();
         }
         None
+    }
+
+    fn unreached(&self, address: &str) -> String {
+        let me = self.context.id;
+        // A valid certificate with another name means that another node has the address.
+        let is_of_certificates = |link: &String| {
+            link.contains("TLS handshake") && link.contains("certificate") && !link.contains("for name")
+        };
+        let advice = match self.state().links.values().any(is_of_certificates) {
+            true => "its TLS handshakes fail: check tls.certificate and tls.ca".to_owned(),
+            false => format!(
+                "if it has moved, run: quorate cluster move {me} --client-address HOST:PORT --peer-address HOST:PORT"
+            ),
+        };
+        format!("no call to {address} has reached node {me}, so it neither votes nor replicates; {advice}")
     }
 
     async fn check_cleared(

@@ -10,6 +10,7 @@ use quorate_config::{Config, HttpSettings};
 use tower_http::cors::{AllowHeaders, AllowMethods, CorsLayer};
 
 use super::{Problem, REQUEST_ID, rate_limit};
+use crate::api::forwarded::ForwardedHost;
 
 pub(super) struct Guard {
     hosts: Vec<String>,
@@ -22,6 +23,12 @@ fn host_of(authority: &str) -> &str {
         Some(rest) => rest.split_once(']').map_or(authority, |(address, _)| address),
         None => authority.split_once(':').map_or(authority, |(host, _)| host),
     }
+}
+
+/// The host and port that the client asked for.
+pub(super) fn authority(request: &Request) -> Option<&str> {
+    let forwarded = request.extensions().get::<ForwardedHost>().map(|host| host.0.as_str());
+    forwarded.or_else(|| request.headers().get(header::HOST)?.to_str().ok())
 }
 
 impl Guard {
@@ -40,15 +47,20 @@ impl Guard {
         }
         let text = |name: &str| request.headers().get(name).map(|value| value.to_str().unwrap_or("?"));
         let refuse = |reason, detail| Err(Problem::new(StatusCode::FORBIDDEN, reason, detail));
-        let authority = text("host");
-        if let Some(host) = authority.map(host_of).filter(|host| !self.is_own(host)) {
+        let authority = authority(request);
+        // Both: a page can set X-Forwarded-Host, and a proxy may pass that on.
+        if let Some(host) =
+            text("host").into_iter().chain(authority).map(host_of).find(|host| !self.is_own(host))
+        {
             let detail = format!("this node is not known as {host:?}; add the name to http.allowed_hosts");
             return refuse("HOST_NOT_ALLOWED", detail);
         }
         match text("origin") {
             Some(origin) if !self.may_call(origin, authority) => {
-                let detail =
-                    format!("pages of {origin:?} may not call this node; add it to http.cors_origins");
+                let detail = format!(
+                    "pages of {origin:?} may not call this node; add it to http.cors_origins, or have the proxy pass \
+                     Host on with its port"
+                );
                 refuse("ORIGIN_NOT_ALLOWED", detail)
             }
             // An image or a script is requested without an Origin. Following a link is harmless.

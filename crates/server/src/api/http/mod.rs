@@ -39,6 +39,7 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::on;
 use futures_util::future::BoxFuture;
+use quorate_base::net::Origin;
 use quorate_config::{Config, HttpSettings};
 use tokio::time::Instant;
 use tower::ServiceExt as _;
@@ -46,6 +47,7 @@ use tower::ServiceExt as _;
 use self::body::BodyLimits;
 use self::guard::Guard;
 use self::problem::Problem;
+use super::forwarded::Proxies;
 use super::metadata;
 use crate::service::{Service, Trace, info_if};
 
@@ -62,6 +64,7 @@ pub(crate) struct Parts {
     pub service: Service,
     pub config: Config,
     pub settings: HttpSettings,
+    pub proxies: Arc<Proxies>,
     pub is_ready: Readiness,
 }
 
@@ -75,12 +78,13 @@ struct Shared {
 /// Answers the HTTP requests of one node.
 pub(crate) struct Api {
     shared: Arc<Shared>,
+    proxies: Arc<Proxies>,
     guard: Guard,
     router: Router,
 }
 
 impl Api {
-    pub(crate) fn new(Parts { service, config, settings, is_ready }: Parts) -> Self {
+    pub(crate) fn new(Parts { service, config, settings, proxies, is_ready }: Parts) -> Self {
         let bodies = BodyLimits::new(config.client.max_message_bytes);
         let shared = Arc::new(Shared { service, bodies, is_ready });
         let mut router = pages::router(Arc::clone(&shared));
@@ -94,11 +98,13 @@ impl Api {
             router = router.layer(cors);
         }
         // Makes each handler a service once, instead of for every request.
-        Self { shared, guard: Guard::new(&config, settings), router: router.with_state(()) }
+        Self { shared, proxies, guard: Guard::new(&config, settings), router: router.with_state(()) }
     }
 
     pub(crate) async fn answer(&self, mut request: Request) -> Response {
         let begun = Instant::now();
+        self.proxies.resolve(&mut request);
+        let client = request.extensions().get::<Origin>().and_then(|origin| origin.address);
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let trace = metadata::trace(request.headers());
         let given = request.headers().get(REQUEST_ID).filter(|id| id.len() <= MAX_REQUEST_ID_BYTES).cloned();
@@ -121,6 +127,7 @@ impl Api {
             is_notable,
             traceparent = trace.as_ref().map(tracing::field::display),
             x_request_id = %String::from_utf8_lossy(id.as_bytes()),
+            client = client.map(tracing::field::display),
             %method,
             path = uri.path(),
             status = status.as_u16(),

@@ -13,7 +13,7 @@ use quorate_proto::rest::v1 as rest;
 use super::call::{Answer, Call};
 use super::json::write;
 use super::problem::Problem;
-use crate::api::metadata;
+use crate::api::{forwarded, metadata};
 use crate::service::{Failure, Service, Session};
 
 /// A browser cannot give a WebSocket a header, so it offers this subprotocol and `bearer.TOKEN`.
@@ -23,8 +23,16 @@ pub(super) const SUBPROTOCOL: &str = "quorate";
 pub(super) fn redirect_to_tls(request: &Request) -> Option<Response> {
     let path = request.uri().path();
     let is_page = !(path.starts_with("/api/") || matches!(path, "/health" | "/ready" | "/metrics"));
-    request.extensions().get::<Origin>().filter(|origin| origin.lacks_tls && is_page)?;
-    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
+    let origin = request.extensions().get::<Origin>()?;
+    if !(origin.lacks_tls && is_page) {
+        return None;
+    }
+    if forwarded::may_loop(request.headers()) {
+        let detail = "this port requires TLS; a proxy must connect with TLS, or be in proxy.trusted and send \
+                      X-Forwarded-Proto: https; see docs/proxy.md";
+        return Some(Problem::new(StatusCode::FORBIDDEN, "TLS_REQUIRED", detail).into_response());
+    }
+    let host = super::guard::authority(request).unwrap_or("localhost");
     Some(Redirect::temporary(&format!("https://{host}{path}")).into_response())
 }
 

@@ -150,7 +150,7 @@ impl Service {
     pub(crate) fn known_session(&self, presented: Presented<'_>) -> Option<Result<Arc<Session>, Failure>> {
         if presented.origin.is_some_and(|origin| origin.lacks_tls) {
             return Some(Err(unauthenticated(
-                "this port requires TLS: connect with https://, or give --ca-cert",
+                "this port requires TLS: connect with https://, or give --ca-cert; for a proxy, see proxy.trusted",
             )));
         }
         let sessions = &self.gate.sessions;
