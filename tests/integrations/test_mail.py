@@ -31,7 +31,7 @@ class Mail:
         self.node.run("alert", "put", "full", "--scope=acme", "--channel=mail")
 
     def send(self) -> None:
-        self.node.run("alert", "test", "full", "--scope=acme")
+        self.node.run("alert", "test", "full", "--scope=acme", "--wait=1s", code=None)
 
     def received(self, count: int) -> list[str]:
         """The header Received of each mail, which has the greeting and the first recipient."""

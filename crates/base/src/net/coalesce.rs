@@ -12,15 +12,19 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// So many bytes are worth a system call of their own.
 const LARGE_BYTES: usize = 4 << 10;
 
+/// So many first writes never yield. tokio-rustls polls only once to send the alert that says why a handshake failed.
+const HANDSHAKE_WRITES: u8 = 4;
+
 /// A stream whose writer goes to the back of the run queue once before each small write.
 pub(super) struct Coalescing<S> {
     stream: S,
     has_yielded: bool,
+    eager_writes: u8,
 }
 
 impl<S: Unpin> Coalescing<S> {
     pub(super) fn new(stream: S) -> Self {
-        Self { stream, has_yielded: false }
+        Self { stream, has_yielded: false, eager_writes: HANDSHAKE_WRITES }
     }
 
     fn write(
@@ -29,13 +33,14 @@ impl<S: Unpin> Coalescing<S> {
         bytes: usize,
         write: impl FnOnce(Pin<&mut S>, &mut Context<'_>) -> Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
-        if bytes < LARGE_BYTES && !std::mem::replace(&mut self.has_yielded, true) {
+        if self.eager_writes == 0 && bytes < LARGE_BYTES && !std::mem::replace(&mut self.has_yielded, true) {
             // A task that wakes itself bypasses the LIFO slot.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
         let written = ready!(write(Pin::new(&mut self.stream), cx));
         self.has_yielded = false;
+        self.eager_writes = self.eager_writes.saturating_sub(1);
         Poll::Ready(written)
     }
 }
@@ -91,6 +96,7 @@ mod tests {
                 Pin::new(&mut stream).poll_write(&mut Context::from_waker(Waker::noop()), &vec![7; bytes]);
             polled.map(|written| written.expect("memory takes it"))
         };
+        assert!((0..HANDSHAKE_WRITES).all(|_| write(10).is_ready()));
         // The second poll may bring more than the first.
         let polls = [write(10), write(30), write(10), write(10), write(LARGE_BYTES)];
         assert_eq!(

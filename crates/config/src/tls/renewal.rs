@@ -13,7 +13,7 @@ use quorate_proto::v1;
 use tokio::time::{sleep, timeout};
 
 use super::Tls;
-use super::handshake::{confirm, tls_error};
+use super::handshake::confirm;
 use super::material::{Files, Material};
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
@@ -68,7 +68,6 @@ impl Tls {
     async fn refusal(&self, net: &dyn Net, members: &[v1::Member], new: &Material) -> Option<String> {
         for peer in members.iter().filter(|member| member.node_id != self.node_id) {
             if let Err(error) = Box::pin(self.trial(net, peer, new)).await
-                && tls_error(&error).is_some()
                 && Box::pin(self.trial(net, peer, &self.material())).await.is_ok()
             {
                 return Some(format!(

@@ -264,7 +264,7 @@ impl Addresses {
         replies: &BTreeMap<NodeId, peer::GreetReply>,
         outdated: &BTreeSet<NodeId>,
     ) -> Option<String> {
-        let (me, own) = (self.context.id, self.book().own());
+        let own = self.book().own();
         let Some(claim) =
             claim.clone().filter(|claim| own.is_some() || claim.peer_address != recorded.peer_address)
         else {
