@@ -156,7 +156,9 @@ impl Client {
             // So does a refused connection, after the answer of a node that runs.
             let says_less = Instant::now() >= deadline || (is_answered && was_not_reached(&status));
             is_answered |= !was_not_reached(&status);
-            let said = last.filter(|_| says_less).unwrap_or(said);
+            // A TLS alert races with the close that follows it, so only some tries see it.
+            let has_alert = |last: &str| status.source().is_some() && last.contains("received fatal alert");
+            let said = last.filter(|last| says_less || has_alert(last)).unwrap_or(said);
             // What is not a command is refused by a node for its own sake: another one may have room.
             let is_refused = is_command && details.say_overloaded();
             let pause = inner.jitter.shorten(pauses.after(&details, is_refused));
