@@ -143,6 +143,8 @@ impl Command {
             Self::Keyed(keyed) if keyed.command().since() > 13 => {
                 return keyed.command().upgrade_required(version);
             }
+            Self::Access(change) if change.names_issuer() => ("a named issuer".to_owned(), self.since()),
+            Self::ApplyWithGrants(plan) if plan.names_issuer() => ("a named issuer".to_owned(), self.since()),
             Self::Access(_) if self.since() > 13 => ("a cascading revocation".to_owned(), self.since()),
             Self::UpdateClusterSettings(_) if self.since() > 13 => ("this setting".to_owned(), self.since()),
             Self::Keyed(_) => ("an idempotency key".to_owned(), self.since()),

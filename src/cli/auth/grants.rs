@@ -12,7 +12,7 @@ use crate::cli::{Context, arguments};
 
 #[derive(Debug, Args)]
 pub struct GrantArgs {
-    /// The name of an API key, oidc:SUBJECT, group:NAME, cert:COMMON-NAME or anonymous
+    /// The name of an API key, oidc:SUBJECT, group:NAME, oidc/ISSUER:SUBJECT, group/ISSUER:NAME, cert:COMMON-NAME or anonymous
     principal: String,
     /// consumer, viewer, auditor, manager, admin, or a custom one
     role: String,

@@ -72,6 +72,10 @@ pub enum AccessChange {
 }
 
 impl AccessChange {
+    pub(crate) fn names_issuer(&self) -> bool {
+        matches!(self, Self::Grant(grant) | Self::Revoke(grant) if grant.principal.has_issuer())
+    }
+
     /// Its name, as in the protocol.
     pub fn name(&self) -> &'static str {
         match self {
@@ -97,6 +101,10 @@ pub struct PlanWithGrants {
 }
 
 impl PlanWithGrants {
+    pub(crate) fn names_issuer(&self) -> bool {
+        self.grants.iter().any(|grant| grant.principal.has_issuer())
+    }
+
     /// `plan` is an `ApplyPlan` or an `ApplyAndPrune`, which stays as it is without grants.
     pub fn command(plan: Command, grants: Vec<Assignment>) -> Result<Command, Malformed> {
         Self::with_rules(plan, grants, Vec::new())

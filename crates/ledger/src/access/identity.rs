@@ -26,6 +26,12 @@ const TENANT: &str = "tenant:";
 /// The kinds of principals that a node vouches for, and that can have grants.
 const EXTERNAL: [&str; 3] = ["oidc", "group", "cert"];
 
+/// The issuer in `oidc/ISSUER:SUBJECT` or `group/ISSUER:NAME`. It precedes the first colon, so no claim can forge it.
+fn issuer_of(principal: &str) -> Option<&str> {
+    let rest = principal.strip_prefix("oidc/").or_else(|| principal.strip_prefix("group/"))?;
+    Some(rest.split_once(':')?.0).filter(|issuer| PrincipalName::is_issuer_name(issuer))
+}
+
 /// A principal that can have grants.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PrincipalName(Arc<str>);
@@ -41,8 +47,9 @@ impl PrincipalName {
                 _ if text.starts_with(is_space) || text.ends_with(is_space) => {
                     Err("has white space at an end".to_owned())
                 }
-                Some((kind, name)) if name.is_empty() || !EXTERNAL.contains(&kind) => Err(
-                    "is no principal: write the name of an API key, oidc:SUBJECT, group:NAME or cert:COMMON-NAME"
+                Some((kind, name)) if name.is_empty() || !(EXTERNAL.contains(&kind) || issuer_of(text).is_some()) => Err(
+                    "is no principal: write the name of an API key, oidc:SUBJECT, group:NAME, oidc/ISSUER:SUBJECT, \
+                     group/ISSUER:NAME or cert:COMMON-NAME"
                         .to_owned(),
                 ),
                 _ => Ok(()),
@@ -63,6 +70,18 @@ impl PrincipalName {
     /// Whether it is that of an API key.
     pub fn is_key(&self) -> bool {
         is_key(&self.0)
+    }
+
+    /// Whether an OIDC issuer can have this name.
+    #[doc(hidden)]
+    pub fn is_issuer_name(name: &str) -> bool {
+        (1..=32).contains(&name.len())
+            && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    }
+
+    /// Whether it belongs to a named issuer, which needs cluster version 14.
+    pub(crate) fn has_issuer(&self) -> bool {
+        issuer_of(&self.0).is_some()
     }
 
     /// As text.
@@ -139,6 +158,15 @@ impl<'a> Identity<'a> {
         {
             true => Err("its actor or its identity has a control character"),
             false => Ok(self.sign(actor)),
+        }
+    }
+
+    /// The principal of one of its groups. A group belongs to the issuer of the subject.
+    #[doc(hidden)]
+    pub fn group_principal(&self, group: &str) -> String {
+        match issuer_of(self.principal) {
+            Some(issuer) => format!("group/{issuer}:{group}"),
+            None => format!("group:{group}"),
         }
     }
 

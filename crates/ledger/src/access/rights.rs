@@ -201,7 +201,7 @@ impl State {
             .groups
             .iter()
             .filter(|_| identity.tenant_group().is_none())
-            .filter_map(|group| self.principal(&format!("group:{group}")));
+            .filter_map(|group| self.principal(&identity.group_principal(group)));
         own.into_iter().chain(groups)
     }
 

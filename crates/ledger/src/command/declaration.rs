@@ -459,7 +459,7 @@ commands! {
     }
     /// Changes an API key, a grant or a role.
     Access(change: Box<AccessChange>) {
-        since: if matches!(**change, AccessChange::RevokeKeyCascading(_)) { 14 } else { 13 },
+        since: if matches!(**change, AccessChange::RevokeKeyCascading(_)) || change.names_issuer() { 14 } else { 13 },
         subject: Subject::Ledger,
         permit: |may| may.access(change),
         cost: Cost::Small,
@@ -484,7 +484,7 @@ commands! {
     }
     /// Applies a plan, and then makes grants.
     ApplyWithGrants(command: Box<PlanWithGrants>) {
-        since: if command.supplement().size() == 0 { 13 } else { 14 },
+        since: if command.supplement().size() == 0 && !command.names_issuer() { 13 } else { 14 },
         subject: Subject::Ledger,
         permit: |may| may.plan_with_grants(command),
         cost: command.plan().cost(),

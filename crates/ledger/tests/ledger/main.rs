@@ -242,6 +242,7 @@ scripts! {
     authentication_is_turned_on_once: "auth_init",
     a_token_ends_by_rotation_revocation_or_expiry_in_log_order: "auth_keys",
     a_grant_follows_its_scope_until_it_is_revoked: "auth_grants",
+    subjects_and_groups_belong_to_their_issuer: "auth_issuers",
     each_shipped_role_works_inside_its_subtree_only: "auth_shipped_roles",
     a_custom_role_is_a_set_of_permissions: "auth_custom_roles",
     a_manager_never_changes_its_own_limit: "auth_manager",
