@@ -19,7 +19,7 @@ use super::{Global, secret_file};
 #[derive(Debug, Clone, Subcommand)]
 #[command(after_help = "The file is $QUORATE_CONTEXTS, or else ~/.config/quorate/contexts.toml.")]
 pub enum ContextCommand {
-    /// Save --endpoints, --token, --ca-cert, --client-cert and --client-key under a name; the first becomes current
+    /// Save --endpoints, --token or --token-file, --ca-cert, --client-cert and --client-key under a name; the first becomes current
     Set {
         /// Such as prod
         name: String,
@@ -43,14 +43,21 @@ pub enum ContextCommand {
 pub(super) struct Named {
     pub(super) endpoints: Vec<String>,
     pub(super) token: Option<String>,
+    pub(super) token_file: Option<PathBuf>,
     pub(super) ca_cert: Option<PathBuf>,
     pub(super) client_cert: Option<PathBuf>,
     pub(super) client_key: Option<PathBuf>,
 }
 
 impl Named {
+    fn has_token(&self) -> bool {
+        self.token.is_some() || self.token_file.is_some()
+    }
+
     fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        [&mut self.ca_cert, &mut self.client_cert, &mut self.client_key].into_iter().flatten()
+        [&mut self.token_file, &mut self.ca_cert, &mut self.client_cert, &mut self.client_key]
+            .into_iter()
+            .flatten()
     }
 }
 
@@ -97,7 +104,7 @@ impl Contexts {
             let line = 1 + text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count();
             wrong(format!(
                 "line {line} is not understood; the file has current = \"NAME\", and [contexts.NAME] with endpoints (a list), \
-                 token, ca_cert, client_cert and client_key"
+                 token or token_file, ca_cert, client_cert and client_key"
             ))
         })
     }
@@ -129,18 +136,13 @@ impl Contexts {
     fn show(&self, output: &mut Output) -> io::Result<()> {
         let is_current = |name: &String| self.current.as_ref() == Some(name);
         if output.is_json() {
-            let one = |(name, context): (_, &Named)| json!({"name": name, "current": is_current(name), "endpoints": context.endpoints, "has_token": context.token.is_some()});
+            let one = |(name, context): (_, &Named)| json!({"name": name, "current": is_current(name), "endpoints": context.endpoints, "has_token": context.has_token()});
             return output
                 .line(&json!({"contexts": self.contexts.iter().map(one).collect::<Vec<_>>()}).to_string());
         }
         let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
         let row = |(name, context): (&String, &Named)| {
-            vec![
-                name.clone(),
-                yes(is_current(name)),
-                context.endpoints.join(","),
-                yes(context.token.is_some()),
-            ]
+            vec![name.clone(), yes(is_current(name)), context.endpoints.join(","), yes(context.has_token())]
         };
         output.line(&table(&["context", "current", "endpoints", "token"], self.contexts.iter().map(row)))
     }
@@ -162,7 +164,7 @@ impl ContextCommand {
                 return Err(Failure::Usage("the name of the context is empty".to_owned()));
             }
             Self::Set { name } => {
-                let mut context = given.over(global, all.get(&name).unwrap_or_default());
+                let mut context = given.over(global, all.get(&name).unwrap_or_default())?;
                 for file in context.files() {
                     *file = std::path::absolute(&*file).map_err(|error| Failure::file(file, &error))?;
                 }

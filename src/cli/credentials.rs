@@ -1,5 +1,6 @@
 //! Where a verb gets its endpoints, token and certificates: flags, the environment, or a named context.
 
+use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -16,6 +17,9 @@ pub struct CredentialArgs {
     /// Of an API key or an OIDC provider; other users can read flags, so prefer the variable or a context
     #[arg(long, global = true, env = "QUORATE_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     token: Option<String>,
+    /// Take the token from this file, which is read again when it changes
+    #[arg(long, global = true, env = "QUORATE_TOKEN_FILE", value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
+    token_file: Option<OsString>,
     /// Take endpoints and credentials from this context [default: the current one, for its own endpoints]
     #[arg(long, global = true, env = "QUORATE_CONTEXT", value_name = "NAME")]
     context: Option<String>,
@@ -36,11 +40,15 @@ impl fmt::Debug for CredentialArgs {
     }
 }
 
-/// Whether they are not the default.
-pub(super) fn has_endpoints(global: &Global) -> bool {
+fn has_flag(global: &Global, flag: &str) -> bool {
     // The words after `--` may be those of another program.
     let mut ours = global.invocation.iter().take_while(|word| *word != "--");
-    ours.any(|word| word == "--endpoints" || word.starts_with("--endpoints="))
+    ours.any(|word| word.split('=').next() == Some(flag))
+}
+
+/// Whether they are not the default.
+pub(super) fn has_endpoints(global: &Global) -> bool {
+    has_flag(global, "--endpoints")
         || global.endpoints.join(",") != super::DEFAULT_ENDPOINTS
         || std::env::var_os("QUORATE_ENDPOINTS").is_some()
 }
@@ -63,15 +71,34 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
 
 impl CredentialArgs {
     /// What was given, over what a context has.
-    pub(super) fn over(self, global: &Global, context: Named) -> Named {
+    pub(super) fn over(self, global: &Global, context: Named) -> Result<Named, Failure> {
         let given = has_endpoints(global) || context.endpoints.is_empty();
-        Named {
+        let token = self.token.filter(|token| !token.is_empty());
+        let file = self.token_file.filter(|path| !path.is_empty()).map(PathBuf::from);
+        let (token, token_file) = match (token, file) {
+            (None, None) => (context.token, context.token_file),
+            // A flag wins over a variable.
+            (Some(token), Some(file)) => {
+                match (has_flag(global, "--token"), has_flag(global, "--token-file")) {
+                    (true, false) => (Some(token), None),
+                    (false, true) => (None, Some(file)),
+                    _ => {
+                        let problem =
+                            "give --token (QUORATE_TOKEN) or --token-file (QUORATE_TOKEN_FILE), not both";
+                        return Err(Failure::Usage(problem.to_owned()));
+                    }
+                }
+            }
+            one => one,
+        };
+        Ok(Named {
             endpoints: if given { global.endpoints.clone() } else { context.endpoints },
-            token: self.token.filter(|token| !token.is_empty()).or(context.token),
+            token,
+            token_file,
             ca_cert: self.ca_cert.or(context.ca_cert),
             client_cert: self.client_cert.or(context.client_cert),
             client_key: self.client_key.or(context.client_key),
-        }
+        })
     }
 
     pub(super) fn resolve(self, global: &Global) -> Result<(Vec<String>, Credentials), Failure> {
@@ -83,7 +110,7 @@ impl CredentialArgs {
                 !has_endpoints(global) || global.endpoints.iter().all(|given| current.has_endpoint(given))
             }),
         };
-        let named = self.over(global, context.unwrap_or_default());
+        let named = self.over(global, context.unwrap_or_default())?;
         let credentials = named.credentials()?;
         Ok((named.endpoints, credentials))
     }
@@ -110,6 +137,7 @@ impl Named {
         };
         let mut credentials = Credentials::default();
         credentials.token = self.token.clone();
+        credentials.token_file = self.token_file.clone();
         credentials.ca_certificate = self.ca_cert.as_deref().map(read).transpose()?;
         credentials.client_certificate = client_certificate;
         Ok(credentials)

@@ -70,7 +70,7 @@ pub(super) async fn carry_out(
     let global = &Global { endpoints, ..global.clone() };
     let is_exposed =
         |endpoint: &String| !is_loopback(endpoint.trim().trim_start_matches("http://").trim_end_matches('/'));
-    if credentials.token.is_some()
+    if credentials.has_token()
         && !credentials.use_tls(&global.endpoints)
         && global.endpoints.iter().any(is_exposed)
     {

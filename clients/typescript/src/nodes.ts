@@ -4,10 +4,12 @@ import { credentials, Metadata } from "@grpc/grpc-js";
 import { Connection } from "./connection.js";
 import { FaultError } from "./errors.js";
 import { type ClientOptions, positiveInteger } from "./options.js";
+import { authorizationOf } from "./token.js";
 
 export class Nodes {
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
+  readonly tokenMayChange: boolean;
   readonly #connections: Connection[];
   readonly #closed = new AbortController();
   #index = 0;
@@ -17,7 +19,8 @@ export class Nodes {
     this.timeoutMs = positiveInteger("timeoutMs", options.timeoutMs ?? 10_000);
     this.attemptTimeoutMs = positiveInteger("attemptTimeoutMs", options.attemptTimeoutMs ?? 3000);
     if (endpoints.length === 0) throw new TypeError("endpoints is empty");
-    if (typeof token === "string") bearer(token);
+    const authorization = authorizationOf(options);
+    this.tokenMayChange = typeof token === "function" || options.tokenFile !== undefined;
     const pem = (contents?: string | Uint8Array) => (contents === undefined ? null : Buffer.from(contents));
     const secure = tls !== undefined || endpoints.some((endpoint) => /^\s*https:\/\//i.test(endpoint));
     const channel = secure
@@ -25,7 +28,7 @@ export class Nodes {
       : credentials.createInsecure();
     this.#connections = endpoints
       .map(addressOf)
-      .map((address) => new Connection(address, channel, () => metadataOf(options)));
+      .map((address) => new Connection(address, channel, () => metadataOf(options, authorization())));
     // Every hold and watch listens.
     setMaxListeners(0, this.closed);
   }
@@ -57,15 +60,9 @@ function addressOf(endpoint: string, index: number): string {
   throw new TypeError(`endpoints[${index}] must be HOST:PORT, optionally after http:// or https://`);
 }
 
-function bearer(token: string): string {
-  // grpc-js would quote the token in its error.
-  if (!/^[!-~]+$/.test(token.trim())) throw new TypeError("the token is empty or has invalid characters");
-  return `Bearer ${token.trim()}`;
-}
-
-function metadataOf({ token, actor, reason }: ClientOptions): Metadata {
+function metadataOf({ actor, reason }: ClientOptions, authorization?: string): Metadata {
   const metadata = new Metadata();
-  if (token !== undefined) metadata.set("authorization", bearer(typeof token === "string" ? token : token()));
+  if (authorization) metadata.set("authorization", authorization);
   if (actor) metadata.set("quorate-actor-bin", Buffer.from(actor));
   if (reason) metadata.set("quorate-reason-bin", Buffer.from(reason));
   return metadata;

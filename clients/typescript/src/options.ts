@@ -5,6 +5,8 @@ export interface ClientOptions {
   endpoints: readonly string[];
   /** The token of an API key or an OIDC provider. A function is called for each attempt. */
   token?: string | (() => string);
+  /** In place of `token`: a file that is read for each attempt. */
+  tokenFile?: string;
   /** PEM contents. This option, or one `https://` endpoint, turns TLS on for all endpoints. */
   tls?: { ca?: string | Uint8Array; cert?: string | Uint8Array; key?: string | Uint8Array };
   /** Recorded in events: on whose behalf commands are sent. */

@@ -25,9 +25,12 @@ export async function* watch(
   for (;;) {
     signals.forEach((each) => each.throwIfAborted());
     const node = nodes.current;
+    let wasAccepted = false;
     for await (const result of subscribe(node, request, signals)) {
       signals.forEach((each) => each.throwIfAborted());
       if (result instanceof Failure) {
+        // A stream ends with its token. If the current token is no better, the next stream throws.
+        if (wasAccepted && nodes.tokenMayChange && result.error.reason === "UNAUTHENTICATED") break;
         outage ??= { deadline: performance.now() + nodes.timeoutMs, backoff: new Backoff() };
         if (!result.retryable) throw result.error;
         nodes.failOver(node);
@@ -36,6 +39,7 @@ export async function* watch(
         break;
       }
       outage = undefined;
+      wasAccepted = true;
       // An incomplete snapshot has to start over.
       if (result.item.case !== "snapshot") {
         request.start = { case: "fromRevision", value: result.revision + 1n };

@@ -1,9 +1,9 @@
 //! What a client proves its identity with, and whom it trusts.
 
 use std::fmt;
+use std::path::{Path, PathBuf};
 
-use tonic::metadata::{Ascii, MetadataValue};
-
+use super::bearer::Bearer;
 use super::{Client, ClientError};
 
 /// A token, and what TLS needs. TLS is used when an endpoint begins with `https://` or a certificate is given.
@@ -12,6 +12,8 @@ use super::{Client, ClientError};
 pub struct Credentials {
     /// Of an API key or an OIDC provider.
     pub token: Option<String>,
+    /// In place of `token`: see [`Client::with_token_file`].
+    pub token_file: Option<PathBuf>,
     /// The authorities of the nodes' certificates, in PEM; otherwise those of the system.
     pub ca_certificate: Option<Vec<u8>>,
     /// A client certificate with its chain, and its private key, in PEM.
@@ -25,6 +27,11 @@ impl fmt::Debug for Credentials {
 }
 
 impl Credentials {
+    /// Whether a client sends a token.
+    pub fn has_token(&self) -> bool {
+        self.token.is_some() || self.token_file.is_some()
+    }
+
     /// Whether a client of these endpoints speaks TLS.
     pub fn use_tls(&self, endpoints: &[String]) -> bool {
         self.ca_certificate.is_some()
@@ -42,17 +49,6 @@ pub(super) fn invalid(what: &str, problem: impl ToString) -> ClientError {
     ClientError::Invalid { what: what.to_owned(), text: "…".to_owned(), problem: problem.to_string() }
 }
 
-/// The value of `authorization`.
-pub(super) type Bearer = MetadataValue<Ascii>;
-
-pub(super) fn authorized<Q>(message: Q, bearer: Option<&Bearer>) -> tonic::Request<Q> {
-    let mut request = tonic::Request::new(message);
-    if let Some(bearer) = bearer {
-        request.metadata_mut().insert("authorization", bearer.clone());
-    }
-    request
-}
-
 impl Client {
     /// The same client with the token of an API key or an OIDC provider. Without TLS it sends that only to the
     /// endpoints that it was given.
@@ -61,16 +57,20 @@ impl Client {
     ///
     /// [`ClientError::Invalid`] when the text cannot be a token.
     pub fn with_token(&self, token: &str) -> Result<Self, ClientError> {
-        let token = Some(token.trim())
-            .filter(|token| !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()));
-        let bearer = token.and_then(|token| Bearer::try_from(format!("Bearer {token}")).ok());
-        let mut bearer =
-            bearer.ok_or_else(|| invalid("token", "it is empty, or has characters that no token has"))?;
-        bearer.set_sensitive(true);
-        Ok(Self {
-            bearer: Some(bearer),
-            discovers: self.discovers && self.inner.nodes.use_tls(),
-            ..self.clone()
-        })
+        Bearer::fixed(token).map(|bearer| self.with_bearer(bearer))
+    }
+
+    /// As [`Client::with_token`], with the token that a file has at each attempt. While the file is missing or empty,
+    /// the last token is used. A watch whose token expires resumes with the new one.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError::Invalid`] when the file has no token now.
+    pub fn with_token_file(&self, path: impl AsRef<Path>) -> Result<Self, ClientError> {
+        Bearer::from_file(path.as_ref()).map(|bearer| self.with_bearer(bearer))
+    }
+
+    fn with_bearer(&self, bearer: Bearer) -> Self {
+        Self { bearer: Some(bearer), discovers: self.discovers && self.inner.nodes.use_tls(), ..self.clone() }
     }
 }

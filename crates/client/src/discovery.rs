@@ -13,7 +13,7 @@ use quorate_proto::v1::cluster_client::ClusterClient;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
-use super::credentials::{Bearer, authorized};
+use super::bearer::{Bearer, authorized};
 use super::nodes::Nodes;
 use super::{Client, Inner};
 

@@ -14,6 +14,7 @@
 #![warn(missing_docs, unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+mod bearer;
 mod breaker;
 mod cluster_time;
 mod connection;
@@ -103,7 +104,7 @@ pub struct Client {
     read: Read,
     /// Whether it may fall back on members that it was not given.
     discovers: bool,
-    bearer: Option<credentials::Bearer>,
+    bearer: Option<bearer::Bearer>,
     /// Set for a call through a [`CircuitBreaker`].
     tries: Option<Arc<Mutex<breaker::Tries>>>,
 }
@@ -148,9 +149,11 @@ impl Client {
     ) -> Result<Self, ClientError> {
         let tls = credentials.use_tls(endpoints).then(|| tls::Tls::new(credentials)).transpose()?;
         let client = Self::over(Nodes::new(endpoints, tls)?, options)?;
-        match &credentials.token {
-            Some(token) => client.with_token(token),
-            None => Ok(client),
+        match (&credentials.token, &credentials.token_file) {
+            (Some(_), Some(_)) => Err(credentials::invalid("token", "give it or a token file, not both")),
+            (Some(token), None) => client.with_token(token),
+            (None, Some(path)) => client.with_token_file(path),
+            (None, None) => Ok(client),
         }
     }
 

@@ -179,7 +179,7 @@ impl Client {
 
     /// For a stream, which lives as long as somebody has commands for it.
     pub(super) fn request_without_deadline<Q>(&self, message: Q) -> Request<Q> {
-        let mut request = super::credentials::authorized(message, self.bearer.as_ref());
+        let mut request = super::bearer::authorized(message, self.bearer.as_ref());
         for header in self.inner.actor.iter().chain(&self.inner.reason) {
             header.insert_into(request.metadata_mut());
         }

@@ -249,7 +249,7 @@ impl BenchArgs {
         }
         if options.http_call.is_some()
             && self.common.spawn.is_none()
-            && (options.credentials.token.is_some() || options.credentials.use_tls(&global.endpoints))
+            && (options.credentials.has_token() || options.credentials.use_tls(&global.endpoints))
         {
             return Err(Failure::Usage("--protocol http measures open clusters only".to_owned()));
         }

@@ -67,7 +67,7 @@ class Caller:
 
         async def attempt(address: str, channel: grpc.aio.Channel, timeout: float) -> Response:
             call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(method.path)
-            answer = await call(payload, timeout=timeout, metadata=metadata)
+            answer = await call(payload, timeout=timeout, metadata=self._transport.refreshed(metadata))
             try:
                 return method.response.FromString(answer)
             except DecodeError as error:

@@ -12,6 +12,7 @@ import grpc
 from ._breaker import CircuitBreaker
 from ._errors import Fault
 from ._status import AttemptError, Kind, classify, unavailable
+from ._token import TokenFile, checked
 
 ENDPOINT = re.compile(r"(?:(https?)://)?((?:[\w.-]+|\[[0-9a-f:.]+\]):\d+)/?")
 # gRPC tells a bad certificate from an unreachable node by its message alone.
@@ -31,6 +32,7 @@ class Options(TypedDict, total=False):
     """The keyword arguments of both clients. Times are in seconds."""
 
     token: str | Callable[[], str] | None
+    token_file: str | Path | None
     ca: str | Path | None
     client_certificate: tuple[str | Path, str | Path] | None
     actor: str
@@ -88,6 +90,11 @@ class Transport:
         self.addresses = [address for _, address in parsed]
         self._credentials = _credentials({scheme for scheme, _ in parsed}, options)
         self._token = options.get("token")
+        if (path := options.get("token_file")) is not None:
+            if self._token is not None:
+                raise ValueError("give token or token_file, not both")
+            self._token = TokenFile(path)
+        self.token_may_change = callable(self._token)
         self._actor = options.get("actor")
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._is_closed = False
@@ -100,14 +107,15 @@ class Transport:
     def metadata(self) -> grpc.aio.Metadata:
         metadata = grpc.aio.Metadata()
         if self._token is not None:
-            token = (self._token() if callable(self._token) else self._token).strip()
-            # gRPC's own complaint would quote the token.
-            if not re.fullmatch(r"[!-~]+", token):
-                raise ValueError("the token is empty, or has characters that no token has")
+            token = checked(self._token() if callable(self._token) else self._token)
             metadata.add("authorization", f"Bearer {token}")
         if self._actor:
             metadata.add("quorate-actor-bin", self._actor.encode())
         return metadata
+
+    def refreshed(self, metadata: grpc.aio.Metadata) -> grpc.aio.Metadata:
+        """For each attempt. A token function is not asked again: its exception would hide an unknown outcome."""
+        return self.metadata() if isinstance(self._token, TokenFile) else metadata
 
     async def connect(self, address: str, timeout: float) -> grpc.aio.Channel:
         """gRPC does not tell whether a failed call was sent, so a harmless one makes the connection."""

@@ -67,9 +67,11 @@ class AsyncWatch:
             with translate_errors(self._address):
                 await self._read(LONGEST_SILENCE_SECONDS)
         except AttemptError as failure:
-            if not failure.error.is_outage and failure.kind != Kind.NOT_TRIED:
+            if failure.error.is_outage or failure.kind == Kind.NOT_TRIED:
+                self._transport.fail_over(self._address)
+            # A stream ends with its token. If the current token is no better, reconnecting raises.
+            elif not (failure.error.reason == "UNAUTHENTICATED" and self._transport.token_may_change):
                 raise failure.error from None
-            self._transport.fail_over(self._address)
             await asyncio.sleep(FIRST_PAUSE_SECONDS)
 
     async def _connect(self, address: str, channel: grpc.aio.Channel, timeout: float) -> None:

@@ -7,8 +7,10 @@ use quorate_proto::v1::watch_request::Start;
 use quorate_proto::v1::watch_response::Item;
 use quorate_proto::v1::*;
 use tokio::time::{Instant, timeout};
-use tonic::{Status, Streaming};
+use tonic::metadata::AsciiMetadataValue;
+use tonic::{Code, Status, Streaming};
 
+use crate::bearer::Bearer;
 use crate::retry::{FIRST_PAUSE, LONGEST_PAUSE, may_go_better_elsewhere, words};
 use crate::{Client, ClientError, rejection_of};
 
@@ -44,6 +46,8 @@ pub struct Watcher {
 struct Connection {
     node: usize,
     messages: Streaming<WatchResponse>,
+    /// The stream ends when this token does.
+    token: Option<AsciiMetadataValue>,
 }
 
 impl Watcher {
@@ -80,6 +84,10 @@ impl Watcher {
                     self.pause = FIRST_PAUSE;
                     return Ok(message);
                 }
+                Err(Lost::Token) => {
+                    self.connection = None;
+                    continue;
+                }
                 Err(Lost::Refused(error)) => return Err(error),
                 Err(Lost::Node { node, problem }) => (node, problem),
             };
@@ -102,12 +110,18 @@ impl Watcher {
         if self.connection.is_none() {
             self.connection = Some(self.connect().await?);
         }
-        let Connection { node, messages } = self.connection.as_mut().expect("made above");
+        let Connection { node, messages, token } = self.connection.as_mut().expect("made above");
         let node = *node;
         let lost = |problem| Lost::Node { node, problem };
         let message = match timeout(self.patience, messages.message()).await {
             Ok(Ok(Some(message))) => message,
             Ok(Ok(None)) => return Err(lost("it ended the watch".to_owned())),
+            Ok(Err(status))
+                if status.code() == Code::Unauthenticated
+                    && *token != self.client.bearer.as_ref().map(Bearer::current) =>
+            {
+                return Err(Lost::Token);
+            }
             Ok(Err(status)) => return Err(Lost::of(node, status)),
             Err(_) => return Err(lost(format!("silent for {:?}", self.patience))),
         };
@@ -123,9 +137,10 @@ impl Watcher {
         let inner = &self.client.inner;
         let node = self.client.node_to_ask();
         let request = self.client.request_without_deadline(self.request.clone());
+        let token = request.metadata().get("authorization").cloned();
         let mut events = super::events(inner.nodes.channel_for_watches(node));
         match timeout(inner.try_timeout, events.watch(request)).await {
-            Ok(Ok(response)) => Ok(Connection { node, messages: response.into_inner() }),
+            Ok(Ok(response)) => Ok(Connection { node, messages: response.into_inner(), token }),
             Ok(Err(status)) => Err(Lost::of(node, status)),
             Err(_) => Err(Lost::Node { node, problem: format!("no answer within {:?}", inner.try_timeout) }),
         }
@@ -136,6 +151,8 @@ impl Watcher {
 enum Lost {
     /// This node has none, another may.
     Node { node: usize, problem: String },
+    /// The token has ended, and the token file has another.
+    Token,
     /// No node will have any.
     Refused(ClientError),
 }
