@@ -136,10 +136,13 @@ class ApiServer:
         path.write_text(json.dumps(config))
         return path
 
+    def token_of(self, namespace: str, account: str, *audiences: str) -> str:
+        path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token"
+        return self.call("POST", path, {"spec": {"audiences": audiences}}).json()["status"]["token"]
+
     def kubeconfig_of(self, namespace: str, account: str) -> Path:
         """With the token, and so the permissions, of an existing ServiceAccount."""
-        answer = self.call("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token", {"spec": {}})
-        return self.write_kubeconfig(f"{namespace}-{account}", {"token": answer.json()["status"]["token"]})
+        return self.write_kubeconfig(f"{namespace}-{account}", {"token": self.token_of(namespace, account)})
 
     def kubectl(
         self, *arguments: str | Path, code: int | None = 0, stdin: str = ""

@@ -1,11 +1,13 @@
 """Shared fixtures. Run the tests with scripts/test-integrations.sh."""
 
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from apiserver import ApiServer, start_apiserver
+from issuer import Issuer, start_issuer
 from kube_setup import Kube, prepare_kube
 from nodes import Nodes, start_nodes
 
@@ -24,6 +26,26 @@ def node(tmp_path: Path) -> Iterator[Nodes]:
 def cluster(tmp_path: Path) -> Iterator[Nodes]:
     """An empty, open cluster of three nodes."""
     with start_nodes(tmp_path / "cluster", 3) as started:
+        yield started
+
+
+@pytest.fixture
+def closed(tmp_path: Path) -> Iterator[Callable[[str], Nodes]]:
+    """Starts a node with more TOML, authentication and the scope acme. Its `env` has the administrator's token."""
+
+    def start(config: str) -> Nodes:
+        node = stack.enter_context(start_nodes(tmp_path / "node", config=config))
+        node.run("scope", "create", "acme")
+        node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
+        return node
+
+    with ExitStack() as stack:
+        yield start
+
+
+@pytest.fixture
+def issuer() -> Iterator[Issuer]:
+    with start_issuer() as started:
         yield started
 
 

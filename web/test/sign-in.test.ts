@@ -146,6 +146,24 @@ scenario("single sign-on goes through the provider and back to the page", REFUSE
   }
 });
 
+scenario("a group overage is shown after single sign-on", REFUSED, async (page, node) => {
+  const provider = await startProvider(node.origin);
+  try {
+    await acme(node);
+    await useProvider(node, provider.issuer);
+    await initAuth(node);
+    await grant(node, "oidc:busy", "viewer", "acme/ml");
+    await page.route(`${provider.issuer}/**`, (route) => route.continue());
+    await page.goto("/");
+    await button(page, "Sign in with single sign-on").click();
+    await field(page, "User").fill("busy");
+    await button(page, "Allow").click();
+    await sees(card(page, "Sign-in warnings"), "group overage");
+  } finally {
+    await provider.stop();
+  }
+});
+
 scenario("security warnings are on every page, and certificates on that of the cluster", {}, async (page, node) => {
   // The one warning that a node on loopback can have.
   const provider = await startProvider(node.origin);

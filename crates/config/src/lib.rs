@@ -21,6 +21,7 @@ pub mod telemetry;
 pub mod tls;
 mod usage;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -331,8 +332,12 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
         listen.clone_into(&mut http.listen);
     }
     let http = Some(http).filter(|http| !http.listen.is_empty());
-    let mut security =
-        Security { tls: file.tls.take(), auth: std::mem::take(&mut file.auth), oidc: file.oidc.take() };
+    let mut security = Security {
+        tls: file.tls.take(),
+        auth: std::mem::take(&mut file.auth),
+        oidc: file.oidc.take(),
+        oidc_issuers: std::mem::take(&mut file.oidc_issuers),
+    };
     security.resolve(path.parent().unwrap_or(path));
     let mut channels = std::mem::take(&mut file.channels);
     channels.iter_mut().for_each(|channel| channel.resolve(path.parent().unwrap_or(path)));
@@ -415,6 +420,8 @@ struct File {
     #[serde(default)]
     auth: AuthSettings,
     oidc: Option<OidcSettings>,
+    #[serde(default)]
+    oidc_issuers: BTreeMap<String, OidcSettings>,
     #[serde(default)]
     envoy: envoy::EnvoySettings,
     #[serde(default)]

@@ -1,8 +1,10 @@
-//! The sections `[tls]`, `[auth]` and `[oidc]`.
+//! The sections `[tls]`, `[auth]`, `[oidc]` and `[oidc_issuers]`.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use quorate_ledger::access::PrincipalName;
 use serde::Deserialize;
 
 type Problems = Vec<(String, String)>;
@@ -113,6 +115,12 @@ pub struct OidcSettings {
     pub scope: String,
     /// Authorities of the provider's certificate, besides those of the system.
     pub ca: Option<PathBuf>,
+    /// Where the signing keys are, in place of discovery.
+    pub(crate) jwks_uri: Option<String>,
+    /// Has the bearer token that discovery and the signing keys are fetched with.
+    pub(crate) discovery_token_file: Option<PathBuf>,
+    /// Whether a token without `email_verified` is refused when its address is the subject.
+    pub(crate) require_email_verified: bool,
 }
 
 impl Default for OidcSettings {
@@ -127,11 +135,14 @@ impl Default for OidcSettings {
             client_secret_file: None,
             scope: "openid profile".to_owned(),
             ca: None,
+            jwks_uri: None,
+            discovery_token_file: None,
+            require_email_verified: true,
         }
     }
 }
 
-/// All three sections.
+/// All these sections.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Security {
@@ -141,6 +152,13 @@ pub struct Security {
     pub auth: AuthSettings,
     /// `None` without a provider.
     pub oidc: Option<OidcSettings>,
+    /// Further providers, by the name that their principals carry.
+    pub(crate) oidc_issuers: BTreeMap<String, OidcSettings>,
+}
+
+/// The section that configures an issuer.
+pub(crate) fn oidc_section(name: Option<&str>) -> String {
+    name.map_or_else(|| "oidc".to_owned(), |name| format!("oidc_issuers.{name}"))
 }
 
 /// Whether a `host:port` can be reached from this machine only.
@@ -170,8 +188,9 @@ impl Security {
             paths.extend([certificate, key]);
             paths.extend([ca, public_certificate, public_key, client_ca].into_iter().flatten());
         }
-        if let Some(OidcSettings { ca, client_secret_file, .. }) = &mut self.oidc {
-            paths.extend([ca, client_secret_file].into_iter().flatten());
+        for oidc in self.oidc.iter_mut().chain(self.oidc_issuers.values_mut()) {
+            let OidcSettings { ca, client_secret_file, discovery_token_file, .. } = oidc;
+            paths.extend([ca, client_secret_file, discovery_token_file].into_iter().flatten());
         }
         paths.into_iter().for_each(|path| *path = directory.join(&*path));
     }
@@ -207,30 +226,48 @@ impl Security {
             "is not a SHA-256; give 64 hexadecimal digits, and not the token itself",
         );
         check(self.auth.max_watches == 0, "auth.max_watches", "is 0; allow at least one");
-        if let Some(oidc) = &self.oidc {
-            check(
-                !is_secure_url(&oidc.issuer),
-                "oidc.issuer",
-                "must be an https:// URL; http:// is for loopback only",
-            );
-            check(
-                oidc.audience.is_empty(),
-                "oidc.audience",
-                "is missing; without it tokens for any service would do",
-            );
-            check(
-                oidc.algorithms.is_empty()
-                    || oidc.algorithms.iter().any(|name| !ALGORITHMS.contains(&name.as_str())),
-                "oidc.algorithms",
-                &format!("must be some of {}", ALGORITHMS.join(", ")),
-            );
-            check(oidc.subject_claim.is_empty(), "oidc.subject_claim", "is empty");
-            check(
-                oidc.client_secret_file.is_some() && oidc.client_id.is_none(),
-                "oidc.client_secret_file",
-                "needs oidc.client_id",
-            );
+        problems.extend(self.issuers().flat_map(|(name, oidc)| self.issuer_problems(name, oidc)));
+        problems
+    }
+
+    /// Each with its name; that of `[oidc]` has none.
+    pub(crate) fn issuers(&self) -> impl Iterator<Item = (Option<&str>, &OidcSettings)> {
+        let named = self.oidc_issuers.iter().map(|(name, oidc)| (Some(name.as_str()), oidc));
+        self.oidc.iter().map(|oidc| (None, oidc)).chain(named)
+    }
+
+    fn issuer_problems(&self, name: Option<&str>, oidc: &OidcSettings) -> Problems {
+        const INSECURE: &str = "must be an https:// URL; http:// is for loopback only";
+        let (section, mut problems) = (oidc_section(name), Problems::new());
+        if !name.is_none_or(PrincipalName::is_issuer_name) {
+            problems.push((section.clone(), "needs a name of 1 to 32 of a-z, 0-9 and -".to_owned()));
         }
+        let mut check = |is_wrong: bool, key: &str, problem: &str| {
+            problems.extend(is_wrong.then(|| (format!("{section}.{key}"), problem.to_owned())));
+        };
+        check(!is_secure_url(&oidc.issuer), "issuer", INSECURE);
+        check(
+            self.issuers().any(|(earlier, other)| earlier < name && other.issuer == oidc.issuer),
+            "issuer",
+            "is also that of another section; a token must belong to one",
+        );
+        check(!oidc.jwks_uri.as_deref().is_none_or(is_secure_url), "jwks_uri", INSECURE);
+        check(oidc.audience.is_empty(), "audience", "is missing; without it tokens for any service would do");
+        check(
+            oidc.algorithms.is_empty()
+                || oidc.algorithms.iter().any(|name| !ALGORITHMS.contains(&name.as_str())),
+            "algorithms",
+            &format!("must be some of {}", ALGORITHMS.join(", ")),
+        );
+        check(oidc.subject_claim.is_empty(), "subject_claim", "is empty");
+        let has_client = oidc.client_id.is_some();
+        check(oidc.client_secret_file.is_some() && !has_client, "client_secret_file", "needs oidc.client_id");
+        check(has_client && name.is_some(), "client_id", "belongs in [oidc], the provider of the dashboard");
+        check(
+            has_client && oidc.jwks_uri.is_some(),
+            "jwks_uri",
+            "turns discovery off, which client_id needs",
+        );
         problems
     }
 }

@@ -29,7 +29,7 @@ fn check_header(header: &[u8]) {
     let rest = rest.trim_ascii();
     let is_allowed =
         |c| matches!(c, 'a'..='z' | 'A'..='Z' | '0'..='9' | '-' | '.' | '_' | '~' | '+' | '/' | '=');
-    let is_token = rest.len() <= 16 << 10 && rest.chars().all(is_allowed);
+    let is_token = rest.len() <= 48 << 10 && rest.chars().all(is_allowed);
     assert_eq!(token, if is_token { rest } else { "" }, "the token of {text:?}");
 }
 
@@ -42,7 +42,8 @@ fn check_name(text: &str) {
     seen::note(format!("a principal {}", name.is_key()));
     assert_eq!(name.as_str(), text, "a name is written as another");
     assert!(text != SYSTEM && !text.starts_with("recovery:"), "{text:?} can have a key or a grant");
-    let is_external = ["oidc:", "group:", "cert:"].iter().any(|kind| text.starts_with(kind));
+    let kind = text.split_once(':').map(|(kind, _)| kind).filter(|kind| !kind.contains('@'));
+    let is_external = matches!(kind.and_then(|kind| kind.split('/').next()), Some("oidc" | "group" | "cert"));
     assert_eq!(name.is_key(), !is_external && text != ANONYMOUS, "the kind of {text:?}");
     assert_eq!(PrincipalName::of_key("name", text).is_ok(), name.is_key());
     let identity = Identity { principal: text, credential: "", groups: vec![text] };

@@ -509,6 +509,7 @@ export interface GetIdentityResponse {
   principal: string;
   grants: RoleGrant[];
   permissions: ScopePermissions[];
+  warnings?: string[];
 }
 
 export interface RoleGrant {

@@ -1,4 +1,5 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { AccountWarnings } from "../auth/Account";
 import { identity, may } from "../auth/rights";
 import { SignInPage } from "../auth/SignInPage";
 import { OpenDialog, closeDialog } from "../components/Dialog";
@@ -53,6 +54,7 @@ function Shell() {
       <Sidebar current={page?.under ?? page?.path} />
       <div class="content">
         {may("view", "") && <SecurityWarnings />}
+        <AccountWarnings />
         <Banners />
         <main ref={main} tabIndex={-1}>
           {page && isAllowed(page) ? (

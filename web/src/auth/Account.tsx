@@ -21,3 +21,16 @@ export function Account() {
     </section>
   );
 }
+
+/** Why the person may lack grants that they expect. */
+export function AccountWarnings() {
+  const warnings = identity.value?.warnings ?? [];
+  if (warnings.length === 0) return null;
+  return (
+    <section aria-label="Sign-in warnings">
+      <p class="banner warning">
+        <strong>Sign-in warning:</strong> {warnings.join("; ")}
+      </p>
+    </section>
+  );
+}

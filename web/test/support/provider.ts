@@ -9,7 +9,10 @@ import Provider from "oidc-provider";
 const LOGIN = `<!doctype html><link rel="icon" href="data:,"><form method="post">
 <label>User <input name="user"></label><button>Allow</button><button name="deny" value="1">Deny</button></form>`;
 
-/** A real OpenID provider on loopback, with the dashboard as a public client. Everybody is in the group "ml". */
+/** "busy" is in too many groups for a token. */
+const groupsOf = (user: string) => (user === "busy" ? { hasgroups: true } : { groups: ["ml"] });
+
+/** A real OpenID provider on loopback, with the dashboard as a public client. */
 export async function startProvider(dashboard: string) {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -21,9 +24,9 @@ export async function startProvider(dashboard: string) {
     cookies: { keys: ["test"] },
     pkce: { required: () => true },
     features: { devInteractions: { enabled: false } },
-    claims: { openid: ["sub"], profile: ["groups"] },
+    claims: { openid: ["sub"], profile: ["groups", "hasgroups"] },
     conformIdTokenClaims: false,
-    findAccount: (_, accountId) => ({ accountId, claims: () => ({ sub: accountId, groups: ["ml"] }) }),
+    findAccount: (_, accountId) => ({ accountId, claims: () => ({ sub: accountId, ...groupsOf(accountId) }) }),
     ttl: { AccessToken: 3600, Grant: 3600, IdToken: 3600, Interaction: 3600, Session: 3600 },
   });
 

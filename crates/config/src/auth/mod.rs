@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `token` | the tokens of API keys, and the header that carries them |
 //! | `recovery` | a token for whoever can write to a node's disk |
-//! | `oidc` | the tokens of an OpenID Connect provider |
+//! | `oidc` | the tokens of OpenID Connect providers |
 
 pub mod oidc;
 pub mod recovery;

@@ -6,8 +6,8 @@ use sha2::{Digest, Sha256};
 
 const PREFIX: &str = "qrt_";
 
-/// No provider's token is longer.
-const MAX_BYTES: usize = 16 << 10;
+/// Fits a JWT with hundreds of groups, and leaves 16 KiB of a request's headers for the others.
+pub(super) const MAX_BYTES: usize = 48 << 10;
 
 pub fn generate() -> String {
     let secret = ring::rand::generate(&ring::rand::SystemRandom::new()).expect("the system has randomness");

@@ -20,6 +20,9 @@ const MAX_STREAMS: u32 = 4_096;
 /// it is paused. One more is taken for a rapid-reset attack and ends the connection; the default is 20.
 const MAX_UNREAD_RESETS: usize = 4 * MAX_STREAMS as usize;
 
+/// Of one call, with its token. The default is 16 KiB.
+const MAX_HEADER_BYTES: u32 = 64 << 10;
+
 /// How long to wait after a connection could not be taken (too many open files, say).
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -35,6 +38,7 @@ pub(super) const SILENT_CLIENT: Duration = Duration::from_secs(10);
 pub(super) fn server(silence: Duration) -> Server {
     Server::builder()
         .max_concurrent_streams(Some(MAX_STREAMS))
+        .http2_max_header_list_size(MAX_HEADER_BYTES)
         .http2_max_pending_accept_reset_streams(Some(MAX_UNREAD_RESETS))
         .http2_keepalive_interval(Some(silence))
         .http2_keepalive_timeout(Some(KEEPALIVE * 4))

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_base::net::Net;
-use quorate_config::auth::oidc::Provider;
+use quorate_config::auth::oidc::Providers;
 use quorate_config::tls::{PeerNet, Port, Tls};
 use quorate_config::{Config, HttpSettings, Security, TlsMode, is_loopback};
 use quorate_node::Node;
@@ -25,8 +25,8 @@ impl Protection {
         config: &Config,
         http: Option<&HttpSettings>,
     ) -> Result<Arc<Self>, String> {
+        let oidc = Providers::new(&security)?;
         let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
-        let oidc = security.oidc.map(Provider::new).transpose()?;
         let ports = [
             ("client.listen", Port::Grpc, &config.client.listen),
             ("peer.listen", Port::Peer, &config.peer.listen),
@@ -57,7 +57,7 @@ impl Protection {
         if let Some(tls) = &self.tls {
             tasks.spawn(Arc::clone(tls).keep_current());
         }
-        if let Some(oidc) = &self.gate.oidc {
+        for oidc in self.gate.oidc.all() {
             tasks.spawn(Arc::clone(oidc).keep_current());
         }
         self.warnings(node).iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -65,7 +65,9 @@ impl Protection {
         node.report_security(Box::new(move |status: &mut v1::NodeStatus| {
             status.security_warnings =
                 weak.upgrade().map(|node| protection.warnings(&node)).unwrap_or_default();
-            status.security_warnings.extend(protection.gate.oidc.as_ref().and_then(|oidc| oidc.problem()));
+            status
+                .security_warnings
+                .extend(protection.gate.oidc.all().iter().filter_map(|oidc| oidc.problem()));
             protection.tls.iter().for_each(|tls| tls.report(status));
         }));
     }

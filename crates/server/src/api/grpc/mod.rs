@@ -57,7 +57,7 @@ impl Services {
             service::Service::new(
                 Arc::clone(node),
                 metrics,
-                Arc::new(service::Gate::new(Default::default(), None, None)),
+                Arc::new(service::Gate::new(Default::default(), Default::default(), None)),
             ),
             max_message_bytes,
             others,

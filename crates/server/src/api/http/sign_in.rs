@@ -7,6 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_base::net::Origin;
+use quorate_config::auth::oidc::Refusal;
 use quorate_ledger::access::UNAUTHENTICATED;
 use quorate_proto::rest::v1 as rest;
 
@@ -53,7 +54,9 @@ pub(super) async fn exchange(call: Call) -> Answer {
     let rest::ExchangeCodeRequest { code, code_verifier, redirect_uri } = call.request();
     let (service, origin) = (call.service(), call.head.extensions.get::<Origin>());
     let exchanged = match service.oidc() {
-        _ if origin.is_some_and(|origin| origin.lacks_tls) => Err("this port requires TLS".to_owned()),
+        _ if origin.is_some_and(|origin| origin.lacks_tls) => {
+            Err(Refusal::Invalid("this port requires TLS".to_owned()))
+        }
         Some(provider) => provider.exchange(&code, &code_verifier, &redirect_uri).await,
         None => {
             return Err(Problem::new(
@@ -65,7 +68,12 @@ pub(super) async fn exchange(call: Call) -> Answer {
     };
     match exchanged {
         Ok(token) => Ok(write::response(&rest::ExchangedCode { token })),
-        Err(problem) => {
+        Err(Refusal::Unavailable(problem)) => Err(Problem::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "PROVIDER_UNAVAILABLE",
+            format!("the provider gave no token: {problem}"),
+        )),
+        Err(Refusal::Invalid(problem)) => {
             service.metrics().note_failed_sign_in(true);
             service.slow_down(origin.and_then(|origin| origin.address)).await;
             Err(Problem::new(

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use quorate_codec::access;
 use quorate_config::AuthSettings;
-use quorate_config::auth::oidc::Provider;
+use quorate_config::auth::oidc::{Provider, Providers};
 use quorate_ledger::Rejection;
 use quorate_ledger::access::{ANONYMOUS, TokenHash};
 use quorate_node::Node;
@@ -39,7 +39,7 @@ use super::{Caller, Failure, Service};
 
 /// What one node knows of its callers besides the ledger.
 pub(crate) struct Gate {
-    pub(crate) oidc: Option<Arc<Provider>>,
+    pub(crate) oidc: Providers,
     /// The only token until the ledger has authentication.
     pub(super) first_token: Option<TokenHash>,
     /// Where a recovery token may lie.
@@ -49,11 +49,7 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    pub(crate) fn new(
-        settings: AuthSettings,
-        oidc: Option<Arc<Provider>>,
-        data_dir: Option<PathBuf>,
-    ) -> Self {
+    pub(crate) fn new(settings: AuthSettings, oidc: Providers, data_dir: Option<PathBuf>) -> Self {
         // One that nobody has keeps the node closed.
         let first_token =
             settings.first_token_hash.as_ref().map(|text| access::hash("", text).unwrap_or_default());
@@ -68,8 +64,8 @@ impl Gate {
 }
 
 impl Service {
-    pub(crate) fn oidc(&self) -> Option<&Provider> {
-        self.gate.oidc.as_deref()
+    pub(crate) fn oidc(&self) -> Option<&Arc<Provider>> {
+        self.gate.oidc.of_dashboard()
     }
 
     /// Whether callers are asked who they are.

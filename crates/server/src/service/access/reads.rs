@@ -139,6 +139,8 @@ impl Service {
                 .flat_map(|principal| grants(&state, principal, |_| true))
                 .collect(),
             permissions: permissions.collect(),
+            token_groups: session.claims().map(|claims| claims.groups.clone()).unwrap_or_default(),
+            warnings: Vec::from_iter(session.claims().and_then(|claims| claims.warning).map(str::to_owned)),
         })
     }
 

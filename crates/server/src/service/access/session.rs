@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_base::net::Origin;
-use quorate_config::auth::oidc::Refusal;
+use quorate_config::auth::oidc::{Claims, Refusal};
 use quorate_config::auth::{recovery, token};
 use quorate_ledger::access::{ANONYMOUS, Identity, PrincipalName, Rights, TokenHash};
 use quorate_ledger::{LogTime, State, access};
@@ -19,6 +19,8 @@ use crate::service::{Caller, Failure, Service};
 /// For so long a signature is not looked at again.
 const CACHED_FOR: Duration = Duration::from_secs(1);
 const MAX_CACHED: usize = 16_384;
+/// Stale sessions are dropped whenever the cache has grown by so many, since each may hold a thousand groups.
+const SWEEP_EVERY: usize = 256;
 /// How long a refusal waits to learn whether this node only lags.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
@@ -46,7 +48,7 @@ impl Presented<'_> {
 enum Proof {
     Nothing,
     Token(TokenHash),
-    Vouched { principal: String, groups: Vec<String>, expires_ms: Option<LogTime> },
+    Vouched(Arc<Claims>),
 }
 
 /// A caller as of one generation of keys and grants.
@@ -96,6 +98,14 @@ impl Session {
     pub(in crate::service) fn identity(&self) -> Identity<'_> {
         let groups = self.groups.iter().map(String::as_str).collect();
         Identity { principal: &self.principal, credential: &self.credential, groups }
+    }
+
+    /// Of a JWT or a client certificate.
+    pub(super) fn claims(&self) -> Option<&Claims> {
+        match &self.proof {
+            Proof::Vouched(claims) => Some(claims),
+            Proof::Nothing | Proof::Token(_) => None,
+        }
     }
 
     /// Whose limits its calls count against; `None` on an open cluster.
@@ -175,7 +185,11 @@ impl Service {
                     if cache.len() >= MAX_CACHED {
                         cache.clear();
                     }
-                    cache.insert(presented.cache_key(), (Arc::clone(&session), Instant::now()));
+                    let now = Instant::now();
+                    let is_new = cache.insert(presented.cache_key(), (Arc::clone(&session), now)).is_none();
+                    if is_new && cache.len().is_multiple_of(SWEEP_EVERY) {
+                        cache.retain(|_, (_, made)| now - *made < CACHED_FOR);
+                    }
                 }
                 self.count_call(session)
             }
@@ -234,24 +248,24 @@ impl Service {
     }
 
     async fn proof_of(&self, presented: Presented<'_>) -> Result<Proof, Failure> {
-        let (principal, groups, expires_ms) = match (presented.token, presented.subject(), self.oidc()) {
-            (None, None, _) => return Ok(Proof::Nothing),
-            (None, Some(subject), _) => (format!("cert:{subject}"), Vec::new(), None),
-            (Some(token), ..) if token::is_ours(token) => return Ok(Proof::Token(token::hash(token))),
-            (Some(_), _, None) => {
+        let claims = match (presented.token, presented.subject()) {
+            (None, None) => return Ok(Proof::Nothing),
+            (None, Some(subject)) => Claims { principal: format!("cert:{subject}"), ..Claims::default() },
+            (Some(token), _) if token::is_ours(token) => return Ok(Proof::Token(token::hash(token))),
+            (Some(_), _) if self.gate.oidc.all().is_empty() => {
                 return Err(unauthenticated("the token is malformed: one is qrt_ and 64 hexadecimal digits"));
             }
-            (Some(token), _, Some(provider)) => match provider.verify(token).await {
-                Ok(claims) => (format!("oidc:{}", claims.subject), claims.groups, Some(claims.expires_ms)),
+            (Some(token), _) => match Box::pin(self.gate.oidc.verify(token)).await {
+                Ok(claims) => claims,
                 Err(Refusal::Invalid(problem)) => {
                     return Err(unauthenticated(format!("the token {problem}")));
                 }
                 Err(Refusal::Unavailable(problem)) => return Err(untried(problem)),
             },
         };
-        PrincipalName::parse("the subject", &principal)
+        PrincipalName::parse("the subject", &claims.principal)
             .map_err(|error| unauthenticated(error.to_string()))?;
-        Ok(Proof::Vouched { principal, groups, expires_ms })
+        Ok(Proof::Vouched(Arc::new(claims)))
     }
 
     /// By this replica as it is.
@@ -284,9 +298,11 @@ impl Service {
         let mut session = Session::nobody(proof, generation, Rights::default());
         match &session.proof {
             Proof::Nothing => {}
-            Proof::Vouched { principal, groups, expires_ms } => {
+            Proof::Vouched(claims) => {
+                let Claims { principal, groups, expires_ms, .. } = &**claims;
+                let subject = Identity::named(principal);
                 let granted =
-                    groups.iter().filter(|group| state.principal(&format!("group:{group}")).is_some());
+                    groups.iter().filter(|group| state.principal(&subject.group_principal(group)).is_some());
                 (session.principal, session.groups) = (principal.clone(), granted.cloned().collect());
                 session.expires_ms = *expires_ms;
             }
