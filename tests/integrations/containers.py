@@ -120,6 +120,13 @@ class Pod(Container):
                 (self.volumes[volume["name"]] / name).write_text(
                     self.translate(text) if "configMap" in volume else text
                 )
+            for source in volume.get("projected", {}).get("sources", []):
+                files = self.kubelet.files(source)
+                if token := source.get("serviceAccountToken"):
+                    account = self.kubelet.namespace, self.spec["serviceAccountName"]
+                    files = {token["path"]: self.kubelet.server.token_of(*account)}
+                for name, text in files.items():
+                    (self.volumes[volume["name"]] / name).write_text(text)
 
     def run(self, container: Any, *more_arguments: str) -> None:
         env: dict[str, str] = {}

@@ -18,6 +18,7 @@ from apiserver import ApiServer
 from containers import Container, Kubelet, Network, Pod
 from guide import blocks, run_guide
 from harness import PATIENCE, ROOT, call, eventually
+from issuer import start_issuer
 from nodes import execute, isolated_env
 
 GUIDE = "docs/deployment.md"
@@ -150,6 +151,30 @@ def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
 
 
 @pytest.mark.full
+def test_the_chart_accepts_staff_and_service_accounts(release: Release, network: Network) -> None:
+    server, staff = release.server, network.stack.enter_context(start_issuer())
+    network.addresses |= {address: address for address in (server.address, staff.address)}
+    network.addresses["kubernetes.default.svc:443"] = server.address
+    values = yaml.safe_load(blocks("docs/oidc.md", "chart")[0])
+    values["oidc"]["provider"]["issuer"], values["oidc"]["serviceAccounts"]["issuer"] = staff.url, server.url
+    release.install()
+    release.helm("upgrade", CHART, IMAGE, "-f-", stdin=json.dumps(values))
+    server.kubectl("-nledger", "create", "secret", "generic", "sso", "--from-literal=client-secret=secret")
+    # Otherwise made by the controller manager.
+    server.kubectl("-nledger", "create", "configmap", "kube-root-ca.crt", f"--from-file={server.authority.path}")
+    release.start()
+    for token, expected in (
+        (staff.token("ann", groups=["ml"]), ("oidc:ann", ["ml"])),
+        (
+            server.token_of("ledger", "quorate", "quorate"),
+            ("oidc/kubernetes:system:serviceaccount:ledger:quorate", ["ledger"]),
+        ),
+    ):
+        identity = json.loads(release.quorate("auth", "whoami", "--token", token))
+        assert (identity["principal"], identity["token_groups"]) == expected
+
+
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("setting", "message"),
     [
@@ -164,6 +189,8 @@ def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
         ("auth.existingSecret=tokens", "auth.adminTokenHash"),
         ("backup.storage.enabled=false", "backups need"),
         ("webhook.enabled=true", "set webhook.cluster"),
+        ("oidc.provider.audience=quorate", "needs issuer and audience"),
+        ("oidc.existingSecret=sso", "needs oidc.provider.client_id"),
         ("webhook.fail=never", "/webhook/fail"),
     ],
 )

@@ -43,6 +43,20 @@ auth:
   # With it, the SHA-256 of its admin token.
   adminTokenHash: ""
 
+# See docs/oidc.md. Further issuers go into `config`.
+oidc:
+  # The keys of the section [oidc], such as issuer, audience and client_id.
+  provider: {}
+  # A Secret with the dashboard's client secret under the key client-secret.
+  existingSecret: ""
+  # Accepts the service account tokens of this Kubernetes cluster, once `issuer` is set.
+  serviceAccounts:
+    # As in: kubectl get --raw /.well-known/openid-configuration
+    issuer: ""
+    audience: quorate
+    # Principals are oidc/NAME:system:serviceaccount:NAMESPACE:ACCOUNT and group/NAME:NAMESPACE.
+    name: kubernetes
+
 backup:
   enabled: true
   # s3://BUCKET/PREFIX, or a folder in `volumeMounts`. If empty, the backup volume of each pod.

@@ -11,6 +11,7 @@ backup.destination = {{ .Values.backup.destination | default "/var/backups/quora
 backup.interval_ms = {{ mul .Values.backup.intervalSeconds 1000 }}
 backup.keep = {{ int .Values.backup.keep }}
 {{- end }}
+{{- include "quorate.oidcConfig" . }}
 {{- end }}
 
 {{/* Takes (list $ ORDINAL). */}}

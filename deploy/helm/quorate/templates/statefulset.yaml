@@ -18,6 +18,7 @@ volumeMounts:
   {{- if .Values.backup.storage.enabled }}
   - {name: backups, mountPath: /var/backups/quorate}
   {{- end }}
+  {{- include "quorate.oidcMounts" . | indent 2 }}
   {{- range .Values.volumeMounts }}
   - {{ toJson . }}
   {{- end }}
@@ -118,6 +119,7 @@ spec:
         {{- range .Values.volumes }}
         - {{ toJson . }}
         {{- end }}
+        {{- include "quorate.oidcVolumes" . | indent 8 }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {{- include "quorate.claim" .Values.storage | nindent 8 }}

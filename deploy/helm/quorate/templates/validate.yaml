@@ -29,6 +29,12 @@
 {{- if and .Values.backup.enabled (not (or .Values.backup.destination .Values.backup.storage.enabled)) }}
   {{- fail "backups need backup.destination or backup.storage.enabled" }}
 {{- end }}
+{{- with (.Values.oidc).provider }}
+  {{- if not (and .issuer .audience) }}{{ fail "oidc.provider needs issuer and audience" }}{{ end }}
+{{- end }}
+{{- if and (.Values.oidc).existingSecret (not ((.Values.oidc).provider).client_id) }}
+  {{- fail "oidc.existingSecret needs oidc.provider.client_id" }}
+{{- end }}
 {{- if and $webhook.enabled (not $webhook.cluster) }}
   {{- fail "set webhook.cluster to a name that no other Kubernetes cluster of this ledger has" }}
 {{- end }}
