@@ -74,7 +74,7 @@ def test_a_refused_discovery_token_stops_one_issuer_until_it_is_replaced(
         (tmp_path / "token").write_text("old")
         node = closed(issuer.section() + ci.section("oidc_issuers.ci", discovery_token_file="../token"))
         assert "wrong bearer" in whoami(node, ci.token("job"), 503)["detail"]
-        assert "[oidc_issuers.ci]" in node.run("cluster", "status", code=None).stdout
+        assert "[oidc_issuers.ci]" in node.run("cluster", "status").stderr
         whoami(node, issuer.token("ann"))
         (tmp_path / "token").write_text("new\n")
         eventually(whoami, node, ci.token("job"))
