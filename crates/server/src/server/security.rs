@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_base::net::Net;
-use quorate_config::auth::oidc::Provider;
+use quorate_config::auth::oidc::Providers;
 use quorate_config::proxy::ProxySettings;
 use quorate_config::tls::{PeerNet, Port, Tls};
 use quorate_config::{Config, HttpSettings, Security, TlsMode, is_loopback};
@@ -29,9 +29,9 @@ impl Protection {
         config: &Config,
         http: Option<&HttpSettings>,
     ) -> Result<Arc<Self>, String> {
+        let oidc = Providers::new(&security)?;
         let proxies = Arc::new(Proxies::new(proxy, &security));
         let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
-        let oidc = security.oidc.map(Provider::new).transpose()?;
         // A node on its own serves clients whatever peers would say; its status has the defect.
         if let Some(tls) = tls.as_ref().filter(|_| config.members.len() != 1) {
             tls.check_for_peers().map_err(|defect| format!("other nodes would refuse this one: {defect}"))?;
@@ -68,7 +68,7 @@ impl Protection {
             let node = Arc::clone(node);
             tasks.spawn(Arc::clone(tls).keep_current_among(net, move || node.list_members().members));
         }
-        if let Some(oidc) = &self.gate.oidc {
+        for oidc in self.gate.oidc.all() {
             tasks.spawn(Arc::clone(oidc).keep_current());
         }
         self.warnings(node).iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -76,7 +76,9 @@ impl Protection {
         node.report_security(Box::new(move |status: &mut v1::NodeStatus| {
             status.security_warnings =
                 weak.upgrade().map(|node| protection.warnings(&node)).unwrap_or_default();
-            status.security_warnings.extend(protection.gate.oidc.as_ref().and_then(|oidc| oidc.problem()));
+            status
+                .security_warnings
+                .extend(protection.gate.oidc.all().iter().filter_map(|oidc| oidc.problem()));
             protection.tls.iter().for_each(|tls| tls.report(status));
         }));
     }
