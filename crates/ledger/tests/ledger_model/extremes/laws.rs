@@ -50,6 +50,8 @@ impl Journal {
     pub fn follow(&mut self, state: &mut State, event: &Event) {
         self.note_force(event);
         if state.version() < 14 {
+            // Version 13 lets a change of a quota break a booking. A restore reaches it without an upgrade.
+            self.has_forced |= state.version() == 13;
             return state.evolve(event);
         }
         check_cut(state, event);
@@ -124,8 +126,7 @@ impl Journal {
             !grant.details().parts.is_empty()
                 || grant.details().warnings.iter().any(|it| it.rule == Rule::Booked)
         };
-        self.has_forced |= event.verdict().is_ok_and(is_told)
-            || matches!(event.body, Body::ClusterUpgraded { version: 13, .. });
+        self.has_forced |= event.verdict().is_ok_and(is_told);
     }
 
     /// An open booking can be drawn in full, unless a command was forced and told that it breaks one.
