@@ -185,6 +185,12 @@ pub fn keeping_terms(state: &mut State, event: &Event, fold: impl FnOnce(&mut St
     let Some(rights) = rights.filter(|rights| rights.is_confined() && state.version() >= 14) else {
         return fold(state);
     };
+    // Either side may end a loan, which restores the limit of the other.
+    if let Body::TransferReturned { asked: Some(side), .. } = event.body.plain()
+        && rights.may_change(Permission::Quotas, state.scope(*side).path.as_str())
+    {
+        return fold(state);
+    }
     let terms = |state: &State| {
         let mut terms = Vec::new();
         for (key, steps) in
