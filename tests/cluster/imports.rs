@@ -105,8 +105,9 @@ async fn a_table_takes_formatted_cells_and_explains_the_rows_that_it_ignores() {
     }
     assert_says(
         &apply(&shell, &table("a,memory_gb,2.7Gi\ntotal,memory_gb,1\nTotal,memory_gb,4Gi")).await,
-        &["2.899102925 GB", "read as a scope", "4: skipped a totals row"],
+        &["2.899102925 GB", "read as a scope", "4: Total is read as a scope"],
     );
+    assert_eq!(policy(&shell, "Total memory_gb").await["limit"]["amount"], "4.294967296");
     shell.answer("quota set a vcpus 8 --autoscale 4..64").await;
     for verb in ["diff", "apply"] {
         assert_says(

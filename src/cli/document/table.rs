@@ -442,7 +442,7 @@ pub(super) fn read(
             let sum = sums.entry(row.resource.clone()).or_default();
             // A scope may be called `total`.
             if is_total(&row.scope) && !text.contains(&format!("{}/", row.scope)) {
-                if row.scope.starts_with(char::is_uppercase) || rows > 0 && limit == Some(*sum) {
+                if rows > 0 && limit == Some(*sum) {
                     notes.push(at.problem(TOTALS_ROW));
                     continue;
                 }
