@@ -70,6 +70,7 @@ fn tree_event(body: &Body) -> Option<String> {
             updated.resource, updated.previous_decimals, updated.decimals
         ),
         Body::ResourceDeleted(deleted) => format!("deleted resource {}", deleted.resource),
+        Body::OperationRecorded(operation) => audited(operation),
         Body::ClusterSettingsUpdated(updated) => format!(
             "changed cluster settings to {} (was {})",
             super::settings::text(updated.settings.as_ref()),
@@ -410,6 +411,20 @@ fn signed(change: &str) -> String {
     if change.starts_with(['-', '+']) { change.to_owned() } else { format!("+{change}") }
 }
 
+fn audited(operation: &v1::AuditedOperation) -> String {
+    let verb = match operation.kind() {
+        v1::OperationKind::Backup => &format!("backed up revision {} from", operation.backup_revision),
+        v1::OperationKind::AddNode => "added",
+        v1::OperationKind::PromoteNode => "promoted",
+        v1::OperationKind::RemoveNode => "removed",
+        v1::OperationKind::MoveNode => "moved",
+        v1::OperationKind::Unspecified => "operated on",
+    };
+    let doubt = if operation.unconfirmed { " (requested, unconfirmed)" } else { "" };
+    let colon = if operation.detail.is_empty() { "" } else { ": " };
+    format!("{verb} node {}{doubt}{colon}{}", operation.node_id, operation.detail.escape_debug())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -538,6 +553,7 @@ mod tests {
             Body::ResourceRegistered(v1::ResourceRegistered::default()),
             Body::ResourceUpdated(v1::ResourceUpdated::default()),
             Body::ResourceDeleted(v1::ResourceDeleted::default()),
+            Body::OperationRecorded(v1::AuditedOperation::default()),
             Body::ClusterSettingsUpdated(v1::ClusterSettingsUpdated::default()),
             Body::QuotaSet(v1::QuotaSet::default()),
             Body::QuotaDeleted(v1::QuotaDeleted::default()),

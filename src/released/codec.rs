@@ -38,7 +38,11 @@ pub mod event {
         pub use quorate_codec::event::abridged::{AbridgedEntry, Reader};
     }
     pub mod filter {
-        pub use quorate_codec::event::filter::{Filter, KINDS, kind};
+        pub use quorate_codec::event::filter::{Filter, kind};
+
+        /// The kinds of events of cluster version 13. The length is part of the type, so later kinds are left out.
+        pub const KINDS: [&str; 55] =
+            *quorate_codec::event::filter::KINDS.first_chunk().expect("kinds are only appended");
     }
     pub mod stored {
         pub use quorate_codec::event::stored::{Gist, Happened, Origin, Stored, Touched};

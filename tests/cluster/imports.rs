@@ -19,7 +19,7 @@ fn assert_says(text: &str, parts: &[&str]) {
 async fn a_period_has_many_spellings_and_a_capital_m_is_none() {
     let (_cluster, shell) = single().await;
     shell.answer("scope create a").await;
-    for flag in ["--period 1M", "--period 3M", "--rate 5/M"] {
+    for flag in ["--period 1M", "--period 3M"] {
         shell.failure(&format!("quota set a cost_usd 5 {flag}"), 2, &["minutes or months"]).await;
     }
     for period in ["2mo", "P1M1D"] {

@@ -153,7 +153,7 @@ async fn every_verb_of_a_hold_takes_its_key_in_place_of_the_number() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_warns_of_tables_that_the_settings_make_too_small() {
     let (cluster, shell) = of_one().await;
-    assert_eq!(shell.json("cluster settings").await["settings"]["key_capacity"], 20_000_000);
+    assert_eq!(shell.json("cluster settings").await["settings"]["key_capacity"], 48_000_000);
     assert!(shell.answer("cluster status").await.contains("request ids: remembered for 1 h"));
     shell.failure("cluster settings --request-capacity 5", 2, &["--request-capacity", "1000"]).await;
     let client = cluster.client(0);

@@ -21,6 +21,7 @@ http.listen = "{http}"
 disk.reserve_bytes = 16777216
 log.format = "json"
 backup = {{ destination = "{folder}/backups", interval_ms = 2000, keep = 2 }}
+archive = {{ destination = "{folder}/archive", interval_ms = 2000 }}
 # For its metrics; no alert uses it.
 channels = [{{ name = "ops", kind = "slack", url = "http://{http}/unused" }}]
 # A busy machine must not cause elections.

@@ -12,6 +12,7 @@ use super::automation::AutomationEvent;
 use super::billing::Costing;
 use super::booking::{BookingEnd, BookingId};
 use super::calendar::Window;
+use super::command::AuditedOperation;
 use super::epoch::EpochCause;
 use super::hold::{HoldId, Origin, Tags};
 use super::key::KeyedCause;
@@ -417,6 +418,8 @@ pub enum Body {
         /// Of a new ledger: the cost of the shipped tiers became monthly.
         monthly_tiers: bool,
     },
+    /// A backup or a membership change.
+    OperationRecorded(Box<AuditedOperation>),
     /// Cluster settings were changed.
     ClusterSettingsUpdated {
         /// Those that changed, as they are now.

@@ -126,6 +126,8 @@ impl Settings {
 
     /// A default would also bind upgraded clusters.
     pub(super) fn begin_new_ledger(&mut self) {
+        // A tenant's half holds a day of 200 keyed spends a second, 8% of them denied.
+        self.0.insert(Setting::KeyCapacity, 48_000_000);
         self.0.insert(Setting::HoldLimit, 100_000);
         self.0.insert(Setting::BookingHorizon, 366 * DAY_MS);
     }

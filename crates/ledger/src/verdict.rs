@@ -52,6 +52,7 @@ impl Event {
             | Body::EventsCompacted { .. }
             | Body::ClusterUpgraded { .. }
             | Body::ClusterSettingsUpdated { .. }
+            | Body::OperationRecorded(_)
             | Body::EpochStarted { .. }
             | Body::Consumed(_)
             | Body::Refunded { .. }

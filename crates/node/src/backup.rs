@@ -13,7 +13,7 @@ use quorate_codec::proof::signed_note::NoteSigner;
 use quorate_engine::backup::BackupError;
 use quorate_engine::backup::write::{Source, Witness, Writer};
 use quorate_engine::projection::proofs;
-use quorate_ledger::LogTime;
+use quorate_ledger::{LogTime, Revision};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 
@@ -65,7 +65,7 @@ impl Backups {
     }
 
     /// For a client. Unless it is `local`, it has everything that was acknowledged before the call.
-    pub async fn requested(&self, local: bool, deadline: Instant) -> Result<Chunks, Error> {
+    pub async fn requested(&self, local: bool, deadline: Instant) -> Result<(Revision, Chunks), Error> {
         let Ok(turn) = Arc::clone(&self.turn).try_acquire_owned() else {
             return Err(Error::unavailable(
                 "this node is making another backup; ask another, or try again later",
@@ -74,7 +74,7 @@ impl Backups {
         self.begin(local, Some(turn), deadline).await
     }
 
-    pub async fn scheduled(&self, deadline: Instant) -> Result<Chunks, Error> {
+    pub async fn scheduled(&self, deadline: Instant) -> Result<(Revision, Chunks), Error> {
         Isolated::new("a backup", pin!(self.begin(false, None, deadline))).await.map_err(Error::panicked)?
     }
 
@@ -96,7 +96,7 @@ impl Backups {
         local: bool,
         turn: Option<OwnedSemaphorePermit>,
         deadline: Instant,
-    ) -> Result<Chunks, Error> {
+    ) -> Result<(Revision, Chunks), Error> {
         let _pin = Arc::clone(&self.context.tree_pins);
         if !local {
             self.reads.linearize(deadline).await?;
@@ -125,7 +125,7 @@ impl Backups {
                 drop(sender.send_timeout(end.map(|()| None), STALLED).await);
             }
         });
-        Ok(consume(receiver))
+        Ok((revision, consume(receiver)))
     }
 }
 

@@ -614,6 +614,12 @@ impl Node {
         Box::pin(self.proposer.decide(command)).await
     }
 
+    /// The actor of the system principal.
+    #[doc(hidden)]
+    pub fn own_actor(&self) -> Arc<str> {
+        background::retention::own_actor(&self.state())
+    }
+
     /// Whether it has applied any log entry.
     #[doc(hidden)]
     pub fn has_state(&self) -> bool {

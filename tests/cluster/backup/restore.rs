@@ -146,33 +146,33 @@ async fn a_restore_rolls_forward_to_a_revision_or_a_time() {
     fs::write(&batch, format!("{line}\n{line}\n")).expect("written");
     shell.answer(&format!("batch -f {batch} --atomic")).await;
     reserve(&shell, 8).await;
-    let listed = shell.answer("events list --from 6 --limit 9").await;
+    let listed = shell.answer("events list --from 7 --limit 9").await;
     let time = listed.split_whitespace().find(|word| word.ends_with('Z')).expect("a time").to_owned();
     shell.answer(&format!("events export -o {all}")).await;
-    shell.answer(&format!("events export --from 5 --form protobuf -o {late}")).await;
-    shell.answer(&format!("events export --to 4 -o {other}")).await;
+    shell.answer(&format!("events export --from 6 --form protobuf -o {late}")).await;
+    shell.answer(&format!("events export --to 5 -o {other}")).await;
 
     drop(renew(&mut cluster, &[11]));
     let restore = format!("backup restore {backup} --config {}", text(&cluster.nodes[0].config));
     for (words, says) in [
-        (format!("{all} --to-revision 5"), "the last revision before it is 4"),
+        (format!("{all} --to-revision 6"), "the last revision before it is 5"),
         (format!("{all} --to-revision 2"), "restore an older backup"),
         (format!("{all} --to-time 2020-01-01T00:00:00Z"), "restore an older backup"),
-        (format!("{all} --to-revision 8"), "ends at event 7"),
+        (format!("{all} --to-revision 9"), "ends at event 8"),
         (late.clone(), "needs it from 4"),
-        (format!("{other} --to-time {time}"), "say --to-revision 4"),
+        (format!("{other} --to-time {time}"), "say --to-revision 5"),
         (backup.clone(), "no export of events"),
     ] {
         shell.failure(&format!("{restore} --events {words}"), 1, &[says]).await;
         assert!(!cluster.nodes[0].data_dir.exists(), "{words}");
     }
-    shell.answer(&format!("{restore} --events {all} --to-revision 4")).await;
+    shell.answer(&format!("{restore} --events {all} --to-revision 5")).await;
     cluster.start_node(0);
     let new = settled(&cluster).await;
     assert_eq!(held(&new).await, "1");
     reserve(&new, 3).await;
     new.answer(&format!("events export -o {other}")).await;
-    assert_eq!(new.json(&format!("replay --from {other} --to-revision 4")).await["state_digest"], digest);
+    assert_eq!(new.json(&format!("replay --from {other} --to-revision 5")).await["state_digest"], digest);
     new.answer(&format!("backup create -o {late}")).await;
 
     // To a time, to the end, and through the beginning of an epoch.

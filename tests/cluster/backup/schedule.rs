@@ -59,7 +59,8 @@ async fn a_folder_keeps_the_newest_backups_and_a_failure_shows_until_it_is_mende
     names.retain(|name| name.ends_with(".backup"));
     assert_pruned(&names);
     for name in names {
-        assert_eq!(shell.json(&format!("backup verify {name}")).await["revision"], 4);
+        // Each backup has the audit events of those before it.
+        assert!(shell.json(&format!("backup verify {name}")).await["revision"].as_u64() > Some(4));
     }
 }
 

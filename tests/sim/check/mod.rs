@@ -95,7 +95,10 @@ fn is_by_time(event: &Event) -> bool {
 /// learns the outcome.
 fn is_outside_history(event: &Event) -> bool {
     is_by_tenant(event)
-        || matches!(command(event), Some(Command::UpgradeCluster(_) | Command::CountDenials(_)))
+        || matches!(
+            command(event),
+            Some(Command::UpgradeCluster(_) | Command::CountDenials(_) | Command::RecordOperation(_))
+        )
 }
 
 /// What was asked for.

@@ -34,7 +34,7 @@ fn required<T>(field: &str, value: Option<T>) -> Result<T, Malformed> {
 }
 
 /// An enum whose numbers are the positions in `values`, from 1. 0 is unspecified.
-fn choice<T: Copy>(field: &str, values: &[T], number: i32) -> Result<Option<T>, Malformed> {
+pub(crate) fn choice<T: Copy>(field: &str, values: &[T], number: i32) -> Result<Option<T>, Malformed> {
     let found = (1..).zip(values).find(|(at, _)| *at == number).map(|(_, value)| *value);
     if found.is_none() && number != 0 {
         Err(Malformed::new(field, "is not one of those that are known"))
@@ -43,6 +43,6 @@ fn choice<T: Copy>(field: &str, values: &[T], number: i32) -> Result<Option<T>, 
     }
 }
 
-fn number_of<T: PartialEq>(values: &[T], value: &T) -> i32 {
+pub(crate) fn number_of<T: PartialEq>(values: &[T], value: &T) -> i32 {
     (1..).zip(values).find(|(_, listed)| *listed == value).expect("all values are listed").0
 }

@@ -14,6 +14,7 @@
 //! | `sent` | the same as clients send them |
 //! | `template` | templates, and whole plans |
 
+pub(crate) mod audit;
 mod hold;
 mod plain;
 mod policy;
@@ -221,6 +222,7 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
             none if none.is_empty() => Err(Malformed::new("settings", "names no setting; give at least one")),
             settings => Ok(Command::UpdateClusterSettings(settings)),
         },
+        Message::RecordOperation(message) => audit::decode(message).map(Command::RecordOperation),
         Message::ClaimKey(message) => {
             idempotency::key("digest", &message.digest).map(|_| Command::ClaimKey(message.digest.into()))
         }
@@ -300,6 +302,7 @@ pub fn encode(command: &Command) -> Message {
                 ..Default::default()
             })
         }
+        Command::RecordOperation(operation) => Message::RecordOperation(audit::encode(operation)),
         Command::ClaimKey(digest) => {
             Message::ClaimKey(v1::ClaimKeyRequest { digest: digest.to_string(), ..Default::default() })
         }

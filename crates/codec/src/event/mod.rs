@@ -220,6 +220,9 @@ fn encode_body(event: &Event) -> Message {
                 monthly_tiers: *monthly_tiers,
             })
         }
+        Body::OperationRecorded(operation) => {
+            Message::OperationRecorded(crate::command::audit::encode(operation))
+        }
         Body::ClusterSettingsUpdated { settings, previous } => {
             let [settings, previous] = [settings, previous].map(|values| Some(settings::encode(values)));
             Message::ClusterSettingsUpdated(v1::ClusterSettingsUpdated { settings, previous })
@@ -313,6 +316,9 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
                 monthly_tiers: body.monthly_tiers,
             })
         }
+        Message::OperationRecorded(body) => crate::command::audit::decode(body)
+            .map(Body::OperationRecorded)
+            .map_err(Corrupt::from_malformed(WHAT)),
         Message::ClusterSettingsUpdated(body) => {
             let decode = |message| settings::decode(message).map_err(Corrupt::from_malformed(WHAT));
             Ok(Body::ClusterSettingsUpdated {

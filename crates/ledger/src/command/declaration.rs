@@ -1,10 +1,11 @@
 //! Every command, declared once. No property has a default, so none can be forgotten.
 
 use super::{
-    AdjustQuota, ApplyAndPrune, ApplyTemplate, Batch, ByHoldKey, CancelSchedule, Commit, Consume,
-    CountDenials, CreateBooking, CreateScope, DeleteQuota, DeleteScope, Forced, HoldAmount, Keyed, Line,
-    LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, Reserve, ReserveBooked,
-    ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
+    AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule, Commit,
+    Consume, CountDenials, CreateBooking, CreateScope, DeleteQuota, DeleteScope, Forced, HoldAmount, Keyed,
+    Line, LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, Reserve,
+    ReserveBooked, ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource,
+    UpdateScope,
 };
 use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
 use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
@@ -447,6 +448,16 @@ commands! {
         // It is how room is made in a full table of keys.
         grows: Grows::Never,
         decide: decide::settings::update,
+    }
+    /// Records a backup or a membership change.
+    RecordOperation(operation: Box<AuditedOperation>) {
+        since: 14,
+        subject: Subject::Ledger,
+        permit: |may| may.top(operation.permission()),
+        cost: Cost::Small,
+        // A full disk must not hide an operation from the audit trail.
+        grows: Grows::Never,
+        decide: decide::record_operation,
     }
     /// Changes nothing: under a key, it binds the key to a digest.
     ClaimKey(digest: Box<str>) {

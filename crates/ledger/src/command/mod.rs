@@ -12,6 +12,7 @@
 //! | `template` | policies by the dozen |
 //! | `plan`, `supplement` | a whole tree as one document; its prices and exceptions |
 
+mod audit;
 mod booking;
 mod declaration;
 pub mod hold;
@@ -24,6 +25,7 @@ mod supplement;
 pub mod template;
 pub mod tree;
 
+pub use audit::{AuditedOperation, OperationKind};
 pub use booking::{CreateBooking, Forced, Repeat, ReserveBooked};
 pub use declaration::{Command, Subject};
 pub use hold::{Commit, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
@@ -98,7 +100,7 @@ impl Batch {
         }
         let is_the_leaders = |command: &Command| match command {
             Command::Automation(change) => matches!(**change, AutomationChange::ReportFinding { .. }),
-            command => matches!(command, Command::CountDenials(_)),
+            command => matches!(command, Command::CountDenials(_) | Command::RecordOperation(_)),
         };
         if let Some(position) = commands.iter().position(is_the_leaders) {
             return Err(Malformed::new(format!("commands[{position}]"), LEADER_ONLY));

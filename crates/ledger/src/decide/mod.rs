@@ -55,7 +55,7 @@ pub(super) use place::{check_tree, check_where_it_is, exceeded_limits};
 pub(super) use policy::resolve;
 pub(super) use template::applied;
 
-use super::command::{ByHoldKey, Command, Forced, Keyed};
+use super::command::{AuditedOperation, ByHoldKey, Command, Forced, Keyed};
 use super::event::{Body, Touched};
 use super::name::{Name, Path};
 use super::rejection::{Malformed, QuotaName, Rejection};
@@ -172,6 +172,10 @@ pub(super) fn rejected(command: &'static str, rejection: Rejection) -> Decision 
 /// What a command leaves behind that asked for what already was.
 pub(super) fn unchanged(command: &'static str, version: u64) -> Decision {
     Decision::plain(Body::Unchanged { command: Arc::from(command), version })
+}
+
+pub(super) fn record_operation(_: Context<'_>, operation: &AuditedOperation) -> Decided {
+    Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
 }
 
 /// The key is remembered as that of any command.

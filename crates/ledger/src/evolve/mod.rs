@@ -321,7 +321,10 @@ impl State {
                 self.fold_access(change, event.cause.request().map_or("", |(.., signed)| signed));
             }
             Body::Automation(automation) => self.fold_automation(automation),
-            Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
+            Body::TimeRefused { .. }
+            | Body::Rejected { .. }
+            | Body::Unchanged { .. }
+            | Body::OperationRecorded(_) => {}
             _ => self.fold_policy(event, at),
         }
     }

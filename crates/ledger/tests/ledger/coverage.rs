@@ -56,7 +56,7 @@ kinds! {
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
         ApplyAndPrune
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
-        UpdateClusterSettings ClaimKey ByHoldKey Keyed
+        UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
         Access ApplyWithGrants Automation;
     Mode: Strict Partial Force;
@@ -76,7 +76,7 @@ kinds! {
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
-        BookingCreated BookingEnded AccessChanged Automation Annotated;
+        BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded;
     AutomationChange: PutRule DeleteRule PutAlert DeleteAlert SilenceAlert TestAlert AdvanceChannel ReportFinding;
     AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
         AlertFired AlertResolved AlertChecked ChannelAdvanced;

@@ -46,6 +46,7 @@
 //! consume PATH@RESOURCE=AMOUNT … [force] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! refund PATH@RESOURCE=AMOUNT … [spent=DURATION_ago] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! reset PATH RESOURCE [if_version=N]
+//! record backup|remove NODE         an operation for the audit trail
 //! count_denials                     what the leader sends of the denials that have no events
 //! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
@@ -249,6 +250,7 @@ scripts! {
     force_is_a_permission_that_ends_with_its_grant: "auth_force",
     nobody_grants_more_than_they_have: "auth_delegation",
     what_is_another_tenants_answers_as_what_does_not_exist: "auth_tenants",
+    backups_and_membership_changes_are_recorded: "audit",
     request_ids_and_keys_are_the_principals_own: "auth_own_ids",
     plans_and_batches_need_the_permission_of_each_part: "auth_plans",
     a_tenant_has_a_limit_on_scopes: "auth_scope_limit",

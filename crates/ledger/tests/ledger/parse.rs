@@ -84,6 +84,13 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))
         }
+        "record" => {
+            use command::OperationKind::{Backup, RemoveNode};
+            let kind = if arguments.word(0)? == "backup" { Backup } else { RemoveNode };
+            Ok(Ok(Command::RecordOperation(
+                command::AuditedOperation::new(kind, arguments.word(1)?.parse()?).into(),
+            )))
+        }
         "claim" => Ok(Ok(Command::ClaimKey(arguments.word(0)?.into()))),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
         "update_resource" => {

@@ -229,6 +229,7 @@ impl World {
             Command::CommitAndClose(_)
             | Command::ResetQuota(_)
             | Command::CountDenials(_)
+            | Command::RecordOperation(_)
             | Command::SetPrice(_)
             | Command::CreateBooking(_)
             | Command::CancelBooking(_)

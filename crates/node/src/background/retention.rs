@@ -38,7 +38,7 @@ const SOME: u64 = 16;
 const LONG: Duration = Duration::from_secs(3_600);
 
 /// Who is said to have asked for it.
-pub(super) fn own_actor(state: &State) -> Arc<str> {
+pub(crate) fn own_actor(state: &State) -> Arc<str> {
     Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("quorate")
 }
 

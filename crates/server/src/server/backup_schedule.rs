@@ -10,8 +10,11 @@ use quorate_base::clock::Clock;
 use quorate_config::BackupSettings;
 use quorate_engine::backup::destination::{Destination, DestinationError};
 use quorate_ledger::LogTime;
+use quorate_ledger::command::{AuditedOperation, OperationKind};
 use quorate_node::Node;
 use tokio::time::{Instant, sleep};
+
+use crate::service::Service;
 
 /// The clock is read at least this often, since it may be set; and a failure is retried as often.
 const LOOK: Duration = Duration::from_secs(10);
@@ -22,7 +25,7 @@ const START: Duration = Duration::from_secs(60);
 /// The longest time between the turns of two nodes.
 const TURN_MS: u64 = 60_000;
 
-pub(super) async fn run(node: Arc<Node>, clock: Arc<dyn Clock>, settings: BackupSettings) {
+pub(super) async fn run(node: Arc<Node>, service: Service, clock: Arc<dyn Clock>, settings: BackupSettings) {
     let interval = settings.interval_ms;
     let mut done = None;
     loop {
@@ -31,7 +34,7 @@ pub(super) async fn run(node: Arc<Node>, clock: Arc<dyn Clock>, settings: Backup
         let delay = turn(&node, interval);
         // There is nothing to back up before the cluster is formed.
         if done != Some(due) && now >= due + delay && node.has_state() {
-            match back_up(&node, &settings, due).await {
+            match back_up(&node, &service, &settings, due).await {
                 Ok(()) => {
                     done = Some(due);
                     node.backups().report(Ok(due));
@@ -56,13 +59,20 @@ fn turn(node: &Node, interval_ms: u64) -> u64 {
     before as u64 * (interval_ms / 2 / listed.members.len().max(1) as u64).min(TURN_MS)
 }
 
-async fn back_up(node: &Node, settings: &BackupSettings, due: LogTime) -> Result<(), DestinationError> {
+async fn back_up(
+    node: &Node,
+    service: &Service,
+    settings: &BackupSettings,
+    due: LogTime,
+) -> Result<(), DestinationError> {
     let destination = Destination::open(settings, node.cluster())?;
     let name = destination.name(due);
     if !destination.has(&name).await? {
-        let chunks = node.backups().scheduled(Instant::now() + START).await?;
+        let (backup_revision, chunks) = node.backups().scheduled(Instant::now() + START).await?;
         destination.put(&name, chunks.err_into()).await?;
         tracing::info!(destination = settings.destination, name, "backup stored");
+        let operation = AuditedOperation::new(OperationKind::Backup, node.id());
+        service.audit(None, AuditedOperation { backup_revision, detail: name.clone(), ..operation }).await;
     }
     destination.prune(&name, settings.keep).await
 }

@@ -228,9 +228,6 @@ pub async fn run_with(
     announce(&config, &*clients, &*peers, web.as_ref().map(|(listener, _)| &**listener));
     protection.start(&node, parts.net, &mut tasks);
     channels.start(&node, &mut tasks);
-    if let Some(backup) = backup {
-        tasks.spawn(backup_schedule::run(Arc::clone(&node), parts.clock, backup));
-    }
     tasks.spawn(serve_peers(
         listen::incoming(peers, Semaphore::MAX_PERMITS, protection.port(Port::Peer)),
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),
@@ -245,6 +242,9 @@ pub async fn run_with(
     let service = Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate))
         .with_channels(channels)
         .with_envoy(envoy);
+    if let Some(backup) = backup {
+        tasks.spawn(backup_schedule::run(Arc::clone(&node), service.clone(), parts.clock, backup));
+    }
     if web.is_some() {
         tasks.spawn(service.clone().refresh_ahead());
     }

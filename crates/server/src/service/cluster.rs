@@ -1,7 +1,10 @@
 //! The nodes.
 
+use std::sync::Arc;
+
 use futures_util::{Stream, TryStreamExt as _};
 use quorate_codec::settings;
+use quorate_ledger::command::{AuditedOperation, OperationKind};
 use quorate_ledger::settings::Setting;
 use quorate_proto::v1;
 
@@ -9,8 +12,13 @@ use super::{Caller, Failure, Operation, Service};
 
 type Changed = Result<v1::ClusterChangeResponse, Failure>;
 
-fn changed(result: Result<(), quorate_node::Error>) -> Changed {
-    result.map(|()| v1::ClusterChangeResponse {}).map_err(Failure::from)
+fn changed(result: Result<(), impl Into<Failure>>) -> Changed {
+    result.map(|()| v1::ClusterChangeResponse {}).map_err(Into::into)
+}
+
+fn addresses(client: &str, peer: &str) -> String {
+    let given = [("client", client), ("peer", peer)].into_iter().filter(|(_, address)| !address.is_empty());
+    given.map(|(port, address)| format!("{port} {address:.300}")).collect::<Vec<_>>().join(", ")
 }
 
 impl Service {
@@ -49,22 +57,40 @@ impl Service {
     ) -> Result<impl Stream<Item = Result<v1::BackupChunk, Failure>> + use<>, Failure> {
         let need = Operation::CreateBackup.need();
         self.authorize(caller, need, None).await?;
-        let chunks = self.node.backups().requested(request.local, caller.deadline).await?;
+        let (backup_revision, chunks) = self.node.backups().requested(request.local, caller.deadline).await?;
         // This replica may have caught up meanwhile.
         self.authorize_locally(caller, need, None)?;
+        let operation = AuditedOperation::new(OperationKind::Backup, self.node.id());
+        self.audit(Some(caller), AuditedOperation { backup_revision, ..operation }).await;
         Ok(chunks.map_ok(|data| v1::BackupChunk { data }).err_into())
     }
 
     pub(super) async fn add_node(&self, caller: &Caller, request: v1::AddNodeRequest) -> Changed {
-        changed(self.node.add_node(request, caller.deadline).await)
+        let member = request.member.clone().unwrap_or_default();
+        let mut operation = AuditedOperation::new(OperationKind::AddNode, member.node_id);
+        operation.detail = addresses(&member.client_address, &member.peer_address);
+        let (node, deadline) = (Arc::clone(&self.node), caller.deadline);
+        changed(self.audited(caller, operation, async move { node.add_node(request, deadline).await }).await)
     }
 
     pub(super) async fn promote_node(&self, caller: &Caller, request: v1::PromoteNodeRequest) -> Changed {
-        changed(self.node.promote_node(request, caller.deadline).await)
+        let operation = AuditedOperation::new(OperationKind::PromoteNode, request.node_id);
+        let (node, deadline) = (Arc::clone(&self.node), caller.deadline);
+        changed(
+            self.audited(caller, operation, async move { node.promote_node(request, deadline).await }).await,
+        )
     }
 
     pub(super) async fn remove_node(&self, caller: &Caller, request: v1::RemoveNodeRequest) -> Changed {
-        changed(self.node.remove_node(request, caller.deadline).await)
+        let operation = AuditedOperation::new(OperationKind::RemoveNode, request.node_id);
+        let (node, deadline) = (Arc::clone(&self.node), caller.deadline);
+        let removal = async move { node.remove_node(request, deadline).await };
+        if operation.node_id == self.node.id() {
+            // A removed node cannot propose.
+            self.audit(Some(caller), AuditedOperation { unconfirmed: true, ..operation }).await;
+            return changed(removal.await);
+        }
+        changed(self.audited(caller, operation, removal).await)
     }
 
     pub(super) async fn move_node(
@@ -72,7 +98,10 @@ impl Service {
         caller: &Caller,
         request: v1::MoveNodeRequest,
     ) -> Result<v1::MoveNodeResponse, Failure> {
-        Ok(self.node.move_node(request, caller.deadline).await?)
+        let mut operation = AuditedOperation::new(OperationKind::MoveNode, request.node_id);
+        operation.detail = addresses(&request.client_address, &request.peer_address);
+        let (node, deadline) = (Arc::clone(&self.node), caller.deadline);
+        self.audited(caller, operation, async move { node.move_node(request, deadline).await }).await
     }
 
     pub(super) fn list_members(

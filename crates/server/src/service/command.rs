@@ -274,6 +274,9 @@ pub(super) fn request(caller: &Caller, mut message: Message) -> Result<Prepared,
     if let Message::ReportFinding(_) = message {
         return Err(Malformed::new("alert", LEADER_ONLY));
     }
+    if let Message::RecordOperation(_) = message {
+        return Err(Malformed::new("kind", LEADER_ONLY));
+    }
     if let Message::CountDenials(_) = message {
         return Err(Malformed::new("counts", LEADER_ONLY));
     }

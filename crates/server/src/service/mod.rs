@@ -39,6 +39,7 @@ pub(crate) mod abbreviate;
 mod access;
 mod admission;
 mod allocation;
+mod audit;
 pub(crate) mod automation;
 mod batch;
 mod bookings;

@@ -103,6 +103,9 @@ fn body(state: &State, event: &Event) -> String {
             )
         }
         Body::ResourceDeleted { id, name } => format!("resource {} deleted: {name}", id.0),
+        Body::OperationRecorded(operation) => {
+            format!("recorded {:?} of node {}", operation.kind, operation.node_id)
+        }
         Body::ClusterSettingsUpdated { settings, previous } => {
             let changes = settings.iter().map(|(setting, value)| {
                 format!("{} {value} (was {})", setting.field(), previous.get(setting))

@@ -100,6 +100,7 @@ kinds! { d;
         let setting = d.pick(Setting::ALL);
         Settings::new([(setting, d.pick(&[*setting.range().start(), *setting.range().end()]))]).ok()?
     };
+    RecordOperation, 1 => command::AuditedOperation::new(command::OperationKind::Backup, d.pick(&[0, u64::MAX])).into();
     ClaimKey, 1 => d.pick(&["one", "two"]).into();
     Access, 2 => d.access()?.into();
     Automation, 8 => d.automation()?.into();
@@ -120,7 +121,7 @@ kinds! { d;
     Keyed, 6 => {
         let inner = if d.chance(50) { Command::Reserve(d.reserve()?) } else { d.command()? };
         // Only the leader sends these, and never under a key.
-        let is_the_leaders = matches!(inner, Command::CountDenials(_) | Command::Automation(_));
+        let is_the_leaders = matches!(inner, Command::CountDenials(_) | Command::RecordOperation(_) | Command::Automation(_));
         payload!(Keyed, idempotency::keyed(&d.key(), Some(inner).filter(|_| !is_the_leaders)?))
     };
     Batch, 5 => command::Batch::new(d.some(Draw::command)).ok()?;

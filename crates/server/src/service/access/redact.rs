@@ -185,6 +185,7 @@ impl Sight {
             | Body::EventsCompacted(_)
             | Body::ClusterUpgraded(_)
             | Body::ClusterSettingsUpdated(_)
+            | Body::OperationRecorded(_)
             | Body::EpochStarted(_) => {}
         }
         true

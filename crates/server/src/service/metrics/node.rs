@@ -83,12 +83,12 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
         (
             "quorate_disk_full_in_seconds",
             "Until free space falls to the reserve.",
-            status.disk_full_in_ms.map(seconds),
+            Some(status.disk_full_in_ms.map_or(f64::INFINITY, seconds)),
         ),
         (
             "quorate_key_table_full_in_seconds",
             "Until the key table is full.",
-            idempotency.key_table_full_in_ms.map(seconds),
+            Some(idempotency.key_table_full_in_ms.map_or(f64::INFINITY, seconds)),
         ),
     ];
     for (name, help, value) in optional {

@@ -53,12 +53,9 @@ fn policy(
     let malformed =
         |field: &str, problem: String| Malformed::new(format!("{}policy.{field}", prefix()), problem);
     zone(tz, tz_rule).map_err(|problem| malformed("tz", problem))?;
-    for (field, text) in [("period", &*period), ("rate", &*rate)] {
-        let unit = text.rsplit_once('/').map_or(text.as_str(), |(_, per)| per);
-        if unit.trim_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ' ') == "M" {
-            let problem = format!("is {text:?}, and M may mean minutes or months; write min or mo");
-            return Err(malformed(field, problem));
-        }
+    if period.trim_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ' ') == "M" {
+        let problem = format!("is {period:?}, and M may mean minutes or months; write min or mo");
+        return Err(malformed("period", problem));
     }
     // What is not understood here is left for the codec to refuse.
     let lower = period.trim().to_ascii_lowercase();
