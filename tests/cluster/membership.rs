@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::{EntryPayload, Membership};
+use quorate::client::v1::OperationKind::{AddNode, PromoteNode, RemoveNode};
+use quorate::client::v1::event::Body;
 use quorate::client::{Client, ClientError};
 use quorate::raft::Log;
 use quorate::raft::types::{Entry, LogId, Vote};
@@ -80,7 +82,15 @@ async fn a_fourth_node_is_added_promoted_made_leader_and_removed_under_load() {
     load.progress(PROGRESS).await;
     load.stop().await;
     let end = cluster.converge().await;
-    history.check(&client, &end).await;
+    let events = history.check(&client, &end).await;
+    let audited = events.iter().filter_map(|event| match &event.body {
+        Some(Body::OperationRecorded(operation)) => Some((operation.kind(), operation.node_id)),
+        _ => None,
+    });
+    let mut audited: Vec<_> = audited.collect();
+    // An attempt with an unknown outcome is recorded too.
+    audited.dedup();
+    assert_eq!(audited, [(AddNode, 4), (PromoteNode, 4), (RemoveNode, 4)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

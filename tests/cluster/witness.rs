@@ -52,8 +52,11 @@ impl Witness {
                 return Err(format!("{id} took effect a second time in the entry of {}", first.revision));
             }
             match seen.get(&id) {
-                // A node makes the id of an upgrade.
-                None if matches!(request.command, ledger::Command::UpgradeCluster(_)) => {}
+                // A node makes the id of an upgrade and of an audit event.
+                None if matches!(
+                    request.command,
+                    ledger::Command::UpgradeCluster(_) | ledger::Command::RecordOperation(_)
+                ) => {}
                 None => return Err(format!("nobody sent {id}, which is in the entry of {}", first.revision)),
                 Some(seen) if seen.fingerprint != request.fingerprint => {
                     return Err(format!("{id} is not what was sent: {:?}", request.command));

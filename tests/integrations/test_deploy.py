@@ -122,6 +122,13 @@ def test_the_chart_passes_lint_and_has_the_version_of_the_program(tmp_path: Path
     assert yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"] == version
 
 
+def test_an_upgrade_keeps_the_installed_volume_sizes(release: Release) -> None:
+    release.helm("install", CHART, IMAGE, "--create-namespace", "--set=storage.size=20Gi")
+    release.helm("upgrade", CHART, IMAGE, "--reset-values")
+    claims = release.statefulset()["spec"]["volumeClaimTemplates"]
+    assert [claim["spec"]["resources"]["requests"]["storage"] for claim in claims] == ["20Gi", "250Gi"]
+
+
 def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
     release.install()
     pods = [release.node(ordinal) for ordinal in range(3)]

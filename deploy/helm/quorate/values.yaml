@@ -22,7 +22,8 @@ config: ""
 
 # Fixed after the first install.
 storage:
-  size: 20Gi
+  # If empty, the installed size, or 100Gi. See docs/sizing.md.
+  size: ""
   className: ""
 
 service:
@@ -72,7 +73,8 @@ backup:
   # Fixed after the first install.
   storage:
     enabled: true
-    size: 50Gi
+    # If empty, the installed size, or 250Gi.
+    size: ""
     className: ""
 
 # A backup in `volumeMounts`, from which initial nodes without data start. Unset it once they run.
@@ -80,7 +82,7 @@ restoreFrom: ""
 
 # For the pods of the nodes. Without `affinity` they prefer different machines.
 resources:
-  requests: {cpu: "1", memory: 1Gi}
+  requests: {cpu: "1", memory: 4Gi}
 envFrom: []
 volumes: []
 volumeMounts: []

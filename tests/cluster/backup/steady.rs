@@ -8,8 +8,10 @@ use super::*;
 
 const USERS: u64 = 1_000;
 const BATCH: u64 = 100;
+const DENIED: u64 = 8;
 const PER_SECOND: u64 = 2_000;
-const WINDOW_SECONDS: u64 = 60;
+/// Two windows must fill the memtables and caches, whose sizes are fixed.
+const WINDOW_SECONDS: u64 = 300;
 
 fn kibibytes(path: &Path) -> u64 {
     let output = Command::new("du").arg("-sk").arg(path).output().expect("du runs").stdout;
@@ -21,7 +23,7 @@ fn kibibytes(path: &Path) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "a benchmark of ten minutes"]
+#[ignore = "a benchmark of fifty minutes"]
 async fn on_demand_ten_retention_windows_take_about_as_much_as_two() {
     // The log, and the tables of keys and request ids, are scaled down with the window.
     let mut cluster =
@@ -43,7 +45,7 @@ async fn on_demand_ten_retention_windows_take_about_as_much_as_two() {
         let line = v1::HoldAmount {
             scope: format!("acme/u{}", tag * 7_919 % USERS),
             resource: "api_calls".into(),
-            amount: (1 + tag % 97).to_string(),
+            amount: if tag % BATCH < DENIED { 2_000_000 } else { 1 + tag % 97 }.to_string(),
         };
         let request =
             v1::ConsumeRequest { lines: vec![line], key: new_request_id().to_string(), ..Default::default() };
@@ -62,7 +64,8 @@ async fn on_demand_ten_retention_windows_take_about_as_much_as_two() {
                     .batch(new_request_id(), v1::BatchRequest { commands, ..Default::default() })
                     .await
                     .expect("a batch");
-                assert!(answer.results.iter().all(|result| result.reason.is_empty()), "{answer:?}");
+                let denied = answer.results.iter().filter(|result| !result.reason.is_empty());
+                assert_eq!(denied.count() as u64, DENIED, "{answer:?}");
             }
             (disk, memory) = (kibibytes(&node.data_dir).max(disk), node.process().anonymous_kb().max(memory));
         }
@@ -72,5 +75,8 @@ async fn on_demand_ten_retention_windows_take_about_as_much_as_two() {
         );
         peaks.push([disk, memory]);
     }
+    let backup = file(&shell, "backup");
+    shell.answer(&format!("backup create -o {backup}")).await;
+    println!("backup {} KiB", kibibytes(Path::new(&backup)));
     assert!(peaks[9].iter().zip(peaks[1]).all(|(ten, two)| ten * 10 <= two * 13), "{peaks:?}");
 }

@@ -15,6 +15,7 @@
 //! | `migration` | the steps of docs/security.md from an open cluster to a closed one |
 
 pub mod api;
+mod audit;
 mod figures;
 mod insight;
 mod keys;

@@ -101,10 +101,10 @@ function subjectOf(event: Event): string | undefined {
   if (event.access_changed) return describeAccess(event.access_changed);
   if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
   if (event.resource_updated) return `${event.resource_updated.resource}: ${event.resource_updated.decimals} decimals`;
-if (event.operation_recorded) {
-const { kind, node_id, unconfirmed } = event.operation_recorded;
-return `${kind.replace("_node", "")}: node ${String(node_id)}${unconfirmed ? ", unconfirmed" : ""}`;
-}
+  if (event.operation_recorded) {
+    const { kind, node_id, unconfirmed } = event.operation_recorded;
+    return `${kind.replace("_node", "")}: node ${String(node_id)}${unconfirmed ? ", unconfirmed" : ""}`;
+  }
   if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;
   if (event.cluster_upgraded) return `to version ${event.cluster_upgraded.version}`;
   return (

@@ -48,7 +48,14 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
     "cluster",
     {
       title: "Cluster",
-      kinds: ["cluster_upgraded", "cluster_settings_updated", "epoch_started", "events_compacted", "operation_recorded", "time_refused"],
+      kinds: [
+        "cluster_upgraded",
+        "cluster_settings_updated",
+        "epoch_started",
+        "events_compacted",
+        "operation_recorded",
+        "time_refused",
+      ],
     },
   ],
 ]);

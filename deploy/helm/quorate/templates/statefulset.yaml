@@ -24,10 +24,11 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
+{{/* Takes (list VALUES DEFAULT_SIZE). */}}
 {{- define "quorate.claim" -}}
 accessModes: [ReadWriteOnce]
-resources: {requests: {storage: {{ quote .size }}}}
-{{- with .className }}
+resources: {requests: {storage: {{ (first .).size | default (last .) | quote }}}}
+{{- with (first .).className }}
 storageClassName: {{ quote . }}
 {{- end }}
 {{- end }}
@@ -135,11 +136,16 @@ spec:
         - {{ toJson . }}
         {{- end }}
         {{- include "quorate.oidcVolumes" . | indent 8 }}
+  {{- /* Claim templates are immutable, so installed sizes win over the defaults. */}}
+  {{- $sizes := dict "data" "100Gi" "backups" "250Gi" }}
+  {{- range ((lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec).volumeClaimTemplates }}
+  {{- $_ := set $sizes .metadata.name .spec.resources.requests.storage }}
+  {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
-      spec: {{- include "quorate.claim" .Values.storage | nindent 8 }}
+      spec: {{- include "quorate.claim" (list .Values.storage $sizes.data) | nindent 8 }}
     {{- if .Values.backup.storage.enabled }}
     - metadata: {name: backups}
-      spec: {{- include "quorate.claim" .Values.backup.storage | nindent 8 }}
+      spec: {{- include "quorate.claim" (list .Values.backup.storage $sizes.backups) | nindent 8 }}
     {{- end }}
 {{- end }}
