@@ -77,10 +77,10 @@ impl CredentialArgs {
         let file = self.token_file.filter(|path| !path.is_empty()).map(PathBuf::from);
         let (token, token_file) = match (token, file) {
             (None, None) => (context.token, context.token_file),
-            // A flag wins over a variable.
+            // A flag wins over a variable. Wrappers set QUORATE_TOKEN from QUORATE_TOKEN_FILE, and leave both.
             (Some(token), Some(file)) => {
                 match (has_flag(global, "--token"), has_flag(global, "--token-file")) {
-                    (true, false) => (Some(token), None),
+                    (_, false) => (Some(token), None),
                     (false, true) => (None, Some(file)),
                     _ => {
                         let problem =

@@ -120,8 +120,7 @@ impl KubeArgs {
         let mut settings = TlsSettings::for_clients(self.webhook_cert.clone(), self.webhook_key.clone());
         // A certificate is asked for and not required: probes have none.
         settings.client_ca = self.webhook_client_ca.clone();
-        let tls = Tls::load(settings, &self.cluster, 0);
-        tls.and_then(|tls| tls.check_for_clients().map(|()| tls)).map_err(|problem| {
+        Tls::load(settings, &self.cluster, 0).map_err(|problem| {
             // It names the keys of a node's configuration, and the file only if that cannot be read.
             let name = |word: &str| {
                 let (flag, path) = match word.trim_end_matches(':') {

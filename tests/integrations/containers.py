@@ -87,7 +87,7 @@ class Kubelet:
             return self.get(f"configmaps/{volume['configMap']['name']}")["data"]
         if "projected" in volume:
             present = {secret["metadata"]["name"] for secret in self.get("secrets")["items"]}
-            sources = [source["secret"] for source in volume["projected"]["sources"]]
+            sources = [source["secret"] for source in volume["projected"]["sources"] if "secret" in source]
             sources = [source for source in sources if source["name"] in present or not source.get("optional")]
             return {item["path"]: self.secret(it["name"])[item["key"]] for it in sources for item in it["items"]}
         if "secret" not in volume:
@@ -126,7 +126,7 @@ class Pod(Container):
                     self.translate(text) if "configMap" in volume else text
                 )
             for source in volume.get("projected", {}).get("sources", []):
-                files = self.kubelet.files(source)
+                files = {} if "secret" in source else self.kubelet.files(source)
                 if token := source.get("serviceAccountToken"):
                     account = self.kubelet.namespace, self.spec["serviceAccountName"]
                     files = {token["path"]: self.kubelet.server.token_of(*account)}

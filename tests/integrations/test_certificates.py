@@ -1,6 +1,8 @@
 """Renewals that would break connections are refused, with their cause."""
 
+import socket
 import ssl
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -29,7 +31,7 @@ def is_sound(nodes: Nodes) -> None:
     assert not any(node.get("problem") for node in nodes.json("cluster", "status")["nodes"])
 
 
-def test_a_renewal_that_peers_would_refuse_is_neither_adopted_nor_started_with(tmp_path: Path) -> None:
+def test_a_renewal_that_peers_would_refuse_is_not_adopted(tmp_path: Path) -> None:
     with start_tls_nodes(tmp_path, 2) as nodes:
         old = (tmp_path / "node1.crt").read_text()
         for renewal, cause in [
@@ -45,7 +47,6 @@ def test_a_renewal_that_peers_would_refuse_is_neither_adopted_nor_started_with(t
             renewal.write(tmp_path / "node1")
             eventually(reports, nodes, cause)
             shows(nodes, 1, old)
-            assert cause in nodes.run("start", "--config", tmp_path / "node1.toml", code=None).stderr
         nodes.kill(2)
         nodes.start()
         eventually(nodes.run, "scope", "create", "acme")
@@ -78,12 +79,35 @@ def test_a_new_ca_is_adopted_once_all_nodes_have_it(tmp_path: Path) -> None:
         assert "a TLS handshake failed" in (tmp_path / "node1.log").read_text()
 
 
-def test_a_sole_initial_member_starts_with_a_defect_and_is_not_told_to_move(tmp_path: Path) -> None:
+def test_a_withdrawn_ca_is_distrusted_although_a_peer_still_uses_it(tmp_path: Path) -> None:
+    def is_refused() -> None:
+        with context.wrap_socket(socket.create_connection((host, int(port)), PATIENCE)) as tls:
+            try:
+                answer = repr(tls.recv(1))
+            except OSError as error:
+                answer = str(error)
+        assert "UNKNOWN_CA" in answer
+
+    with start_tls_nodes(tmp_path, 2) as nodes:
+        for number in 1, 2:
+            (tmp_path / f"node{number}.ca").write_text(ROOT_CA.pem + OTHER_CA.pem)
+        eventually(shows, nodes, 1, OTHER_CA.for_node(1).write(tmp_path / "node1"))
+        (tmp_path / "node1.ca").write_text(OTHER_CA.pem)
+        host, port = tomllib.loads((tmp_path / "node1.toml").read_text())["peer"]["listen"].split(":")
+        context = ssl.create_default_context(cadata=OTHER_CA.pem)
+        context.check_hostname, context.verify_flags = False, ssl.VERIFY_DEFAULT
+        context.load_cert_chain(tmp_path / "node2.crt", tmp_path / "node2.key")
+        eventually(is_refused)
+
+
+def test_a_single_node_adopts_a_renewal_that_only_peers_would_refuse(tmp_path: Path) -> None:
+    with start_tls_nodes(tmp_path, 1) as nodes:
+        eventually(shows, nodes, 1, ISSUER.for_node(1, usages=["server auth"]).write(tmp_path / "node1"))
+
+
+def test_a_node_starts_with_a_defect_and_is_not_told_to_move(tmp_path: Path) -> None:
     with start_tls_nodes(tmp_path, 2) as nodes:
         nodes.kill(1)
-        config = tmp_path / "node1.toml"
-        text = config.read_text()
-        config.write_text(text[: text.rindex("[[members]]")] + text[text.index("[tls]") :])
         (tmp_path / "ca.pem").write_text(ROOT_CA.pem + OTHER_CA.pem)
         OTHER_CA.for_node(1).write(tmp_path / "node1")
         nodes.start()

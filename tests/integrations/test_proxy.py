@@ -136,9 +136,9 @@ def test_a_proxy_neither_lends_nor_replaces_a_client_certificate(tmp_path: Path)
         token = nodes.env["QUORATE_TOKEN"] = nodes.json("auth", "init")["token"]
         nodes.run("auth", "grant", "cert:node", "viewer", "/")
         url, pair = f"https://{nodes.http[1]}/api/v1/resources", (f"{tmp_path}/node1.crt", f"{tmp_path}/node1.key")
-        for headers, status in ({}, 200), (HTTPS, 401):
+        for headers in {}, HTTPS:
             response = requests.get(url, headers=headers, cert=pair, verify=f"{tmp_path}/ca.pem", timeout=PATIENCE)
-            assert response.status_code == status
+            assert response.status_code == 401
 
         nodes.kill()
         config = tmp_path / "node1.toml"

@@ -76,7 +76,8 @@ def test_a_flag_wins_over_a_variable_and_that_over_a_context(acme: Nodes, path: 
     acme.run("context", "set", "test", "--token-file", path)
     assert principal() == "admin"
     acme.env["QUORATE_TOKEN_FILE"] = str(path)
-    assert "not both" in acme.run("auth", "whoami", code=2).stderr
+    assert principal() == "admin"
+    assert "not both" in acme.run("auth", "whoami", "--token=x", "--token-file", path, code=2).stderr
     admin = acme.env.pop("QUORATE_TOKEN")
     assert (principal(), principal("--token", admin)) == ("first", "admin")
     acme.env["QUORATE_TOKEN_FILE"] = ""

@@ -50,8 +50,9 @@ impl Bearer {
         match self {
             Self::Fixed(value) => value.clone(),
             Self::File(file) => {
+                let fresh = read(&file.path);
                 let mut last = file.last.lock().unwrap_or_else(PoisonError::into_inner);
-                if let Ok(value) = read(&file.path) {
+                if let Ok(value) = fresh {
                     *last = value;
                 }
                 last.clone()

@@ -164,7 +164,6 @@ async fn a_peer_needs_the_certificate_of_its_own_cluster_and_id() {
     let failed = site.cluster.nodes[2].fails().await;
     assert!(failed.stderr.contains("node-3.quorate.quorate.internal"), "{failed:?}");
     copy_pair(&stranger.join("node3"), &site.file("node3"));
-    fs::copy(stranger.join("ca.pem"), site.file("node3/ca.pem")).unwrap();
     site.cluster.start_node(2);
     let client = site.client(0, &site.credentials(&site.token));
     eventually("the status says why the node is not reached", async || {

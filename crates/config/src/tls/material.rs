@@ -221,7 +221,7 @@ impl Material {
         Ok(Self { files, node_name: node_name(cluster, node_id), shown, grpc, http, peers, lifetimes })
     }
 
-    pub(super) fn check_for_peers(&self, now_ms: u64) -> Result<(), String> {
+    fn check_for_peers(&self, now_ms: u64) -> Result<(), String> {
         if self.peers.is_none() {
             return Ok(());
         }
@@ -230,7 +230,7 @@ impl Material {
             .map_err(|defect| format!("tls.certificate {defect}"))
     }
 
-    pub(super) fn check_for_clients(&self, now_ms: u64) -> Result<(), String> {
+    fn check_for_clients(&self, now_ms: u64) -> Result<(), String> {
         let Some(key) = self.shown else { return Ok(()) };
         verify::for_clients(&self.files.certificates(key)?, now_ms)
             .map_err(|defect| format!("tls.{key} {defect}"))
@@ -247,8 +247,11 @@ impl Material {
     }
 
     /// Fails on a defect that `old` lacks. One that both have must not block the renewal of another file.
-    pub(super) fn check_against(&self, old: &Self, now_ms: u64) -> Result<(), String> {
-        let known = old.defects(now_ms);
+    pub(super) fn check_against(&self, old: &Self, is_alone: bool, now_ms: u64) -> Result<(), String> {
+        let mut known = old.defects(now_ms);
+        if is_alone && self.check_for_clients(now_ms).is_ok() {
+            known.extend(self.check_for_peers(now_ms).err());
+        }
         if let Some(defect) = self.defects(now_ms).into_iter().find(|defect| !known.contains(defect)) {
             return Err(defect);
         }

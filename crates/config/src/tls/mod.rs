@@ -16,7 +16,6 @@ mod verify;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use quorate_base::clock::{Clock as _, SystemClock};
 use quorate_proto::v1;
 use tokio::time::Instant;
 
@@ -55,7 +54,6 @@ impl Tls {
     pub fn load(settings: TlsSettings, cluster: &str, node_id: u64) -> Result<Arc<Self>, String> {
         let files = Files::read(&settings)?;
         let material = Arc::new(Material::new(files, &settings, cluster, node_id)?);
-        material.defects(SystemClock.now_ms()).iter().for_each(|defect| tracing::warn!("{defect}"));
         let current = Mutex::new(Current { material, warned: [None; 3], problem: None });
         Ok(Arc::new(Self { settings, cluster: cluster.to_owned(), node_id, current }))
     }
@@ -66,16 +64,6 @@ impl Tls {
 
     fn material(&self) -> Arc<Material> {
         Arc::clone(&self.current().material)
-    }
-
-    /// Fails if other nodes would refuse this node's certificate.
-    pub fn check_for_peers(&self) -> Result<(), String> {
-        self.material().check_for_peers(SystemClock.now_ms())
-    }
-
-    /// Fails if clients would refuse the certificate that they are shown.
-    pub fn check_for_clients(&self) -> Result<(), String> {
-        self.material().check_for_clients(SystemClock.now_ms())
     }
 
     /// Adds the first expiry to a status, and what needs an operator.

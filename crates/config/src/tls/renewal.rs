@@ -31,6 +31,7 @@ impl Tls {
         net: Arc<dyn Net>,
         members: impl Fn() -> Vec<v1::Member>,
     ) {
+        self.material().defects(SystemClock.now_ms()).iter().for_each(|defect| tracing::warn!("{defect}"));
         loop {
             sleep(RELOAD_INTERVAL).await;
             let reloaded = Box::pin(self.reload(&*net, members())).await;
@@ -50,17 +51,16 @@ impl Tls {
         }
         let build = |files| Material::new(files, &self.settings, &self.cluster, self.node_id).map(Arc::new);
         let new = build(files)?;
-        new.check_against(&old, SystemClock.now_ms())?;
-        let Some(refusal) = self.refusal(net, &members, &new).await else {
+        let is_alone = matches!(&members[..], [only] if only.node_id == self.node_id);
+        new.check_against(&old, is_alone, SystemClock.now_ms())?;
+        // Only the peer's verdict counts: a CA that the operator withdraws must not stay trusted for a peer's sake.
+        let trial = build(new.files.also_trusting(&old.files))?;
+        let Some(refusal) = self.refusal(net, &members, &trial).await else {
             self.current().material = new;
             tracing::info!("the certificates were reloaded");
             return Ok(());
         };
-        let mut interim = build(new.files.also_trusting(&old.files))?;
-        if self.refusal(net, &members, &interim).await.is_some() {
-            interim = build(old.files.also_trusting(&new.files))?;
-        }
-        self.current().material = interim;
+        self.current().material = build(old.files.also_trusting(&new.files))?;
         Err(refusal)
     }
 
@@ -72,7 +72,7 @@ impl Tls {
             {
                 return Some(format!(
                     "with the new files, the TLS handshake with node {} fails ({error}): tls.ca on each node needs \
-                     the CAs of all nodes",
+                     the CAs of all nodes. Meanwhile this node trusts both its old and its new tls.ca",
                     peer.node_id
                 ));
             }

@@ -38,11 +38,13 @@ pub(super) fn for_peers(
 /// The checks that need no trust store: that of a client is unknown.
 pub(super) fn for_clients(chain: &[CertificateDer<'_>], now_ms: u64) -> Result<(), String> {
     in_date(&chain[0], now_ms)?;
-    if intermediate_of(&chain[0], chain).is_some_and(|issuer| in_date(issuer, now_ms).is_err()) {
+    let current: Vec<_> = chain.iter().filter(|der| in_date(der, now_ms).is_ok()).cloned().collect();
+    if intermediate_of(&chain[0], chain).is_some() && intermediate_of(&chain[0], &current).is_none() {
         return Err(STALE_INTERMEDIATE.to_owned());
     }
-    let may_serve =
-        parse(&chain[0]).and_then(|leaf| Some(leaf.extended_key_usage().ok()??.value.server_auth));
+    let may_serve = parse(&chain[0]).and_then(|leaf| {
+        leaf.extended_key_usage().ok()?.map(|usage| usage.value.server_auth || usage.value.any)
+    });
     if may_serve == Some(false) { Err(lacks("serverAuth")) } else { Ok(()) }
 }
 

@@ -33,9 +33,7 @@ impl Proxies {
             return;
         };
         let Some(proxy) = origin.address.filter(|address| self.settings.trusts(*address)) else { return };
-        if !is_proxied(headers) {
-            return;
-        }
+
         let origin = Origin {
             address: Some(self.client(proxy, headers)),
             lacks_tls: origin.lacks_tls && !(self.may_terminate_tls && has_scheme(headers, "https")),
@@ -62,11 +60,7 @@ impl Proxies {
 
 /// Whether a redirect to HTTPS may come back as the same request. It grants nothing, so any sender is believed.
 pub(super) fn may_loop(headers: &HeaderMap) -> bool {
-    is_proxied(headers) && !has_scheme(headers, "http")
-}
-
-fn is_proxied(headers: &HeaderMap) -> bool {
-    [FOR, HOST, PROTO, "forwarded", "x-real-ip"].into_iter().any(|name| headers.contains_key(name))
+    has_scheme(headers, "https")
 }
 
 fn has_scheme(headers: &HeaderMap, scheme: &str) -> bool {

@@ -33,7 +33,9 @@ pub(super) fn take(channel: &Channel, Remainder { mail, refused }: Remainder, re
     if !lost.is_empty() {
         let problem = format!("did not deliver to {}", recipients(&lost));
         tracing::error!(channel = %channel.name, "{problem}");
-        channel.health().note_loss(problem);
+        let mut health = channel.health();
+        health.failures += 1;
+        health.note_loss(problem);
     }
     if !later.is_empty() {
         tracing::warn!(channel = %channel.name, "mail is deferred for {}", recipients(&later));

@@ -32,8 +32,8 @@ impl Endpoint {
         if url.scheme() == "http" {
             client = client.no_proxy().tls_certs_only(Vec::new());
         } else if let Some(pem) = ca {
-            client = client
-                .tls_certs_merge(Certificate::from_pem_bundle(pem).map_err(|error| format!("ca: {error}"))?);
+            let roots = Certificate::from_pem_bundle(pem).ok().filter(|roots| !roots.is_empty());
+            client = client.tls_certs_merge(roots.ok_or("ca is no certificate in PEM")?);
         }
         let client = client.build().map_err(|error| format!("make its client: {}", root_cause(&error)))?;
         Ok(Self { client, url })

@@ -53,10 +53,6 @@ impl Transport {
             .transpose()
             .map_err(|error| format!("read ca: {error}"))?;
         let ca = ca.as_deref();
-        if ca.is_some_and(|pem| !reqwest::Certificate::from_pem_bundle(pem).is_ok_and(|all| !all.is_empty()))
-        {
-            return Err("ca is no certificate in PEM".to_owned());
-        }
         let required = |key: &str| settings.reveal(key)?.ok_or_else(|| format!("{key} is missing"));
         Ok(match settings.kind {
             ChannelKind::Webhook => {

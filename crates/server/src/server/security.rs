@@ -32,10 +32,6 @@ impl Protection {
         let oidc = Providers::new(&security)?;
         let proxies = Arc::new(Proxies::new(proxy, &security));
         let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
-        // A node on its own serves clients whatever peers would say; its status has the defect.
-        if let Some(tls) = tls.as_ref().filter(|_| config.members.len() != 1) {
-            tls.check_for_peers().map_err(|defect| format!("other nodes would refuse this one: {defect}"))?;
-        }
         let ports = [
             ("client.listen", Port::Grpc, &config.client.listen),
             ("peer.listen", Port::Peer, &config.peer.listen),

@@ -74,6 +74,9 @@ pub(super) async fn exchange(call: Call) -> Answer {
             ));
         }
     };
+    if exchanged.is_err() {
+        service.slow_down(origin.and_then(|origin| origin.address)).await;
+    }
     match exchanged {
         Ok(token) => Ok(write::response(&rest::ExchangedCode { token })),
         Err(Refusal::Unavailable(problem)) => Err(Problem::new(
@@ -83,7 +86,6 @@ pub(super) async fn exchange(call: Call) -> Answer {
         )),
         Err(Refusal::Invalid(problem)) => {
             service.metrics().note_failed_sign_in(true);
-            service.slow_down(origin.and_then(|origin| origin.address)).await;
             Err(Problem::new(
                 StatusCode::UNAUTHORIZED,
                 UNAUTHENTICATED,
