@@ -183,7 +183,8 @@ fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Fa
 
 impl RestoreArgs {
     pub(super) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
+        let config::Settings { node: config, archive, .. } =
+            config::load_settings(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         if self.file == "-" && self.events.as_deref() == Some("-") {
             return Err(Failure::Usage(
                 "only one of the backup and the export can be standard input".to_owned(),
@@ -203,6 +204,9 @@ impl RestoreArgs {
         {
             output
                 .note(&format!("the export has no event after {}: it may have been made before", utc(time)));
+        }
+        if let Some(archive) = archive {
+            output.note(&format!("warning: this node will append to the archive at {}; for a drill, remove [archive] before it starts", archive.0.destination));
         }
         if reached.has_auth {
             output.note(&format!("warning: API keys and grants are as of {}: any that were revoked or rotated since work again; revoke them again", utc(reached.time)));

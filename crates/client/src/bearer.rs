@@ -67,7 +67,7 @@ fn read(path: &Path) -> io::Result<AsciiMetadataValue> {
     if file.limit() == 0 {
         return Err(io::Error::other("it is longer than any token"));
     }
-    header(&text).ok_or_else(|| io::Error::other(MALFORMED))
+    header(text.trim_start_matches('\u{feff}')).ok_or_else(|| io::Error::other(MALFORMED))
 }
 
 fn header(token: &str) -> Option<AsciiMetadataValue> {

@@ -1,6 +1,6 @@
 //! This node's knowledge of the archive, and reads from it. `background::archiver` writes it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_base::long_work::aside;
@@ -28,6 +28,8 @@ pub(crate) struct ArchiveStatus {
     /// This node has read them back up to here, and may remove them.
     pub verified: Revision,
     pub problem: Option<String>,
+    /// Segments that a reader found damaged. The archiver reports them until they are repaired.
+    pub damaged: BTreeSet<SegmentName>,
     pub listed: Option<(Arc<Archive>, Arc<Listing>)>,
 }
 
@@ -45,6 +47,11 @@ pub(crate) async fn fetch(archive: &Archive, name: SegmentName) -> Result<Segmen
 
 fn unreadable(problem: impl std::fmt::Display) -> Error {
     Error::unavailable(format!("the archive cannot be read: {problem}"))
+}
+
+/// Unlike an outage, this needs an operator, so clients must not retry.
+fn defective(problem: impl std::fmt::Display) -> Error {
+    Error::refused(unreadable(problem).problem)
 }
 
 impl ArchiveReader {
@@ -82,20 +89,27 @@ impl ArchiveReader {
     async fn segment(&self, revision: Revision, deadline: Instant) -> Result<Arc<Segment>, Error> {
         let (archive, listing) = self.listed()?;
         let read = async {
-            let (name, mut cache) = (listing.find(revision)?, self.cache.lock().await);
+            let is_pending = listing.from(revision).is_empty();
+            let name = listing.find(revision).map_err(if is_pending { unreadable } else { defective })?;
+            let mut cache = self.cache.lock().await;
             let cached =
                 cache.iter().position(|segment| segment.name == name).and_then(|at| cache.remove(at));
             let segment = match cached {
                 Some(segment) => segment,
-                None => Arc::new(fetch(&archive, name).await?),
+                None => {
+                    let frame = archive.get(name).await.map_err(unreadable)?;
+                    let decoded = aside(|| Segment::decode(name, &frame));
+                    self.status().damaged.extend(decoded.is_err().then_some(name));
+                    Arc::new(decoded.map_err(defective)?)
+                }
             };
             if cache.len() == CACHED {
                 cache.pop_front();
             }
             cache.push_back(Arc::clone(&segment));
-            Ok::<_, ArchiveError>(segment)
+            Ok(segment)
         };
-        timeout_at(deadline, read).await.map_err(unreadable)?.map_err(unreadable)
+        timeout_at(deadline, read).await.map_err(unreadable)?
     }
 
     pub(crate) async fn end_of_entry(

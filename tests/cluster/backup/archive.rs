@@ -80,12 +80,12 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
     let request = v1::GetProofRequest { of: Some(Of::OldSize(300)), size: 1_100 };
     let proof = cluster.client(0).proof(request).await.expect("a proof");
     shell.answer(&format!("events compact --through {}", ends[2])).await;
-    let last = archived(&cluster).await;
     for node in &cluster.nodes {
         eventually("the tree is pruned", async || node.log().find("old leaves of the event tree")).await;
         assert_eq!(removed_through(node, &shell).await, ends[2]);
         assert_eq!(node.client().proof(request).await.expect("a proof"), proof);
     }
+    let last = archived(&cluster).await;
     audit(&shell).await;
     assert!(shell.answer("events prove 510").await.contains("proven"));
     let part = file(&shell, "part.jsonl");
@@ -110,6 +110,12 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
     altered[whole.len() / 2] ^= 1;
     fs::write(&path, altered).expect("written");
     shell.failure(&verify, 1, &[name, "altered"]).await;
+    let export = ["events", "export", "--endpoints", &cluster.nodes[0].client_address()];
+    eventually("a reader makes the node report the damage", async || {
+        crate::harness::run(&shell.directory, &export).await;
+        cluster.nodes[0].status(false).await.filter(|it| it.archive_failing && it.problem.contains("altered"))
+    })
+    .await;
     fs::remove_file(&path).expect("removed");
     shell.failure(&verify, 1, &[name, "is missing"]).await;
     reports(&cluster.nodes[0], name).await;
@@ -176,6 +182,7 @@ async fn events_stay_until_their_segment_is_read_back() {
     audit(&shell).await;
     fs::rename(&folder, file(&shell, "elsewhere")).expect("moved");
     reports(node, "has lost all events").await;
+    shell.failure("events export --timeout 2s", 1, &["has lost all events"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

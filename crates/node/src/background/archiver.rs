@@ -64,24 +64,19 @@ impl Archiver {
     fn has_work(&self, compacted: Revision) -> bool {
         let status = self.reader.status();
         let next = status.listed.as_ref().and_then(|(_, listing)| listing.find(status.verified + 1).ok());
-        status.problem.is_some() || next.map_or(status.verified + 1, |name| name.last) <= compacted
+        status.problem.is_some()
+            || !status.damaged.is_empty()
+            || next.map_or(status.verified + 1, |name| name.last) <= compacted
     }
 
     async fn round(&self, due: &mut Instant) -> Result<(), ArchiveError> {
         self.reader.clear_cache();
         let archive = Arc::new(Archive::open(&self.settings)?);
         let (removed, compacted) = (self.context.replica.removed_through()?, self.context.compacted_at());
-        let mut listing = self.list(&archive).await?;
+        let mut listing = self.list(&archive, removed).await?;
         let (reached, is_due) = (listing.reach(removed), *due <= Instant::now());
         let mut verified = self.reader.status().verified.clamp(removed, reached);
         self.reader.status().verified = verified;
-        let relied_on = self.context.replica.store().get(Space::Meta, DESTINATION)?;
-        if removed > 0
-            && relied_on.as_deref() == Some(self.reader.destination.as_bytes())
-            && listing.from(0).first().is_none_or(|oldest| oldest.first > removed)
-        {
-            return Err(format!("it has lost all events up to {removed}; is its volume mounted?").into());
-        }
         // A follower may have events that the leader had removed before the archive began.
         let is_lacking = reached < compacted;
         let writes = if self.context.raft.is_leader() {
@@ -91,7 +86,7 @@ impl Archiver {
         };
         if writes {
             self.append(&archive, &listing, removed).await?;
-            listing = self.list(&archive).await?;
+            listing = self.list(&archive, removed).await?;
         }
         let newest = self.context.state().revision();
         self.reader.status().archived = listing.reach(removed).min(newest);
@@ -113,11 +108,28 @@ impl Archiver {
         if unbroken < removed {
             listing.find(unbroken + 1)?;
         }
+        let damaged = self.reader.status().damaged.clone();
+        for name in damaged {
+            if listing.from(0).contains(&name) {
+                fetch(&archive, name).await?;
+            }
+            self.reader.status().damaged.remove(&name);
+        }
         Ok(())
     }
 
-    async fn list(&self, archive: &Arc<Archive>) -> Result<Arc<Listing>, ArchiveError> {
+    async fn list(&self, archive: &Arc<Archive>, removed: Revision) -> Result<Arc<Listing>, ArchiveError> {
         let listing = Arc::new(archive.list().await?);
+        let relied_on = self.context.replica.store().get(Space::Meta, DESTINATION)?;
+        if removed > 0
+            && relied_on.as_deref() == Some(self.reader.destination.as_bytes())
+            && listing.from(0).first().is_none_or(|oldest| oldest.first > removed)
+        {
+            // Without a listing, exports fail instead of beginning late.
+            let mut status = self.reader.status();
+            (status.listed, status.verified) = (None, removed);
+            return Err(format!("it has lost all events up to {removed}; is its volume mounted?").into());
+        }
         self.reader.status().listed = Some((Arc::clone(archive), Arc::clone(&listing)));
         Ok(listing)
     }
@@ -167,7 +179,7 @@ impl Archiver {
                     .iter()
                     .map(|Hash(hash)| hash.to_vec())
                     .collect(),
-                verifier_keys: vec![self.verifier_key.clone()],
+                verifier_keys: self.verifier_keys(),
             };
             let name = SegmentName { first, last };
             archive.put(name, aside(|| writer.end(trailer).compress())).await?;
@@ -176,6 +188,13 @@ impl Archiver {
             reached = listing.reach(last);
         }
         Ok(())
+    }
+
+    /// With those of the other voters, which may have signed an auditor's checkpoints.
+    fn verifier_keys(&self) -> Vec<String> {
+        let others = self.context.voters().into_iter().filter(|id| *id != self.context.id);
+        let keys = others.filter_map(|id| self.context.member(id)).map(|member| member.verifier_key);
+        [self.verifier_key.clone()].into_iter().chain(keys.filter(|key| !key.is_empty())).collect()
     }
 
     /// Reads the store itself: a compaction by hand hides events from readers before they are archived.
