@@ -20,7 +20,8 @@ peer.listen = "{peer}"
 http.listen = "{http}"
 disk.reserve_bytes = 16777216
 log.format = "json"
-backup = {{ destination = "{folder}/backups", interval_ms = 2000, keep = 2 }}
+# Each backup is an event, and the projections must catch up in between.
+backup = {{ destination = "{folder}/backups", interval_ms = 15000, keep = 2 }}
 archive = {{ destination = "{folder}/archive", interval_ms = 2000 }}
 # For its metrics; no alert uses it.
 channels = [{{ name = "ops", kind = "slack", url = "http://{http}/unused" }}]

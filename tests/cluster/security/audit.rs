@@ -16,7 +16,7 @@ async fn a_backup_is_recorded_with_its_principal_and_no_client_can_forge_the_eve
     let query = json!({"from_revision": 1, "filter": {"kinds": ["operation_recorded"]}});
     let page = admin.ok("ListEvents", query.clone()).await;
     let [event] = &page["events"].as_array().expect("events")[..] else { panic!("{page}") };
-    assert_eq!(event["principal"], "key:nightly");
+    assert_eq!(event["principal"], "nightly");
     assert_eq!(number(&event["operation_recorded"]["backup_revision"]), number(&event["revision"]) - 1);
 
     admin.ok("CreateScope", json!({"path": "acme"})).await;

@@ -8,15 +8,16 @@ use super::*;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_keyed_denials_refuses_only_its_tenant() {
     let (_cluster, admin) = closed(HTTP).await;
-    let scopes =
-        ["one", "two"].map(|path| [json!({"create_scope": {"path": path}}), set_quota(path, "memory_gb", 1)]);
+    let scopes = ["one", "two"].map(|path| {
+        [json!({"create_scope": {"path": path}}), json!({"set_quota": set_quota(path, "memory_gb", 1)})]
+    });
     admin.batch(json!(scopes.concat())).await;
     admin.ok("UpdateClusterSettings", json!({"settings": {"key_capacity": 30}})).await;
     let (one, two) = (admin.key("one", "consumer", "one").await, admin.key("two", "consumer", "two").await);
     let keyed = |scope: &str, amount: &str, key: u32| json!({"key": key.to_string(), "lines": [{"scope": scope, "resource": "memory_gb", "amount": amount}]});
     for key in 0..30 {
         let answer = one.call("Reserve", keyed("one", "2", key)).await;
-        assert_eq!(answer.body.to_string().contains("KEY_TABLE_FULL"), key >= 5, "{key}: {answer:?}");
+        assert_eq!(answer.body.to_string().contains("has used its share"), key >= 5, "{key}: {answer:?}");
     }
     two.ok("Reserve", keyed("two", "1", 0)).await;
 }
