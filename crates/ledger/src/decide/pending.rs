@@ -8,9 +8,9 @@ use super::quota::check_combination;
 use super::{automatic, overflow, policy};
 use crate::calendar::{Window, time_text};
 use crate::notes::{MAX_NOTES, Note};
-use crate::quota::{Planned, Quota, Scheduled};
+use crate::quota::{Planned, PolicyField, Quota, Scheduled};
 use crate::tree::ChildPolicy;
-use crate::{Limit, LogTime, Policy, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::{Amount, Limit, LogTime, Policy, Rejection, ResourceId, Scope, ScopeId, State};
 
 /// Most quotas with a deadline that are searched for conflicts, besides ancestors.
 const MAX_SEARCHED: usize = 256;
@@ -26,9 +26,11 @@ pub(super) fn outcome(
     let is_binding = is_binding(state, scope, resource, item, &new);
     let new = match new.limit {
         Limit::Amount(limit) if is_binding && policy::check(&new).is_err() => {
-            let mut timing = new.timing().clone();
-            timing.autoscale.take_if(|autoscale| limit > autoscale.max);
-            automatic::fitted(&Policy::with_timing(new.limit, new.terms().clone(), timing), limit)
+            let present = scope.quota(resource).map_or(&new, |quota| &quota.policy);
+            let limit_alone = present.changed(&new, Some(&[PolicyField::Limit, PolicyField::Overcommit]));
+            Some(fitted(&new, limit))
+                .filter(|new| policy::check(new).is_ok())
+                .unwrap_or_else(|| fitted(&limit_alone, limit))
         }
         _ => new,
     };
@@ -38,6 +40,13 @@ pub(super) fn outcome(
     }
     overflow::check_policy(state, scope, resource, &new)?;
     Ok(new)
+}
+
+fn fitted(policy: &Policy, limit: Amount) -> Policy {
+    let fitted = automatic::fitted(policy, limit);
+    let mut timing = fitted.timing().clone();
+    timing.autoscale.take_if(|_| fitted.check_autoscale().is_err());
+    Policy::with_timing(fitted.limit, fitted.terms().clone(), timing)
 }
 
 fn is_binding(state: &State, scope: &Scope, resource: ResourceId, item: &Scheduled, new: &Policy) -> bool {

@@ -172,6 +172,7 @@ scripts! {
     a_burst_goes_over_the_limit_for_a_while: "burst",
     overcommit_multiplies_the_limit: "overcommit",
     a_policy_makes_sense_together: "policy_checks",
+    a_scheduled_cut_outlives_the_rest_of_its_patch: "stale_patch",
     a_patch_changes_what_it_names: "patch",
     limits_of_children_relate_to_those_above_as_their_tree_says: "child_policies",
     a_limit_below_use_is_refused_frozen_or_drained: "on_reduce",

@@ -102,9 +102,14 @@ impl World {
         let is_cut = is_change
             && self.version >= 14
             && policy.effective().is_some_and(|new| self.base(place).map_or(fits_above, |old| new < old));
-        if is_cut && policy.check("").is_err() {
-            (policy.soft, policy.burst, policy.max_burst_ms) =
-                (policy.soft.min(policy.effective()), None, None);
+        let mut limit_alone = self.quotas[place].policy.clone();
+        (limit_alone.cap, limit_alone.overcommit) = (policy.cap, policy.overcommit);
+        for mut fitted in [policy.clone(), limit_alone] {
+            if is_cut && policy.check("").is_err() {
+                (fitted.soft, fitted.burst, fitted.max_burst_ms) =
+                    (fitted.soft.min(fitted.effective()), None, None);
+                *policy = fitted;
+            }
         }
         let is_sound = next.quotas[place].policy.check("").map_err(|_| limit_conflict(place, place));
         let within_bounds = self.check_policy_bounds(place, &next.quotas[place].policy);
