@@ -197,6 +197,16 @@ impl Process {
         let line = format!("kill -{name} {}", self.0.id());
         let done = Command::new("sh").args(["-c", &line]).status().expect("run a shell");
         assert!(done.success(), "{line}: {done}");
+        // SIGSTOP is asynchronous: on a busy machine, threads go on until the one that got it is scheduled.
+        while name == "STOP" && self.has_live_thread() {
+            std::thread::yield_now();
+        }
+    }
+
+    fn has_live_thread(&self) -> bool {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.0.id())).into_iter().flatten().flatten();
+        let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+        stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'S', 'D'])))
     }
 
     /// How it ended, if it did.
