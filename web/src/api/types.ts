@@ -386,7 +386,7 @@ export interface Event {
   resized?: { hold_id: number; origin?: HoldOrigin };
   rejected?: { command: string; rejection?: Rejection };
   unchanged?: { command: string };
-  operation_recorded?: { kind: string; node_id: number; unconfirmed?: boolean };
+  operation_recorded?: { kind?: string; node_id: number; unconfirmed?: boolean };
   events_compacted?: { through_revision: number };
   cluster_upgraded?: { version: number };
   access_changed?: AccessChanged;
