@@ -6,10 +6,12 @@
 use super::Replay;
 use super::overlay::{putting, resolved};
 use crate::automation::{AutomationChange, AutomationEvent, RuleApplied, Source};
-use crate::command::{CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, UpdateResource};
+use crate::command::{
+    CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, SetPrice, UpdateResource,
+};
 use crate::event::Touched;
 use crate::quota::Planned;
-use crate::{Body, Command, Event, Policy, as_said};
+use crate::{Body, Command, Event, Policy, ResourceKind, as_said};
 
 impl Replay {
     /// `event` is one of those of `command`, which took effect.
@@ -50,10 +52,21 @@ impl Replay {
                 let resource = self.actual.resource(*resource).name.clone();
                 self.force(&Command::CancelSchedule(CancelSchedule { scope, resource, id, if_version: None }))
             }
-            Body::QuotaLocked { .. }
-            | Body::QuotaUnlocked { .. }
-            | Body::QuotaReset { .. }
-            | Body::PriceSet { .. } => self.force(&unconditional(command)),
+            Body::QuotaLocked { .. } | Body::QuotaUnlocked { .. } | Body::QuotaReset { .. } => {
+                self.force(&unconditional(command))
+            }
+            Body::PriceSet { step, names, .. } => {
+                let (resource, scope, into) = (**names).clone();
+                let kind = self.fork.state.resource(self.fork.state.resource_id(&resource)?).kind;
+                self.force(&Command::SetPrice(Box::new(SetPrice {
+                    resource,
+                    scope,
+                    into,
+                    amount: step.amount,
+                    per_hour: kind == ResourceKind::Capacity,
+                    effective_at: Some(step.from.max(self.fork.now)),
+                })))
+            }
             Body::DenialsCounted { counts } => {
                 self.report.counted_denials = counts
                     .iter()

@@ -115,6 +115,16 @@ impl History {
 }
 
 #[tokio::test]
+async fn the_prices_of_a_recorded_plan_are_charged() {
+    let mut history = History::new().await;
+    let scopes = |dollars| json!([{"path": "shop", "quotas": [quotas("api_calls", 9)[0], quotas("cost_usd", dollars)[0]]}]);
+    history.apply(&json!({"scopes": scopes(9), "prices": [{"resource": "api_calls", "amount": "2"}]})).await;
+    history.take(lines("shop", "api_calls", 3)).await.expect("room");
+    assert_eq!(counts(&history.under(json!({"scopes": scopes(6)})).await), [0, 0, 0]);
+    assert_eq!(counts(&history.under(json!({"scopes": scopes(5)})).await), [1, 0, 0]);
+}
+
+#[tokio::test]
 async fn a_lower_limit_denies_and_recorded_changes_do_not_undo_it() {
     let mut history = History::new().await;
     let first = history.take(instances(4)).await.expect("room");
