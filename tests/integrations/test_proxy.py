@@ -142,7 +142,13 @@ def test_a_proxy_neither_lends_nor_replaces_a_client_certificate(tmp_path: Path)
 
         nodes.kill()
         config = tmp_path / "node1.toml"
-        config.write_text(config.read_text().replace("[tls]", "[tls]\nrequire_client_certificate = true"))
+        trusting = config.read_text()
+        config.write_text(trusting.replace('"127.0.0.1", "10.0', '"10.0'))
+        nodes.start()
+        assert requests.get(url, cert=pair, verify=f"{tmp_path}/ca.pem", timeout=PATIENCE).status_code == 200
+
+        nodes.kill()
+        config.write_text(trusting.replace("[tls]", "[tls]\nrequire_client_certificate = true"))
         nodes.start()
         assert get(nodes, "/api/v1/resources", HTTPS | {"Authorization": f"Bearer {token}"}) == 401
 

@@ -14,12 +14,13 @@ async fn a_backup_is_recorded_with_its_principal_and_no_client_can_forge_the_eve
         assert!(answer.body.to_string().contains("leader"), "{answer:?}");
     }
     let query = json!({"from_revision": 1, "filter": {"kinds": ["operation_recorded"]}});
-    let page = admin.ok("ListEvents", query.clone()).await;
+    let page = admin.ok("ListEvents", query).await;
     let [event] = &page["events"].as_array().expect("events")[..] else { panic!("{page}") };
     assert_eq!(event["principal"], "nightly");
     assert_eq!(number(&event["operation_recorded"]["backup_revision"]), number(&event["revision"]) - 1);
 
     admin.ok("CreateScope", json!({"path": "acme"})).await;
-    let page = admin.key("tenant", "admin", "acme").await.call("ListEvents", query).await;
-    assert!(!page.body.to_string().contains("nightly"), "{page:?}");
+    let tenant = admin.key("tenant", "admin", "acme").await;
+    let page = tenant.ok("ListEvents", json!({"from_revision": 1})).await.to_string();
+    assert!(page.contains("scope_created") && !page.contains("nightly"), "{page}");
 }
