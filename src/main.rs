@@ -106,7 +106,7 @@ async fn serve(
         net,
         rng: Arc::new(SystemRng),
     };
-    server::run_with(settings, parts, stop).await
+    server::run_boxed(settings, parts, Box::pin(stop)).await
 }
 
 fn fail(message: &str) -> ExitCode {

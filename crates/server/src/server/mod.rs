@@ -20,6 +20,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use futures_util::future::try_join;
 use futures_util::{FutureExt as _, Stream};
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -119,6 +120,17 @@ pub enum ServerError {
 /// Runs a node until `stop` completes or something breaks.
 pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
     run_with(config.into(), parts, stop).await
+}
+
+/// As [`run_with`], but compiled in this crate: the program would otherwise get a second copy of the generic code
+/// of Raft, HTTP/2 and protobuf.
+#[inline(never)]
+pub fn run_boxed(
+    settings: Settings,
+    parts: Parts,
+    stop: LocalBoxFuture<'_, ()>,
+) -> LocalBoxFuture<'_, Result<(), ServerError>> {
+    Box::pin(run_with(settings, parts, stop))
 }
 
 /// As [`run`], with the optional sections of the configuration.
