@@ -2,7 +2,10 @@
 
 use quorate_ledger::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use quorate_ledger::bounds::MAX_HOURLY;
+use quorate_ledger::itemization::{CreditPayment, Itemization, LineItem};
 use quorate_ledger::price::{PriceKey, PriceStep};
+use quorate_ledger::price_list::PriceEntry;
+use quorate_ledger::rows::Row;
 use quorate_ledger::{ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
@@ -123,4 +126,62 @@ pub(super) fn decode_prices(
         decode_price_key(row.resource_id, row.scope_id, row.budget_id, decimals)?,
         steps.collect::<Result<_, _>>()?,
     ))
+}
+
+pub(super) fn encode_entry(key: PriceKey, number: u32, entry: &PriceEntry) -> storage::PriceEntryRow {
+    storage::PriceEntryRow {
+        prices: Some(encode_prices(key, &entry.steps)),
+        number,
+        labels: encode_labels(&entry.labels),
+    }
+}
+
+pub(super) fn decode_entry(row: storage::PriceEntryRow, decimals: Decimals<'_>) -> Result<Row, Corrupt> {
+    let (key, steps) = decode_prices(&crate::required(row.prices, WHAT, "prices")?, decimals)?;
+    let labels = labels("labels", row.labels).map_err(Corrupt::from_malformed(WHAT))?;
+    Ok(Row::PriceEntry(key, row.number, PriceEntry { labels, steps }))
+}
+
+pub(super) fn encode_itemization(itemization: &Itemization) -> v1::Itemization {
+    let item = |&LineItem { key, quantity, unit_price, cost }| v1::LineItem {
+        scope_id: key.scope.0,
+        priced_id: key.priced.0,
+        budget_id: key.budget.0,
+        quantity: number::write(quantity),
+        unit_price: number::write(unit_price),
+        cost: number::write(cost),
+    };
+    let payment = |&CreditPayment { scope, resource, amount }| v1::CreditPayment {
+        scope_id: scope.0,
+        resource_id: resource.0,
+        amount: number::write(amount),
+    };
+    v1::Itemization {
+        items: itemization.items.iter().map(item).collect(),
+        payments: itemization.payments.iter().map(payment).collect(),
+        hold_id: itemization.actual_of.unwrap_or_default(),
+    }
+}
+
+pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemization, Corrupt> {
+    let item = |item: &v1::LineItem| {
+        Ok(LineItem {
+            key: cost_key(item.scope_id, item.priced_id, item.budget_id),
+            quantity: decode_number(&item.quantity)?,
+            unit_price: decode_number(&item.unit_price)?,
+            cost: decode_number(&item.cost)?,
+        })
+    };
+    let payment = |payment: &v1::CreditPayment| {
+        Ok(CreditPayment {
+            scope: ScopeId(payment.scope_id),
+            resource: ResourceId(payment.resource_id),
+            amount: decode_number(&payment.amount)?,
+        })
+    };
+    Ok(Itemization {
+        items: message.items.iter().map(item).collect::<Result<_, Corrupt>>()?,
+        payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
+        actual_of: Some(message.hold_id).filter(|id| *id > 0),
+    })
 }

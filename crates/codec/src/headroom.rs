@@ -15,7 +15,8 @@ pub fn room(state: &State, scope: &Scope, resource: ResourceId, now: LogTime) ->
     }
     let below_ceiling = view::ceiling(state, quota, now).map(|ceiling| ceiling.amount.saturating_sub(taken));
     let tokens = quota.tokens_at(now).map(|tokens| tokens.available());
-    below_ceiling.into_iter().chain(tokens).min().filter(|_| quota.is_enforced())
+    let caps = state.cap_rooms(scope.id, account, now).map(|(.., room)| taken.total(room));
+    below_ceiling.into_iter().chain(tokens).chain(caps).min().filter(|_| quota.is_enforced())
 }
 
 #[derive(Debug, Default)]

@@ -92,6 +92,10 @@ fn times(message: &mut Message) -> Vec<(&'static str, &mut u64, &mut u64)> {
         Message::SetPrice(message) => {
             vec![("effective_at_ms", &mut message.effective_at_ms, &mut message.effective_from_now_ms)]
         }
+        Message::AddCredit(message) => vec![
+            ("from_ms", &mut message.from_ms, &mut message.start_from_now_ms),
+            ("until_ms", &mut message.until_ms, &mut message.until_from_now_ms),
+        ],
         Message::CreateBooking(message) => vec![
             ("start_ms", &mut message.start_ms, &mut message.start_from_now_ms),
             ("end_ms", &mut message.end_ms, &mut message.end_from_now_ms),

@@ -32,6 +32,9 @@
 //! | 6 | billing, booking, principal | 255, then 2, 3 or 4; the id of the hold, booking or principal, 8 bytes |
 //! | 6 | history of a path | 255, 5; scope + 1 or 0, 8 bytes |
 //! | 6 | rules, autoscaling, alerts | 255, 6; the kind of entry, 1 byte; scope and resource, 4 bytes each; id, 8 bytes; 0 where it has none |
+//! | 6 | lots, credit | 255, then 7 or 10; scope and resource, 4 bytes each; the number of the credit, 4 bytes |
+//! | 6 | receipt, expired hold | 255, then 8 or 11; the id of the hold, 8 bytes |
+//! | 6 | prices for labels | 255, 9; as for prices; the number of the entry, 4 bytes |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -47,6 +50,7 @@ use std::ops::RangeInclusive;
 
 use quorate_ledger::automation::EntryKey;
 use quorate_ledger::key::KeySlot;
+use quorate_ledger::price::PriceKey;
 use quorate_ledger::rows::RowKey;
 use quorate_ledger::{HoldId, RequestId, Revision};
 
@@ -108,6 +112,11 @@ fn automation(key: EntryKey) -> Vec<u8> {
     [&[kind][..], &scope.to_be_bytes(), &resource.to_be_bytes(), &id.to_be_bytes()].concat()
 }
 
+fn price(key: PriceKey) -> Vec<u8> {
+    let scope = key.scope.map_or(0, |scope| u64::from(scope.0) + 1);
+    [&key.resource.0.to_be_bytes()[..], &scope.to_be_bytes(), &key.budget.0.to_be_bytes()].concat()
+}
+
 /// The key of the record with a row.
 pub fn record(key: RowKey) -> Vec<u8> {
     let (tag, rest): (u8, &[&[u8]]) = match &key {
@@ -118,15 +127,7 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Scope(id) => (4, &[&id.0.to_be_bytes()]),
         RowKey::Account(scope, resource) => (5, &[&scope.0.to_be_bytes(), &resource.0.to_be_bytes()]),
         RowKey::Transfer(id) => (6, &[&id.to_be_bytes()]),
-        RowKey::Price(key) => (
-            6,
-            &[
-                &[0xFF, 1],
-                &key.resource.0.to_be_bytes(),
-                &key.scope.map_or(0, |scope| u64::from(scope.0) + 1).to_be_bytes(),
-                &key.budget.0.to_be_bytes(),
-            ],
-        ),
+        RowKey::Price(key) => (6, &[&[0xFF, 1], &price(*key)]),
         RowKey::Billing(id) => (6, &[&[0xFF, 2], &id.to_be_bytes()]),
         RowKey::Booking(id) => (6, &[&[0xFF, 3], &id.to_be_bytes()]),
         RowKey::Principal(id) => (6, &[&[0xFF, 4], &id.to_be_bytes()]),
@@ -138,6 +139,11 @@ pub fn record(key: RowKey) -> Vec<u8> {
             (6, &[&[0xFF, 7], &scope.0.to_be_bytes(), &resource.0.to_be_bytes()])
         }
         RowKey::Receipt(id) => (6, &[&[0xFF, 8], &id.to_be_bytes()]),
+        RowKey::PriceEntry(key, number) => (6, &[&[0xFF, 9], &price(*key), &number.to_be_bytes()]),
+        RowKey::Credit(scope, resource, number) => {
+            (6, &[&[0xFF, 10], &scope.0.to_be_bytes(), &resource.0.to_be_bytes(), &number.to_be_bytes()])
+        }
+        RowKey::Unsettled(id) => (6, &[&[0xFF, 11], &id.to_be_bytes()]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),

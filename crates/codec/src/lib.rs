@@ -19,6 +19,7 @@ mod booking;
 pub mod command;
 mod cost;
 pub mod counted;
+pub mod credit;
 pub mod digest;
 pub mod event;
 pub mod familiar;

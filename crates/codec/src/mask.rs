@@ -6,7 +6,7 @@ use quorate_proto::{FieldMask, v1};
 
 /// The mask that names these fields.
 pub(super) fn encode(fields: &[PolicyField]) -> FieldMask {
-    let named = PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| fields.contains(field));
+    let named = PolicyField::named().filter(|(field, _)| fields.contains(field));
     FieldMask { paths: named.map(|(_, name)| name.to_owned()).collect() }
 }
 
@@ -16,9 +16,9 @@ pub(super) fn decode(what: &str, mask: Option<&FieldMask>) -> Result<Option<Vec<
         return Ok(None);
     };
     let field = |path: &String| {
-        let known = PolicyField::WITH_TIMING.into_iter().find(|(_, name)| name == path);
+        let known = PolicyField::named().find(|(_, name)| name == path);
         known.map(|(field, _)| field).ok_or_else(|| {
-            let names: Vec<_> = PolicyField::WITH_TIMING.into_iter().map(|(_, name)| name).collect();
+            let names: Vec<_> = PolicyField::named().map(|(_, name)| name).collect();
             let problem = format!("names {path:?}, which is not one of {}", names.join(", "));
             Malformed::new(what, problem)
         })
@@ -53,6 +53,8 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::Rate => policy.rate.clone_from(&said.rate),
             PolicyField::RateBurst => policy.rate_burst.clone_from(&said.rate_burst),
             PolicyField::CountDenials => policy.count_denials = said.count_denials,
+            PolicyField::Caps => policy.caps.clone_from(&said.caps),
+            PolicyField::RateRefund => policy.rate_refund = said.rate_refund,
             PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
         }
     }

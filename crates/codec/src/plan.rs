@@ -71,8 +71,17 @@ fn supplement(message: &v1::Plan) -> Result<Supplement, Malformed> {
         items.iter().enumerate().map(one).collect()
     }
     let price = |price: &v1::PlannedPrice| {
-        let v1::PlannedPrice { resource, scope, amount, per_hour, into } = price.clone();
-        timed::price(&v1::SetPriceRequest { resource, scope, amount, per_hour, into, ..Default::default() })
+        let v1::PlannedPrice { resource, scope, amount, per_hour, per_million, labels, into } = price.clone();
+        timed::price(&v1::SetPriceRequest {
+            resource,
+            scope,
+            amount,
+            per_hour,
+            per_million,
+            labels,
+            into,
+            ..Default::default()
+        })
     };
     let quota = |quota: &v1::QuotaName| {
         Ok(QuotaName { scope: path("scope", &quota.scope)?, resource: name("resource", &quota.resource)? })
@@ -91,9 +100,9 @@ pub fn add_supplement(message: &mut v1::Plan, supplement: &Supplement) {
         resource: quota.resource.to_string(),
     };
     message.prices.extend(supplement.prices.iter().map(|price| {
-        let v1::SetPriceRequest { resource, scope, amount, per_hour, into, .. } =
+        let v1::SetPriceRequest { resource, scope, amount, per_hour, per_million, labels, into, .. } =
             timed::encode_set_price(price);
-        v1::PlannedPrice { resource, scope, amount, per_hour, into }
+        v1::PlannedPrice { resource, scope, amount, per_hour, per_million, labels, into }
     }));
     message.absent_quotas.extend(supplement.absent.iter().map(quota));
     message.oversubscribed_quotas.extend(supplement.oversubscribed.iter().map(quota));

@@ -48,6 +48,7 @@ pub(super) fn decode_new_terms(field: &str, message: &v1::Policy) -> Result<NewP
         max_ttl_ms: duration(message.max_ttl_ms),
         allow_transfer: message.allow_transfer,
         timing: timing::decode(field, message)?,
+        pacing: timing::decode_pacing(field, message)?,
     };
     policy.checked(&format!("{field}."))
 }
@@ -67,7 +68,7 @@ pub fn encode_new(policy: &NewPolicy) -> v1::Policy {
         default_ttl_ms: policy.default_ttl_ms.unwrap_or_default(),
         max_ttl_ms: policy.max_ttl_ms.unwrap_or_default(),
         allow_transfer: policy.allow_transfer,
-        ..timing::encode(&policy.timing)
+        ..timing::encode(policy)
     }
 }
 
@@ -99,8 +100,8 @@ pub(super) fn write(fields: &mut Writer<'_>, policy: &Policy) {
     fields.number(9, said.default_ttl_ms.unwrap_or_default());
     fields.number(10, said.max_ttl_ms.unwrap_or_default());
     fields.number(11, said.allow_transfer);
-    if said.timing != Timing::NONE {
-        fields.fields(&timing::encode(&said.timing));
+    if said.timing != Timing::NONE || !said.pacing.is_empty() {
+        fields.fields(&timing::encode(&said));
     }
 }
 
@@ -126,7 +127,12 @@ pub(super) fn decode(
         max_ttl_ms: said.max_ttl_ms,
         allow_transfer: said.allow_transfer,
     };
-    Ok(Policy::with_timing(limit, terms, said.timing.try_map(|_, number| amount(number))?))
+    Ok(Policy::with_pacing(
+        limit,
+        terms,
+        said.timing.try_map(|_, number| amount(number))?,
+        said.pacing.try_map(amount)?,
+    ))
 }
 
 /// Reads a limit; `field` names it in errors.

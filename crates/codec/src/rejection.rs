@@ -422,6 +422,7 @@ pub(super) fn encode_rule(rule: Rule) -> v1::Rule {
         Rule::Rate => v1::Rule::Rate,
         Rule::Booked => v1::Rule::Booked,
         Rule::Hidden => v1::Rule::Hidden,
+        Rule::Cap => v1::Rule::Cap,
     }
 }
 
@@ -433,6 +434,7 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
         Ok(v1::Rule::SoftLimit) => Ok(Rule::SoftLimit),
         Ok(v1::Rule::PeriodLimit) => Ok(Rule::PeriodLimit),
         Ok(v1::Rule::Rate) => Ok(Rule::Rate),
+        Ok(v1::Rule::Cap) => Ok(Rule::Cap),
         Ok(v1::Rule::Booked) => Ok(Rule::Booked),
         Ok(v1::Rule::Unspecified | v1::Rule::Hidden) | Err(_) => {
             Err(Corrupt::new(WHAT, format!("{rule} is no rule")))

@@ -1,8 +1,10 @@
 //! The period and the rate of a policy, and what a quota counts of them.
 
 use quorate_ledger::bounds::MAX_DEFICIT;
-use quorate_ledger::calendar::{Anchor, Every, Zone, parse_span, span_text};
+use quorate_ledger::calendar::{Anchor, Every, Window, Zone, parse_span, span_text};
+use quorate_ledger::command::NewPolicy;
 use quorate_ledger::meter::{Bucket, Meter, PeriodUse};
+use quorate_ledger::pacing::{Cap, CapUse, Pacing};
 use quorate_ledger::timing::{Rate, Timing};
 use quorate_ledger::{Malformed, ResourceId};
 use quorate_proto::storage::v1 as storage;
@@ -46,6 +48,24 @@ pub(super) fn decode(field: &str, message: &v1::Policy) -> Result<Timing<Decimal
     })
 }
 
+pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<Decimal>, Malformed> {
+    let cap = |(at, text): (usize, &String)| {
+        let field = format!("{field}.caps[{at}]");
+        let (amount, every) = text
+            .split_once('/')
+            .ok_or_else(|| Malformed::new(&field, format!("is {text:?}, not a cap like 20/day")))?;
+        Ok(Cap {
+            amount: number::parse(&field, amount)?,
+            every: Every::parse(every)
+                .map_err(|problem| Malformed::new(&field, format!("has a window that {problem}")))?,
+        })
+    };
+    Ok(Pacing {
+        caps: message.caps.iter().enumerate().map(cap).collect::<Result<_, Malformed>>()?,
+        rate_refund: message.rate_refund,
+    })
+}
+
 pub(super) fn decode_zone(name: &str, rule: &str) -> Result<Option<Zone>, String> {
     said(name).map(|name| Zone::new(name, rule)).transpose()
 }
@@ -56,7 +76,7 @@ pub(super) fn encode_zone(zone: Option<&Zone>) -> (String, String) {
 }
 
 /// A policy with these fields alone.
-pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
+pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy {
     let (tz, tz_rule) = encode_zone(timing.zone.as_ref());
     let rate = |Rate { amount, per_ms }| format!("{}/{}", number::write(amount), span_text(per_ms));
     v1::Policy {
@@ -69,6 +89,8 @@ pub(super) fn encode(timing: &Timing<Decimal>) -> v1::Policy {
         rate: timing.rate.map(rate).unwrap_or_default(),
         rate_burst: timing.rate_burst.map(number::write).unwrap_or_default(),
         count_denials: timing.count_denials,
+        caps: pacing.caps.iter().map(|cap| format!("{}/{}", number::write(cap.amount), cap.every)).collect(),
+        rate_refund: pacing.rate_refund,
         autoscale: timing.autoscale.as_deref().map(encode_autoscale).map(Box::new),
         ..Default::default()
     }
@@ -120,4 +142,24 @@ pub(super) fn decode_meter(
     meter.bucket = Bucket { deficit, at: row.deficit_at_ms };
     (meter.denials, meter.exhausted) = (row.denials, row.exhausted);
     Ok(meter)
+}
+
+pub(super) fn encode_cap(CapUse { window, used }: &CapUse) -> storage::PeriodRow {
+    storage::PeriodRow {
+        start_ms: window.start,
+        end_ms: window.end,
+        used: used.to_string(),
+        ..Default::default()
+    }
+}
+
+pub(super) fn decode_cap(
+    row: &storage::PeriodRow,
+    resource: ResourceId,
+    decimals: Decimals<'_>,
+) -> Result<CapUse, Corrupt> {
+    Ok(CapUse {
+        window: Window { start: row.start_ms, end: row.end_ms },
+        used: decode_total(WHAT, &row.used, resource, decimals)?,
+    })
 }

@@ -69,6 +69,7 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         granted: granted.iter().flatten().map(|amount| number::write(*amount)).collect(),
         warnings: warnings.iter().map(rejection::encode_blocking).collect(),
         parts: parts.iter().map(encode_grant).collect(),
+        charged: grant.charged().map(number::write).unwrap_or_default(),
         notes: grant.notes().iter().map(note).collect(),
     }
 }
@@ -92,6 +93,9 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
             text: note.text,
         })
     };
+    let charged =
+        (!message.charged.is_empty()).then(|| rejection::decode_number(&message.charged)).transpose()?;
     Ok(Grant::new(what, details)
+        .with_charged(charged)
         .with_notes(message.notes.into_iter().map(note).collect::<Result<_, Corrupt>>()?))
 }

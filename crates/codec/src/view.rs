@@ -64,6 +64,7 @@ pub fn quota_for(
     let account = scope.account(resource)?;
     let quota = account.quota.as_ref()?;
     let standing = state.standing(scope.id, account, now);
+    let amount = |units| account.used.total(units).to_string();
     let clocks = quota.clocks_now(now);
     let clock = |clock: Option<_>, kind| clock.map(|clock| policy::encode_clock(clock, quota.ends(kind)));
     Some(v1::Quota {
@@ -95,6 +96,21 @@ pub fn quota_for(
             full_at_ms: tokens.fits_at(tokens.burst.units()).filter(|time| *time > now).unwrap_or(0),
         }),
         denials_counted: quota.meter().denials,
+        caps: state
+            .cap_rooms(scope.id, account, now)
+            .map(|(cap, current, room)| v1::CapWindow {
+                window: cap.every.to_string(),
+                limit: cap.amount.to_string(),
+                used: current.used.to_string(),
+                available: amount(room),
+                end_ms: current.window.end,
+            })
+            .collect(),
+        credits: quota.credits_at(now).filter(|credits| credits.is_funded).map(|credits| v1::CreditBalance {
+            balance: amount(credits.balance),
+            paid: amount(credits.paid),
+            debt: amount(credits.debt + credits.arrears),
+        }),
     })
 }
 
@@ -221,6 +237,7 @@ pub fn price(state: &State, key: PriceKey, step: &PriceStep, is_current: bool) -
         per_hour: resource.kind == ResourceKind::Capacity,
         effective_at_ms: step.from,
         current: is_current,
+        ..Default::default()
     }
 }
 

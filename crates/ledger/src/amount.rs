@@ -167,6 +167,12 @@ impl Amount {
         self.units() == 0
     }
 
+    /// So many units at its scale, which may be negative.
+    pub(crate) fn signed(self, units: i128) -> Decimal {
+        let number = self.total(units.abs()).number();
+        if units < 0 { -number } else { number }
+    }
+
     /// The number without trailing zeros. A total of over 28 digits loses its last decimals; `to_string` has them all.
     pub fn number(self) -> Decimal {
         let without = |cut: u8| number_of(self.units() / 10i128.pow(cut.into()), self.scale() - cut);

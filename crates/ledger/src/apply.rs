@@ -117,7 +117,7 @@ impl<'a> Applying<'a> {
                 continue;
             }
             let (before, first) = (state.revision(), events.len());
-            let verdict = carry_out(state, *now, request, asker.as_deref(), events);
+            let mut verdict = carry_out(state, *now, request, asker.as_deref(), events);
             if let Err(denial) = &verdict
                 && state.revision() == before
             {
@@ -127,15 +127,17 @@ impl<'a> Applying<'a> {
                 continue;
             }
             let kept = match &verdict {
-                Ok(grant) if !state.notes.is_empty() => Ok(grant.without_notes()),
+                Ok(grant) if !grant.is_plain() => Ok(grant.without_notes()),
                 verdict => verdict.clone(),
             };
             if let Command::Keyed(keyed) = &request.command {
                 state.remember_key(&keyed.key, keyed.fingerprint, kept.clone());
             }
             state.remember(remembered, kept);
-            outcomes.push(Outcome { revision: state.revision(), replayed: false, verdict });
+            let revision = state.revision();
             reactor.follow(state, *now, events, first);
+            state.note_clamps(&mut verdict, &events[first..]);
+            outcomes.push(Outcome { revision, replayed: false, verdict });
         }
         events
     }
@@ -177,6 +179,7 @@ pub fn preview_with<T>(
     });
     applied.outcomes.push(outcome);
     Reactor::for_preview().follow(state, now, &mut applied.events, 0);
+    state.note_clamps(&mut applied.outcomes[0].verdict, &applied.events);
     let seen = look(state, &applied);
     state.roll_back();
     state.changed.truncate(changed);
@@ -285,8 +288,11 @@ pub(super) fn happened_as<'a>(
         body: decision.body,
         touched: decision.touched,
     });
-    let event = events.last().expect("an event was pushed");
-    state.fold(event);
+    let event = events.last_mut().expect("an event was pushed");
+    let payments = state.fold(event);
+    if !payments.is_empty() {
+        event.body.itemization_mut().payments = payments;
+    }
     event
 }
 

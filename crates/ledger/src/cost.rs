@@ -85,10 +85,15 @@ impl State {
             Cost::Ledger => scan,
         };
         let prices = match command {
-            Command::ApplyWithGrants(plan) => plan.supplement().prices.len(),
+            Command::ApplyWithGrants(plan) => plan
+                .supplement()
+                .prices
+                .iter()
+                .map(|price| if price.entry.is_some() { 1 } else { scan })
+                .sum(),
             _ => 0,
         };
-        let effort = effort + prices * scan;
+        let effort = effort + prices;
         let may_assign = self.automation.has_rules()
             && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)

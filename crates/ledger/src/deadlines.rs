@@ -60,6 +60,8 @@ impl State {
                 let loan = &self.transfers[&id];
                 [loan.from, loan.to].into_iter().any(|side| self.is_periodic(side, loan.resource))
             }
+            // Holds pin the cost that they accrued before the expiry, and no more.
+            Due::Credit(..) => true,
             _ => false,
         };
         self.policy_deadlines

@@ -13,12 +13,15 @@ use super::billing::Costing;
 use super::booking::{BookingEnd, BookingId};
 use super::calendar::Window;
 use super::command::AuditedOperation;
+use super::credit::CreditEvent;
 use super::epoch::EpochCause;
 use super::hold::{HoldId, Origin, Tags};
+use super::itemization::{Itemization, ItemizedCost, LineItem};
 use super::key::KeyedCause;
 use super::labels::Labels;
 use super::name::{Name, Path};
 use super::price::{PriceKey, PriceStep};
+use super::price_list::PriceListed;
 use super::quota::{ClockKind, Clocks, Limit, Lock, Policy, Scheduled};
 use super::rejection::{Blocking, QuotaName, Rejection};
 use super::request::{Fingerprint, RequestId};
@@ -535,12 +538,21 @@ pub enum Body {
     Automation(Box<AutomationEvent>),
     /// Another body, with what prices and bookings add to it.
     Annotated(Box<Annotated>),
+    /// Only as the body of an [`Annotated`]; [`Body::plain`] unwraps both.
+    #[doc(hidden)]
+    Itemized(Box<(Body, Itemization)>),
+    /// A credit was added, started, expired or voided.
+    #[doc(hidden)]
+    Credit(Box<CreditEvent>),
+    /// A price for labels was set, or the requirement of a price.
+    #[doc(hidden)]
+    PriceListed(Box<PriceListed>),
 }
 
 /// A body with what prices and bookings add to it: at least one of these.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Annotated {
-    /// Never annotated itself.
+    /// Never annotated itself. Read it through [`Body::plain`].
     pub body: Body,
     /// What it cost.
     pub cost: Option<Costing>,
@@ -565,14 +577,26 @@ impl Body {
     #[inline]
     pub fn plain(&self) -> &Self {
         match self {
-            Self::Annotated(annotated) => &annotated.body,
+            Self::Annotated(annotated) => match &annotated.body {
+                Self::Itemized(itemized) => &itemized.0,
+                body => body,
+            },
             body => body,
         }
     }
 
     #[inline]
-    pub(super) fn with_cost(self, cost: Option<Costing>) -> Self {
-        Annotated { body: self, cost, booking: None, broken: Vec::new() }.into_body()
+    pub(super) fn with_cost(self, cost: Option<ItemizedCost>) -> Self {
+        let (cost, items) = cost.unzip();
+        Annotated { body: self, cost, booking: None, broken: Vec::new() }.into_body().with_items(items)
+    }
+
+    #[inline]
+    pub(super) fn with_items(mut self, items: Option<Vec<LineItem>>) -> Self {
+        if let Some(items) = items.filter(|items| !items.is_empty()) {
+            self.itemization_mut().items = items;
+        }
+        self
     }
 }
 

@@ -13,7 +13,7 @@ use super::scope::{Scope, ScopeId};
 use super::state::State;
 use super::template::Template;
 use super::tree::ChildPolicy;
-use super::{Amount, Limit, LogTime, ResourceId, ResourceKind};
+use super::{Amount, Limit, LogTime, ResourceId};
 
 /// All resources and templates, and the scopes at and below one; all scopes without one.
 pub fn export(state: &State, within: Option<ScopeId>) -> Plan {
@@ -137,7 +137,7 @@ pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
         state.assignment(scope.id).into_iter().flat_map(|assignment| assignment.quotas.keys().copied());
     let counted = scope.accounts().iter().map(|account| account.resource);
     Supplement {
-        prices: state.prices_at(scope.id).filter_map(|key| current_price(state, key, now)).collect(),
+        prices: state.prices_at(scope.id).flat_map(|key| current_prices(state, key, now)).collect(),
         absent: assigned
             .filter(|id| scope.quota(*id).is_none() && !state.globals.deleted_resources.contains(id))
             .map(name)
@@ -152,20 +152,16 @@ pub fn global_prices(state: &State, resource: ResourceId, now: LogTime) -> Vec<S
         .prices_from(Some(PriceKey { resource, scope: None, budget: ResourceId(0) }))
         .map(|(key, _)| key);
     keys.take_while(|key| state.is_exact() && key.resource == resource && key.scope.is_none())
-        .filter_map(|key| current_price(state, key, now))
+        .flat_map(|key| current_prices(state, key, now))
         .collect()
 }
 
-pub(crate) fn current_price(state: &State, key: PriceKey, now: LogTime) -> Option<SetPrice> {
-    let amount = step_at(state.prices.get(&key)?, now)?.amount?;
-    let resource = state.resource(key.resource);
-    Some(SetPrice {
-        resource: resource.name.clone(),
-        scope: key.scope.map(|scope| state.scope(scope).path.clone()),
-        into: state.resource(key.budget).name.clone(),
-        amount: Some(amount),
-        per_hour: resource.kind == ResourceKind::Capacity,
-        effective_at: None,
+fn current_prices(state: &State, key: PriceKey, now: LogTime) -> impl Iterator<Item = SetPrice> {
+    let entries = state.price_entries(key).iter().map(|entry| (Some(&entry.labels), &entry.steps[..]));
+    [(None, state.price_steps(key, None))].into_iter().chain(entries).filter_map(move |(entry, steps)| {
+        let (resource, budget) = (state.resource(key.resource), state.resource(key.budget));
+        let scope = key.scope.map(|scope| state.scope(scope).path.clone());
+        Some(SetPrice::of_unit_price(resource, scope, budget, entry, Some(step_at(steps, now)?.amount?)))
     })
 }
 
@@ -175,13 +171,19 @@ fn lasting_units(state: &State, scope: &Scope, resource: ResourceId) -> Option<i
     Some(policy.effective().map_or(i128::MAX, Amount::units))
 }
 
+/// The same, if nesting compares it with the limit of `above`.
+fn compared_units(state: &State, scope: &Scope, above: crate::ScopeId, resource: ResourceId) -> Option<i128> {
+    let [own, other] = [scope.id, above].map(|id| state.period_length(id, resource));
+    lasting_units(state, scope, resource).filter(|units| *units == i128::MAX || state.compares(own, other))
+}
+
 /// Whether the lasting limits below a quota exceed its own: after a cut, or because they rely on a loan.
 fn is_oversubscribed(state: &State, scope: &Scope, resource: ResourceId) -> bool {
     let policy = state.rules(scope.id).child_policy;
     let units = |scope: &Scope| lasting_units(state, scope, resource);
     let Some(ceiling) = units(scope).filter(|_| policy != ChildPolicy::Unchecked) else { return false };
     let nearest = state.subtree_pruned(scope.id, |below| below.id == scope.id || units(below).is_none());
-    let mut limits = nearest.skip(1).filter_map(units);
+    let mut limits = nearest.skip(1).filter_map(|below| compared_units(state, below, scope.id, resource));
     match policy {
         ChildPolicy::SumWithinParent => limits.fold(0, i128::saturating_add) > ceiling,
         _ => limits.any(|limit| limit > ceiling),
@@ -195,7 +197,12 @@ fn exceeds_limit_above(state: &State, scope: &Scope, resource: ResourceId) -> bo
     let Some((above, ceiling)) = state.path_up(scope.id).skip(1).find_map(limited) else { return false };
     match state.rules(scope.id).child_policy {
         ChildPolicy::Unchecked => false,
-        ChildPolicy::SumWithinParent if state.promised_below(above, resource) > ceiling => true,
-        _ => units(scope) > Some(ceiling),
+        ChildPolicy::SumWithinParent
+            if state.share(&state.promised_below(above, resource), state.period_length(above, resource))
+                > ceiling =>
+        {
+            true
+        }
+        _ => compared_units(state, scope, above, resource) > Some(ceiling),
     }
 }

@@ -90,6 +90,17 @@ impl Labels {
         self.iter().find(|(known, _)| *known == key).map(|(_, value)| value)
     }
 
+    /// These with `others`, which win.
+    pub(crate) fn overlaid(&self, others: &Self) -> Result<Self, Malformed> {
+        let kept = self.iter().filter(|(key, _)| others.get(key).is_none());
+        Self::from_pairs("labels", &mut kept.chain(others.iter()).collect::<Vec<_>>())
+    }
+
+    /// "model=small, tier=batch".
+    pub(crate) fn text(&self) -> String {
+        self.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(", ")
+    }
+
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()

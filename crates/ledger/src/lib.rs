@@ -60,6 +60,8 @@ pub mod calendar;
 mod changed;
 pub mod command;
 mod cost;
+#[doc(hidden)]
+pub mod credit;
 mod deadlines;
 mod decide;
 pub mod drift;
@@ -73,6 +75,8 @@ pub mod hold;
 mod hold_index;
 pub mod holders;
 mod index;
+#[doc(hidden)]
+pub mod itemization;
 pub mod key;
 pub mod labels;
 pub mod loading;
@@ -84,8 +88,12 @@ mod non_growing;
 #[doc(hidden)]
 pub mod notes;
 pub mod outcome;
+#[doc(hidden)]
+pub mod pacing;
 mod path_history;
 pub mod price;
+#[doc(hidden)]
+pub mod price_list;
 mod promise;
 mod prune;
 pub mod quota;
@@ -105,6 +113,8 @@ pub mod text;
 pub mod timing;
 pub mod transfer;
 pub mod tree;
+#[doc(hidden)]
+pub mod unsettled;
 mod verdict;
 pub mod version;
 #[cfg(test)]

@@ -141,6 +141,21 @@ impl State {
             Row::Billing(hold, billing) => drop(self.billings.insert(hold, billing)),
             Row::Lots(scope, resource, lots) => drop(self.lots.insert((scope, resource), lots)),
             Row::Receipt(hold, receipt) => drop(self.receipts.insert(hold, receipt)),
+            Row::PriceEntry(key, number, entry)
+                if self.prices.contains_key(&key) && self.price_entries(key).len() == number as usize =>
+            {
+                self.put_price_entry(key, number, entry);
+            }
+            Row::Credit(scope, resource, number, credit)
+                if self.account(scope, resource).is_some()
+                    && self.credits(scope, resource).len() == number as usize =>
+            {
+                self.put_credit((scope, resource), number, Some(*credit));
+            }
+            Row::PriceEntry(..) | Row::Credit(..) => {
+                return Err(BadRows(format!("a row is missing before {:?}", row.key())));
+            }
+            Row::Unsettled(id, hold) => drop(self.unsettled.insert(id, hold)),
             Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
             Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
                 self.holds.insert(hold.id, Box::new(hold));
@@ -261,7 +276,7 @@ impl State {
         };
         let mut account = 0;
         while let Some((parent, resource, limit)) = promise_of(self, account) {
-            self.promise_more(parent, resource, limit.unwrap_or_default());
+            self.promise_more(parent, resource, &limit.unwrap_or_default(), 1);
             account += 1;
         }
     }

@@ -4,7 +4,8 @@
 //! per quota. The counters of accounts and events stay lifetime totals.
 
 use super::amount::Amount;
-use super::bounds::{MAX_DEFICIT, Width};
+use super::bounds::{MAX_DEFICIT, MAX_TOTAL, Width};
+use super::credit::CreditMeter;
 use super::hold::Hold;
 use super::quota::{Clocks, Policy, Quota};
 use super::scope::{Account, ScopeId};
@@ -120,18 +121,24 @@ pub(super) struct Metering {
     pub(super) takes_tokens: bool,
     /// What is taken back counts only in a period that had begun by then.
     held_since: LogTime,
+    /// The earliest time of the spends that are taken back, if it is known: caps free only a window that covers it.
+    pub(super) reversed_from: Option<LogTime>,
 }
 
 impl Metering {
     /// Of what a client takes now.
     #[inline]
     pub(super) fn taking(now: LogTime) -> Self {
-        Self { at: now, spent_at: Some(now), takes_tokens: true, held_since: now }
+        Self { at: now, spent_at: Some(now), takes_tokens: true, held_since: now, reversed_from: None }
     }
 
     /// Without lots, a correction frees only a period in which its hold was made.
     pub(super) fn of_hold(self, state: &State, hold: &Hold) -> Self {
-        if state.is_exact() { self } else { Self { held_since: hold.created_at, ..self } }
+        if state.is_exact() {
+            Self { reversed_from: Some(hold.created_at), ..self }
+        } else {
+            Self { held_since: hold.created_at, ..self }
+        }
     }
 
     /// Of what happens without a client asking for more.
@@ -156,7 +163,11 @@ impl Metering {
 
     /// Without lots, a refund frees every period that had begun by `spent_at`.
     pub(super) fn refund(state: &State, now: LogTime, spent_at: LogTime) -> Self {
-        Self { spent_at: Some(if state.is_exact() { now } else { spent_at }), ..Self::passive(now) }
+        Self {
+            spent_at: Some(if state.is_exact() { now } else { spent_at }),
+            reversed_from: Some(spent_at),
+            ..Self::passive(now)
+        }
     }
 
     pub(super) fn moving(now: LogTime) -> Self {
@@ -217,7 +228,9 @@ impl Quota {
     /// The units left of a period and of the idle ones after it.
     fn balance(&self, last: PeriodUse, idle: i64) -> i128 {
         self.effective().map_or(0, |limit| {
-            let left = limit.units() + last.rolled_over.units() - last.used.units();
+            let credits = self.credit_meter().filter(|_| self.meter().period == Some(last));
+            let left = limit.units() + last.rolled_over.units() + credits.map_or(0, |credits| credits.paid)
+                - last.used.units();
             let left = if self.policy.timing().carry_overage { left } else { left.max(0) };
             left.saturating_add(limit.units().saturating_mul(idle.max(0).into()))
         })
@@ -247,6 +260,11 @@ impl Quota {
         }
         if carries {
             period.used = period.used.total(period.used.units() + units);
+        } else if let Some(credits) = self.credit_meter().filter(|credits| credits.is_funded) {
+            self.set_credit_meter(CreditMeter {
+                arrears: (credits.arrears + units).min(MAX_TOTAL),
+                ..credits
+            });
         }
     }
 
@@ -266,6 +284,7 @@ impl Quota {
             || self.meter().period.is_some()
             || self.meter().suspended.is_some()
             || self.meter().exhausted
+            || !self.cap_uses().is_empty()
     }
 
     /// Stores the period that runs at a time.
@@ -273,6 +292,9 @@ impl Quota {
     pub(super) fn turn(&mut self, now: LogTime) {
         if self.has_turned(now) {
             let period = self.period_at(now);
+            if let Some(credits) = self.credits_at(now) {
+                self.set_credit_meter(credits);
+            }
             let meter = self.meter_mut();
             (meter.period, meter.exhausted, meter.first_spend, meter.forfeited) = (period, false, 0, None);
             self.live_mut().clocks = Clocks::default();
@@ -283,6 +305,9 @@ impl Quota {
     #[inline]
     pub(super) fn count(&mut self, metering: Metering, used_change: i128, growth: i128, width: Width) {
         self.turn(metering.at);
+        if !self.cap_uses().is_empty() {
+            self.count_in_caps(metering, used_change);
+        }
         if self.meter().period.is_some() || self.meter().suspended.is_some() {
             let meter = self.meter_mut();
             for period in
@@ -306,11 +331,23 @@ impl Quota {
         }
     }
 
+    /// Returns the tokens that a hold did not use, if the policy says so.
+    #[inline]
+    pub(super) fn refund_tokens(&mut self, now: LogTime, units: i128) {
+        if self.policy.pacing().rate_refund
+            && let Some(tokens) = self.tokens_at(now.max(self.meter().bucket.at))
+        {
+            self.meter_mut().bucket = Bucket { deficit: tokens.deficit_after(-units).max(0), at: tokens.now };
+        }
+    }
+
     /// Replaces the policy, and carries the meter over. `zero` is at the scale of the resource.
     pub(super) fn set_policy(&mut self, policy: Policy, now: LogTime, zero: Amount, version: Version) {
         self.turn(now);
         let tokens = self.tokens_at(now);
+        let caps: Vec<_> = self.caps_at(now).collect();
         let before = std::mem::replace(&mut self.policy, policy);
+        self.start_caps(now, &caps);
         let (old, new) = (before.timing(), self.policy.timing());
         if old == new {
             return;
@@ -345,6 +382,10 @@ impl Quota {
     /// Nothing is used in the period that runs.
     pub(super) fn reset(&mut self, now: LogTime, zero: Amount) {
         self.turn(now);
+        self.start_caps(now, &[]);
+        if let Some(CreditMeter { is_funded, balance, .. }) = self.credit_meter() {
+            self.set_credit_meter(CreditMeter { is_funded, balance, ..CreditMeter::default() });
+        }
         let endless = PeriodUse { start: now, end: LogTime::MAX, used: zero, rolled_over: zero };
         let running = self.meter().period.filter(|_| self.policy.timing().period.is_some());
         let meter = self.meter_mut();
@@ -364,10 +405,14 @@ pub struct Standing {
     pub held: Amount,
     /// Accrued by holds without a time to live, and not charged yet.
     pub accruing: Amount,
-    /// The effective limit, with what rolled over.
+    /// The effective limit, with its rollover and credits.
     pub limit: Option<Amount>,
     /// Of a budget that has a period or was reset.
     pub period: Option<PeriodUse>,
+    /// The limit without credits.
+    pub(crate) allowance: Option<Amount>,
+    /// The units that credits have paid or can pay.
+    credited: i128,
     width: Width,
 }
 
@@ -388,9 +433,10 @@ impl Standing {
         Some(self.taken().saturating_sub(self.limit?))
     }
 
-    /// What a limit of the policy has to cover: what is taken beyond the rollover.
+    /// What a limit of the policy has to cover: what is taken beyond rollover and credits.
     pub(super) fn load(&self) -> Amount {
-        self.period.map_or(self.taken(), |period| self.taken().saturating_sub(period.rolled_over))
+        let rolled_over = self.period.map_or(0, |period| period.rolled_over.units());
+        self.used.total(self.taken().units() - rolled_over - self.credited)
     }
 }
 
@@ -405,11 +451,15 @@ impl State {
         let raised = |limit: Amount| {
             period.filter(|_| !is_overridden()).map_or(limit, |period| width.sum(limit, period.rolled_over))
         };
+        let allowance = account.limit().map(raised);
+        let credits = account.quota.as_ref().and_then(|quota| quota.credits_at(now)).unwrap_or_default();
         Standing {
             used: period.map_or(account.used, |period| period.used),
             held: account.held,
             accruing: width.total(account.used, self.accruing(scope, account.resource, now)),
-            limit: account.limit().map(raised),
+            limit: allowance.map(|limit| limit.total(limit.units() + credits.raise())),
+            allowance,
+            credited: credits.paid + credits.balance,
             period,
             width,
         }

@@ -3,7 +3,10 @@
 //! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
 
 use crate::access::PrincipalName;
+use crate::automation::{AutomationEvent, RuleApplied, Source};
 use crate::decide::pending;
+use crate::event::Spend;
+use crate::outcome::Verdict;
 use crate::quota::{Planned, PolicyField};
 use crate::{Body, Command, Event, Grant, Labels, Limit, Path, Policy, ResourceId, ScopeId, State};
 
@@ -31,6 +34,14 @@ impl State {
     /// The grant of an event with its notes, once the whole request is folded.
     #[inline]
     pub(crate) fn with_notes(&mut self, grant: Grant, command: &Command, event: &Event) -> Grant {
+        let grant = match event.body.plain() {
+            Body::Consumed(spend) => {
+                self.note_unpriced(command, event, spend);
+                grant.with_charged(event.charged())
+            }
+            Body::Committed { .. } => grant.with_charged(event.charged()),
+            _ => grant,
+        };
         // The answer of a single command has a field for them.
         if let Body::Annotated(annotated) = &event.body
             && let Body::QuotaSet { scope, .. } = annotated.body
@@ -77,6 +88,44 @@ impl State {
         }
         let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
         grant.with_notes(own.map(|(_, note)| note.clone()).collect())
+    }
+
+    /// Actual use is recorded even without a required price.
+    fn note_unpriced(&mut self, command: &Command, event: &Event, spend: &Spend) {
+        let Some(actual) = command.actual(event.part) else { return };
+        for line in &spend.lines {
+            let text = if self.lacks_price(line.scope, line.resource, &spend.labels, event.time) {
+                format!("was not charged for {}, which has no price for these labels", line.name)
+            } else if !spend.labels.include(&actual.labels) {
+                format!(
+                    "was charged with the labels of the hold, since {} has no price",
+                    actual.labels.text()
+                )
+            } else {
+                continue;
+            };
+            self.note_at(event, line.scope, &text);
+        }
+    }
+
+    /// Adds the limits that rules clamped in the course of a request to its answer.
+    #[inline]
+    pub(crate) fn note_clamps(&self, verdict: &mut Verdict, events: &[Event]) {
+        let (Ok(grant), [_, _, ..]) = (verdict, events) else { return };
+        let mut notes = grant.notes().to_vec();
+        for event in events {
+            let Body::Automation(automation) = &event.body else { continue };
+            let AutomationEvent::RuleApplied(RuleApplied { scope, quotas, .. }) = &**automation else {
+                continue;
+            };
+            let clamps = quotas.iter().filter(|(_, source)| *source == Source::Clamped).filter_map(|(name, _)| {
+let limit = self.scope_at(scope)?.quota(self.resource_id(name)?)?.policy.effective()?;
+let text = format!("{scope} {name} was clamped to {limit}: its template's limit does not fit under the one above");
+Some(Note { scope: Some(scope.clone()), text })
+});
+            notes.extend(clamps.take(MAX_NOTES.saturating_sub(notes.len())));
+        }
+        *grant = grant.clone().with_notes(notes);
     }
 
     /// The caller administers all of them.
@@ -148,8 +197,7 @@ impl State {
         let plain = Policy::new(Limit::Inherit, Default::default());
         let has =
             |policy, field| field != PolicyField::Limit && plain.changed(policy, Some(&[field])) != plain;
-        let removed =
-            PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| has(old, *field) && !has(new, *field));
+        let removed = PolicyField::named().filter(|(field, _)| has(old, *field) && !has(new, *field));
         let names: Vec<&str> = removed.map(|(_, name)| name).collect();
         if !names.is_empty() {
             let verb =

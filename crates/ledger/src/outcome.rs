@@ -31,10 +31,13 @@ pub struct Grant {
     /// The short answer.
     pub what: Granted,
     /// What most answers have nothing of.
-    details: Option<Arc<(Details, Vec<Note>)>>,
+    details: Option<Arc<Extras>>,
 }
 
-/// Ignores notes, which are no part of the decision.
+/// Details, notes and the charge.
+type Extras = (Details, Vec<Note>, Option<Decimal>);
+
+/// Ignores notes and the charge, which are not remembered.
 impl PartialEq for Grant {
     fn eq(&self, other: &Self) -> bool {
         self.what == other.what && self.details() == other.details()
@@ -75,7 +78,7 @@ const NO_DETAILS: &Details = &Details { granted: None, warnings: Vec::new(), par
 impl Grant {
     /// An answer.
     pub fn new(what: Granted, details: Details) -> Self {
-        Self { what, details: (details != *NO_DETAILS).then(|| Arc::new((details, Vec::new()))) }
+        Self { what, details: (details != *NO_DETAILS).then(|| Arc::new((details, Vec::new(), None))) }
     }
 
     /// An answer without details.
@@ -91,13 +94,13 @@ impl Grant {
 
     /// What there is to say besides the short answer.
     pub fn details(&self) -> &Details {
-        self.details.as_deref().map_or(NO_DETAILS, |(details, _)| details)
+        self.details.as_deref().map_or(NO_DETAILS, |(details, ..)| details)
     }
 
     /// Without those of its parts.
     #[doc(hidden)]
     pub fn notes(&self) -> &[Note] {
-        self.details.as_deref().map_or(&[], |(_, notes)| notes)
+        self.details.as_deref().map_or(&[], |(_, notes, _)| notes)
     }
 
     #[doc(hidden)]
@@ -106,7 +109,22 @@ impl Grant {
         if notes.is_empty() {
             return self;
         }
-        Self { details: Some(Arc::new((self.details().clone(), notes))), ..self }
+        Self { details: Some(Arc::new((self.details().clone(), notes, self.charged()))), ..self }
+    }
+
+    /// The `cost_usd` of a spend or a commit. A repeat finds it in the event.
+    #[doc(hidden)]
+    pub fn charged(&self) -> Option<Decimal> {
+        self.details.as_deref()?.2
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_charged(mut self, charged: Option<Decimal>) -> Self {
+        if charged.is_some() {
+            Arc::make_mut(self.details.get_or_insert_default()).2 = charged;
+        }
+        self
     }
 
     /// As it is remembered for retries.
@@ -118,7 +136,7 @@ impl Grant {
 
     /// How many things it names, beyond one.
     pub(super) fn items(&self) -> usize {
-        self.details.as_deref().map_or(0, |(details, _)| {
+        self.details.as_deref().map_or(0, |(details, ..)| {
             let parts: usize = details.parts.iter().map(|part| 1 + part.items()).sum();
             details.granted.as_ref().map_or(0, |granted| granted.len()) + details.warnings.len() + parts
         })

@@ -8,6 +8,7 @@ use rust_decimal::Decimal;
 use super::LogTime;
 use super::amount::Amount;
 use super::bounds::{MAX_UNITS, Width};
+use super::labels::Labels;
 use super::resource::{ResourceId, ResourceKind};
 use super::scope::ScopeId;
 use super::state::State;
@@ -37,7 +38,7 @@ pub struct PriceKey {
 pub struct PriceStep {
     /// From when.
     pub from: LogTime,
-    /// With at most the decimals of the budget; `None` inherits.
+    /// Per unit; `None` inherits.
     pub amount: Option<Decimal>,
 }
 
@@ -47,11 +48,18 @@ pub(super) struct Flow {
     pub(super) priced: ResourceId,
     pub(super) budget: ResourceId,
     pub(super) units: i128,
+    pub(super) price: Decimal,
 }
 
 /// The step that holds at a time.
 pub fn step_at(steps: &[PriceStep], time: LogTime) -> Option<&PriceStep> {
     steps[..steps.partition_point(|step| step.from <= time)].last()
+}
+
+/// Whether no price holds or is scheduled.
+pub(super) fn have_ended(steps: &[PriceStep], now: LogTime) -> bool {
+    let current = steps.partition_point(|step| step.from <= now).saturating_sub(1);
+    steps[current..].iter().all(|step| step.amount.is_none())
 }
 
 /// The steps with one more, which replaces one of the same time.
@@ -63,9 +71,11 @@ pub(super) fn with_step(steps: &[PriceStep], new: PriceStep) -> Vec<PriceStep> {
 
 /// amount × price in units of the budget, rounded up.
 fn product(units: i128, scale: u8, price: Decimal, decimals: u8, width: Width) -> i128 {
+    // A price per million can have more decimals than its budget.
+    let finer = price.scale().saturating_sub(decimals.into());
     let price =
         price.mantissa().saturating_mul(10i128.pow(u32::from(decimals).saturating_sub(price.scale())));
-    let one = 10i128.pow(scale.into());
+    let one = 10i128.saturating_pow(u32::from(scale) + finer);
     if width == Width::Narrow && (units % one).checked_mul(price).is_none() {
         return UNCOUNTABLE;
     }
@@ -107,9 +117,8 @@ impl State {
 
     /// Whether a price neither holds nor is scheduled.
     pub(super) fn has_ended(&self, key: PriceKey, now: LogTime) -> bool {
-        let steps = &self.prices[&key];
-        let current = steps.partition_point(|step| step.from <= now).saturating_sub(1);
-        steps[current..].iter().all(|step| step.amount.is_none())
+        have_ended(&self.prices[&key], now)
+            && self.price_entries(key).iter().all(|entry| have_ended(&entry.steps, now))
     }
 
     /// The cost of so many units in units of the budget, rounded up.
@@ -125,7 +134,13 @@ impl State {
 
     #[inline]
     pub(super) fn tariff(&self) -> Tariff<'_> {
-        Tariff { state: self, set: None, moved: None }
+        Tariff { state: self, set: None, moved: None, labels: None }
+    }
+
+    /// With the prices for these labels. Only lines of a budget have such prices.
+    #[inline]
+    pub(super) fn tariff_for<'a>(&'a self, labels: &'a Labels) -> Tariff<'a> {
+        Tariff { labels: Some(labels), ..self.tariff() }
     }
 }
 
@@ -137,6 +152,7 @@ pub(super) struct Tariff<'a> {
     pub(super) set: Option<(PriceKey, &'a [PriceStep])>,
     /// A scope with another parent.
     pub(super) moved: Option<(ScopeId, ScopeId)>,
+    pub(super) labels: Option<&'a Labels>,
 }
 
 impl Tariff<'_> {
@@ -148,7 +164,7 @@ impl Tariff<'_> {
         })
     }
 
-    /// The prices of a resource that bear on a scope, the nearest first.
+    /// The prices of a resource that bear on a scope: the nearest first, then those with the most labels.
     fn prices_on(
         &self,
         scope: ScopeId,
@@ -160,7 +176,11 @@ impl Tariff<'_> {
             let stored =
                 self.state.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (*key, &steps[..]));
             let kept = stored.filter(move |(key, _)| set.is_none_or(|(set, _)| set != *key));
-            kept.chain(set).map(|(key, steps)| (key.budget, steps))
+            kept.chain(set).flat_map(move |(key, steps)| {
+                let listed =
+                    self.labels.and_then(|labels| Some(self.state.price_lists.get(&key)?.matching(labels)));
+                listed.into_iter().flatten().chain([steps]).map(move |steps| (key.budget, steps))
+            })
         })
     }
 
@@ -201,7 +221,7 @@ impl Tariff<'_> {
                 && flows.iter().all(|nearer| nearer.budget != budget)
             {
                 let units = self.state.cost_of(priced, units, price, budget);
-                flows.push(Flow { priced, budget, units });
+                flows.push(Flow { priced, budget, units, price });
             }
         }
         flows.retain(|flow| flow.units > 0);

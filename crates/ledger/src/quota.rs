@@ -7,7 +7,9 @@ use rust_decimal::Decimal;
 
 use super::amount::Amount;
 pub use super::bounds::{MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
+use super::credit::CreditMeter;
 use super::meter::{Bucket, Meter};
+use super::pacing::{CapUse, Pacing};
 use super::state::State;
 use super::timing::Timing;
 use super::{LogTime, Revision};
@@ -65,9 +67,11 @@ pub struct Policy {
 struct AllTerms {
     terms: Terms,
     timing: Timing<Amount>,
+    pacing: Pacing<Amount>,
 }
 
 static NO_TIMING: Timing<Amount> = Timing::NONE;
+static NO_PACING: Pacing<Amount> = Pacing { caps: Vec::new(), rate_refund: false };
 
 /// What a policy may say besides its limit. The default says nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -115,8 +119,19 @@ impl Policy {
 
     /// As [`Policy::new`], with a period or a rate.
     pub fn with_timing(limit: Limit, terms: Terms, timing: Timing<Amount>) -> Self {
-        let says_more = terms != *NO_TERMS || timing != NO_TIMING;
-        Self { limit, terms: says_more.then(|| Box::new(AllTerms { terms, timing })) }
+        Self::with_pacing(limit, terms, timing, Pacing::default())
+    }
+
+    #[doc(hidden)]
+    pub fn with_pacing(limit: Limit, terms: Terms, timing: Timing<Amount>, pacing: Pacing<Amount>) -> Self {
+        let says_more = terms != *NO_TERMS || timing != NO_TIMING || !pacing.is_empty();
+        Self { limit, terms: says_more.then(|| Box::new(AllTerms { terms, timing, pacing })) }
+    }
+
+    #[inline]
+    #[doc(hidden)]
+    pub fn pacing(&self) -> &Pacing<Amount> {
+        self.terms.as_deref().map_or(&NO_PACING, |all| &all.pacing)
     }
 
     /// Its period and its rate.
@@ -148,6 +163,7 @@ impl Policy {
         let mut limit = self.limit;
         let mut terms = self.terms().clone();
         let mut timing = self.timing().clone();
+        let mut pacing = self.pacing().clone();
         let from = new.terms();
         for field in fields {
             match field {
@@ -162,10 +178,12 @@ impl Policy {
                 PolicyField::DefaultTtl => terms.default_ttl_ms = from.default_ttl_ms,
                 PolicyField::MaxTtl => terms.max_ttl_ms = from.max_ttl_ms,
                 PolicyField::AllowTransfer => terms.allow_transfer = from.allow_transfer,
+                PolicyField::Caps => pacing.caps.clone_from(&new.pacing().caps),
+                PolicyField::RateRefund => pacing.rate_refund = new.pacing().rate_refund,
                 _ => timing.take(*field, new.timing()),
             }
         }
-        Self::with_timing(limit, terms, timing)
+        Self::with_pacing(limit, terms, timing, pacing)
     }
 
     /// The hard limit times the overcommit ratio; `None` when it is no amount.
@@ -207,6 +225,8 @@ pub enum PolicyField {
     RateBurst,
     CountDenials,
     Autoscale,
+    Caps,
+    RateRefund,
 }
 
 impl PolicyField {
@@ -249,6 +269,12 @@ impl PolicyField {
         (Self::CountDenials, "count_denials"),
         (Self::Autoscale, "autoscale"),
     ];
+
+    /// Every field with its name in the protocol.
+    #[doc(hidden)]
+    pub fn named() -> impl Iterator<Item = (Self, &'static str)> {
+        Self::WITH_TIMING.into_iter().chain([(Self::Caps, "caps"), (Self::RateRefund, "rate_refund")])
+    }
 }
 
 /// Why a quota admits nothing new.
@@ -350,6 +376,9 @@ pub struct Quota {
 struct Running {
     live: Live,
     meter: Meter,
+    /// One for each cap of the policy.
+    caps: Box<[CapUse]>,
+    credits: Option<Box<CreditMeter>>,
 }
 
 const NO_METER: &Meter = &Meter {
@@ -389,7 +418,7 @@ impl Quota {
 
     #[doc(hidden)]
     pub fn restore_metered(policy: Policy, lock: Option<Lock>, live: Live, meter: Meter) -> Self {
-        let running = Running { live, meter };
+        let running = Running { live, meter, ..Running::default() };
         Self {
             policy,
             lock: lock.map(Box::new),
@@ -411,6 +440,38 @@ impl Quota {
     #[inline]
     pub(super) fn meter_mut(&mut self) -> &mut Meter {
         &mut self.running.get_or_insert_default().meter
+    }
+
+    #[inline]
+    #[doc(hidden)]
+    pub fn cap_uses(&self) -> &[CapUse] {
+        self.running.as_deref().map_or(&[], |running| &running.caps)
+    }
+
+    #[doc(hidden)]
+    pub fn set_cap_uses(&mut self, uses: Box<[CapUse]>) {
+        if *uses != *self.cap_uses() {
+            self.running.get_or_insert_default().caps = uses;
+            self.tidy();
+        }
+    }
+
+    /// As of its last change.
+    #[inline]
+    #[doc(hidden)]
+    pub fn credit_meter(&self) -> Option<CreditMeter> {
+        self.running.as_deref()?.credits.as_deref().copied()
+    }
+
+    #[doc(hidden)]
+    pub fn set_credit_meter(&mut self, meter: CreditMeter) {
+        let credits = &mut self.running.get_or_insert_default().credits;
+        if meter == CreditMeter::default() {
+            *credits = None;
+            self.tidy();
+        } else {
+            **credits.get_or_insert_default() = meter;
+        }
     }
 
     /// The clocks at a time: none runs on into another period.
@@ -480,7 +541,11 @@ impl Quota {
                 Limit::Unlimited | Limit::Inherit => None,
             };
         }
-        let ceiling = self.ceiling_by_terms(now)?;
+        let mut ceiling = self.ceiling_by_terms(now)?;
+        // Credits pay only above the hard limit, so they give no room above a soft one.
+        if let Some(credits) = self.credits_at(now).filter(|_| ceiling.rule != Rule::SoftLimit) {
+            ceiling.amount = ceiling.amount.total(ceiling.amount.units() + credits.raise());
+        }
         let Some(period) = self.period_at(now) else { return Some(ceiling) };
         let turns = ceiling.rule == Rule::HardLimit && self.policy.timing().period.is_some();
         let rule = if turns { Rule::PeriodLimit } else { ceiling.rule };

@@ -337,6 +337,8 @@ pub enum Rule {
     Booked,
     /// Above the subtree of whoever is told, and so without figures. The ledger itself never says this.
     Hidden,
+    /// A further window on a budget.
+    Cap,
 }
 
 /// One (scope, resource) without room for what is asked of it.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::amount::Amount;
 use super::billing::HOUR;
-use super::bounds::{MAX_DEFICIT, MAX_HOURLY};
+use super::bounds::{MAX_DEFICIT, MAX_HOURLY, MAX_TOTAL};
+use super::credit::CreditMeter;
+use super::pacing::CapUse;
 use super::quota::{Limit, Planned, Policy, Terms};
 use super::resource::Raised;
 use super::rows::RowKey;
@@ -27,6 +29,7 @@ impl State {
             self.set_booking(booking.id, None);
         }
         self.rescale_lots(resource, factor);
+        self.rescale_credits(resource, decimals, factor);
         self.mark(RowKey::Resource(resource));
         self.resources[resource.0 as usize].decimals = decimals;
 
@@ -112,13 +115,24 @@ impl Scale {
         let terms = policy.terms();
         let [soft, burst] = [terms.soft, terms.burst].map(|line| line.map(|amount| self.amount(amount)));
         let timing = policy.timing().map(|amount| self.amount(amount));
-        Policy::with_timing(self.limit(policy.limit), Terms { soft, burst, ..terms.clone() }, timing)
+        let pacing = policy.pacing().map(|amount| self.amount(amount));
+        Policy::with_pacing(self.limit(policy.limit), Terms { soft, burst, ..terms.clone() }, timing, pacing)
     }
 
     fn account(self, account: &mut Account, factor: i128) {
         (account.used, account.held) = (self.amount(account.used), self.amount(account.held));
         let Some(quota) = &mut account.quota else { return };
         quota.policy = self.policy(&quota.policy);
+        quota.set_cap_uses(
+            quota.cap_uses().iter().map(|cap| CapUse { used: self.nearest(cap.used), ..*cap }).collect(),
+        );
+        if let Some(mut credits) = quota.credit_meter() {
+            let CreditMeter { balance, paid, excess, debt, arrears, .. } = &mut credits;
+            for units in [balance, paid, excess, debt, arrears] {
+                *units = units.saturating_mul(factor).min(MAX_TOTAL);
+            }
+            quota.set_credit_meter(credits);
+        }
         let meter = quota.meter_mut();
         meter.bucket.deficit = meter.bucket.deficit.saturating_mul(factor).min(MAX_DEFICIT);
         meter.forfeited = meter.forfeited.map(|amount| self.nearest(amount));

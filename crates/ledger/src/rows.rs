@@ -13,6 +13,7 @@ use super::automation::{Entry, EntryKey};
 use super::billing::Billing;
 use super::booking::{Booking, BookingId};
 pub use super::changed::{Changes, Count};
+use super::credit::Credit;
 use super::evolve::deadline_of;
 use super::hold::{Closing, Hold, HoldId};
 use super::key::{HoldKey, KeyOutcome, KeySlot};
@@ -22,6 +23,7 @@ use super::lots::{Lot, Receipt};
 use super::name::{Name, Path};
 pub use super::path_history::PathHistory;
 use super::price::{PriceKey, PriceStep};
+use super::price_list::PriceEntry;
 use super::request::{Decided, RequestId};
 use super::resource::{Resource, ResourceId};
 use super::scope::{Account, Scope, ScopeId};
@@ -29,6 +31,7 @@ use super::state::{Due, Globals, State};
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
+use super::unsettled::Unsettled;
 use super::{LogTime, Revision, template};
 
 /// The number of a template, given in the order in which they were made.
@@ -70,6 +73,12 @@ pub enum RowKey {
     /// The committed budget of a live hold.
     #[doc(hidden)]
     Receipt(HoldId),
+    #[doc(hidden)]
+    PriceEntry(PriceKey, u32),
+    #[doc(hidden)]
+    Credit(ScopeId, ResourceId, u32),
+    #[doc(hidden)]
+    Unsettled(HoldId),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -152,6 +161,12 @@ pub enum Row {
     Lots(ScopeId, ResourceId, Vec<Lot>),
     #[doc(hidden)]
     Receipt(HoldId, Receipt),
+    #[doc(hidden)]
+    PriceEntry(PriceKey, u32, PriceEntry),
+    #[doc(hidden)]
+    Credit(ScopeId, ResourceId, u32, Box<Credit>),
+    #[doc(hidden)]
+    Unsettled(HoldId, Unsettled),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -182,6 +197,9 @@ impl Row {
             Self::Booking(booking) => RowKey::Booking(booking.id),
             Self::Lots(scope, resource, _) => RowKey::Lots(*scope, *resource),
             Self::Receipt(hold, _) => RowKey::Receipt(*hold),
+            Self::PriceEntry(key, number, _) => RowKey::PriceEntry(*key, *number),
+            Self::Credit(scope, resource, number, _) => RowKey::Credit(*scope, *resource, *number),
+            Self::Unsettled(hold, _) => RowKey::Unsettled(*hold),
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Principal(principal) => RowKey::Principal(principal.id),
             Self::PathHistory(at, _) => RowKey::PathHistory(*at),
@@ -243,6 +261,14 @@ impl State {
                 self.lots.get(&(scope, resource)).map(|lots| Row::Lots(scope, resource, lots.clone()))
             }
             RowKey::Receipt(id) => self.receipts.get(&id).map(|receipt| Row::Receipt(id, receipt.clone())),
+            RowKey::PriceEntry(key, number) => {
+                Some(Row::PriceEntry(key, number, self.price_entries(key).get(number as usize)?.clone()))
+            }
+            RowKey::Credit(scope, resource, number) => {
+                let credit = self.credits(scope, resource).get(number as usize)?;
+                Some(Row::Credit(scope, resource, number, Box::new(credit.clone())))
+            }
+            RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.unsettled.get(&id)?.clone())),
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
@@ -278,6 +304,17 @@ impl State {
             .chain(self.automation.entries().map(Box::new).map(Row::Automation))
             .chain(self.lots.iter().map(|(place, lots)| Row::Lots(place.0, place.1, lots.clone())))
             .chain(self.receipts.iter().map(|(id, receipt)| Row::Receipt(*id, receipt.clone())))
+            .chain(
+                self.price_lists
+                    .keys()
+                    .flat_map(|key| (0..).map_while(|number| self.row(RowKey::PriceEntry(*key, number)))),
+            )
+            .chain(
+                self.wallets
+                    .keys()
+                    .flat_map(|at| (0..).map_while(|number| self.row(RowKey::Credit(at.0, at.1, number)))),
+            )
+            .chain(self.unsettled.iter().map(|(id, hold)| Row::Unsettled(*id, hold.clone())))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
@@ -352,6 +389,16 @@ impl State {
             (_, Some(Row::Lots(scope, resource, lots))) => drop(self.lots.insert((scope, resource), lots)),
             (RowKey::Receipt(id), None) => drop(self.receipts.remove(&id)),
             (_, Some(Row::Receipt(id, receipt))) => drop(self.receipts.insert(id, receipt)),
+            (RowKey::PriceEntry(key, _), None) => self.pop_price_entry(key),
+            (_, Some(Row::PriceEntry(key, number, entry))) => self.put_price_entry(key, number, entry),
+            (RowKey::Credit(scope, resource, number), None) => {
+                self.put_credit((scope, resource), number, None);
+            }
+            (_, Some(Row::Credit(scope, resource, number, credit))) => {
+                self.put_credit((scope, resource), number, Some(*credit));
+            }
+            (RowKey::Unsettled(id), None) => drop(self.unsettled.remove(&id)),
+            (_, Some(Row::Unsettled(id, hold))) => drop(self.unsettled.insert(id, hold)),
             (RowKey::Booking(id), None) => self.set_booking(id, None),
             (RowKey::Booking(id), Some(Row::Booking(booking))) => self.set_booking(id, Some(booking)),
             (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),
@@ -429,9 +476,7 @@ impl State {
         }
         self.move_policy_deadline(Due::Quota(id, resource), before, after);
         self.watch_exhaustion(id, resource);
-        let promised = self.promise(id, resource);
-        let parent = self.scope(id).parent;
-        self.promise_more(parent, resource, promised - promised_before);
+        self.replace_promise(id, resource, &promised_before);
     }
 
     #[doc(hidden)]

@@ -13,6 +13,7 @@ use super::billing::{Billing, Burn};
 use super::booking::timeline::{Place, Timeline};
 use super::booking::{Booking, BookingId};
 use super::changed::Changed;
+use super::credit::Wallet;
 use super::epoch::Epoch;
 use super::floors::Floors;
 use super::hold::{ClosedHolds, Closing, Hold, HoldId, HoldLine};
@@ -25,6 +26,8 @@ use super::notes::Note;
 use super::outcome::Grant;
 use super::path_history::PathHistory;
 use super::price::{PriceKey, PriceStep};
+use super::price_list::PriceList;
+use super::promise::PeriodLength;
 use super::request::{Decided, RequestId, RequestTable};
 use super::resource::{Resource, ResourceId, catalogue};
 use super::rising::Rising;
@@ -34,6 +37,7 @@ use super::settings::Settings;
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
+use super::unsettled::Unsettled;
 use super::version::Version;
 use super::{LogTime, Revision, template, version};
 
@@ -74,6 +78,9 @@ pub struct State {
     /// Rules, autoscaling and alerts.
     pub(super) automation: Automation,
     pub(super) prices: BTreeMap<PriceKey, Vec<PriceStep>>,
+    pub(super) price_lists: BTreeMap<PriceKey, PriceList>,
+    pub(super) wallets: BTreeMap<Place, Wallet>,
+    pub(super) unsettled: BTreeMap<HoldId, Unsettled>,
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
     pub(super) burns: BTreeMap<Place, Burn>,
@@ -91,7 +98,7 @@ pub struct State {
     pub(super) unrecorded_denials: BTreeMap<Place, u64>,
     /// What is promised directly below a scope: the sum of the first limits on every way down, in
     /// units; follows from the rows of quotas. Nothing is not kept.
-    pub(super) promised: BTreeMap<(ScopeId, ResourceId), i128>,
+    pub(super) promised: BTreeMap<(ScopeId, ResourceId, PeriodLength), i128>,
     /// When something is due on quotas and transfers; follows from their rows.
     pub(super) policy_deadlines: BTreeSet<(LogTime, Due)>,
     /// The same for billings and exhaustions, which may have a backlog.
@@ -156,6 +163,8 @@ pub enum Due {
     Booking(BookingId),
     /// A budget runs dry.
     Exhaustion(ScopeId, ResourceId),
+    /// A credit starts or expires.
+    Credit(ScopeId, ResourceId, u32),
 }
 
 impl Default for State {
@@ -208,6 +217,9 @@ impl State {
             path_histories: BTreeMap::new(),
             automation: Automation::default(),
             prices: BTreeMap::new(),
+            price_lists: BTreeMap::new(),
+            wallets: BTreeMap::new(),
+            unsettled: BTreeMap::new(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),
             lots: BTreeMap::new(),

@@ -4,6 +4,7 @@ use super::amount::Amount;
 use super::automation::Autoscale;
 use super::bounds::MAX_BUCKET;
 use super::calendar::{Anchor, Calendar, Every, Zone};
+use super::pacing::Pacing;
 use super::quota::PolicyField;
 use super::rejection::Malformed;
 use super::version::Version;
@@ -135,10 +136,10 @@ impl Timing<Amount> {
     }
 
     /// Checks that its fields make sense together.
-    pub(super) fn check(&self) -> Result<(), Malformed> {
+    pub(super) fn check(&self, pacing: &Pacing<Amount>) -> Result<(), Malformed> {
         let of_period = [
             ("anchor", self.anchor.is_some()),
-            ("tz", self.zone.is_some()),
+            ("tz", self.zone.is_some() && pacing.caps.is_empty()),
             ("rollover", self.rollover.is_some()),
             ("carry_overage", self.carry_overage),
         ];
@@ -147,6 +148,9 @@ impl Timing<Amount> {
         }
         if self.rate_burst.is_some() && self.rate.is_none() {
             return Err(Malformed::new("policy.rate_burst", "is for a rate, and there is none"));
+        }
+        if pacing.rate_refund && self.rate.is_none() {
+            return Err(Malformed::new("policy.rate_refund", "is for a rate, and there is none"));
         }
         if !self.is_countable() {
             return Err(Malformed::new(

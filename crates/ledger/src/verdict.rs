@@ -12,7 +12,7 @@ impl Event {
         let what = match self.body.plain() {
             Body::BookingCreated { id, .. } => Granted::Booking(*id),
             Body::QuotaReset { version, .. } => Granted::Version(*version),
-            Body::Annotated(_) => unreachable!("it is never annotated twice"),
+            Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
             Body::Reserved(Reserved { hold, expires_at, .. }) => {
                 Granted::Hold { hold: *hold, expires_at: *expires_at }
             }
@@ -58,6 +58,8 @@ impl Event {
             | Body::Refunded { .. }
             | Body::DenialsCounted { .. }
             | Body::PriceSet { .. }
+            | Body::PriceListed(_)
+            | Body::Credit(_)
             | Body::Accrued { .. }
             | Body::BudgetExhausted { .. }
             | Body::BookingEnded { .. }
@@ -70,6 +72,13 @@ impl Event {
             Some(details) => Grant::new(what, details),
             None => Grant::plain(what),
         })
+    }
+
+    /// The `cost_usd` that it spent, if any.
+    #[doc(hidden)]
+    pub fn charged(&self) -> Option<rust_decimal::Decimal> {
+        let root = self.touched.iter().find(|touched| touched.name.as_str() == crate::price::COST)?;
+        Some(root.used_change.normalize()).filter(|change| !change.is_zero())
     }
 
     /// What most events have nothing of to tell.

@@ -134,6 +134,31 @@ impl Command {
                 ("renaming a root".to_owned(), self.since())
             }
             Self::Resize(command) if command.has_zero() => ("resizing a line to 0".to_owned(), self.since()),
+            Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
+                if self.since() > 13 =>
+            {
+                ("a cap or a rate refund".to_owned(), self.since())
+            }
+            Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => {
+                ("committing a line of 0".to_owned(), self.since())
+            }
+            Self::CommitActual(_) => ("committing actual use".to_owned(), self.since()),
+            Self::SetPrice(_) if self.since() > 13 => {
+                ("a required price, or one by label or per million".to_owned(), self.since())
+            }
+            Self::Automation(_) if self.since() > 13 => ("a balance alert".to_owned(), self.since()),
+            Self::Access(change) if self.since() > 13 && change.name() == "PutRole" => {
+                ("the permission actuals or credits".to_owned(), self.since())
+            }
+            Self::Forced(forced) if forced.command().since() > 13 => {
+                return forced.command().upgrade_required(version);
+            }
+            Self::ByHoldKey(by_key) if self.since() > 13 => {
+                return by_key.command().upgrade_required(version);
+            }
+            Self::ApplyWithGrants(command) if command.plan().since() > 13 => {
+                return command.plan().upgrade_required(version);
+            }
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) => {
                 ("a period, a rate, counting denials or autoscaling".to_owned(), self.since())
             }

@@ -96,6 +96,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(".")
         // prost derives these only without repeated messages, and the first release had none there.
         .type_attribute(".quorate.v1.NodeStatus", "#[derive(Eq, Hash)]")
+        .type_attribute(".quorate.v1.SetPriceRequest", "#[derive(Eq, Hash)]")
+        .type_attribute(".quorate.v1.Price", "#[derive(Eq, Hash)]")
+        .type_attribute(".quorate.v1.PlannedPrice", "#[derive(Eq, Hash)]")
         // Large and rare in what comes by the thousand.
         .boxed(".quorate.v1.BatchCommand.command.set_quota")
         .boxed(".quorate.v1.BatchCommand.command.put_rule")

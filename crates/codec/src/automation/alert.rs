@@ -7,13 +7,14 @@ use quorate_proto::v1;
 use super::{choice, named, number_of, optional_name, required};
 use crate::command::{name, path};
 
-const KINDS: [AlertKind; 6] = [
+const KINDS: [AlertKind; 7] = [
     AlertKind::Utilization,
     AlertKind::Budget,
     AlertKind::Grace,
     AlertKind::Denials,
     AlertKind::Forecast,
     AlertKind::Anomaly,
+    AlertKind::Balance,
 ];
 
 pub(super) fn decode_alert(message: &v1::Alert) -> Result<(Named, Alert), Malformed> {

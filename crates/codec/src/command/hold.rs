@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_ledger::command::{
-    Commit, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked, Resize,
+    Commit, CommitActual, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked, Resize,
 };
 use quorate_ledger::hold::Tags;
 use quorate_ledger::{Command, Malformed, Name, Path};
@@ -89,7 +89,13 @@ pub(super) fn mode(message: i32) -> Result<Mode, Malformed> {
     }
 }
 
-pub(super) fn commit(message: &v1::CommitRequest) -> Result<Command, Malformed> {
+pub(super) fn commit(message: v1::CommitRequest) -> Result<Command, Malformed> {
+    if message.actual {
+        return actual(message);
+    }
+    if !message.labels.is_empty() {
+        return Err(Malformed::new("labels", "are for a commit of actual use: set actual (--actual)"));
+    }
     let commit = Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true))?;
     match message.close {
         true if !commit.is_final => {
@@ -97,6 +103,28 @@ pub(super) fn commit(message: &v1::CommitRequest) -> Result<Command, Malformed> 
         }
         true => Ok(Command::CommitAndClose(commit)),
         false => Ok(Command::Commit(commit)),
+    }
+}
+
+fn actual(message: v1::CommitRequest) -> Result<Command, Malformed> {
+    if message.force {
+        return Err(Malformed::new("force", "is not for actual use, which no limit refuses"));
+    }
+    if message.r#final == Some(false) {
+        return Err(Malformed::new("actual", "ends the hold, so the rest cannot stay held"));
+    }
+    let command =
+        CommitActual::new(message.hold_id, lines(&message.lines)?, labels("labels", message.labels)?)?;
+    Ok(Command::CommitActual(Box::new(command)))
+}
+
+pub(super) fn encode_actual(command: &CommitActual) -> v1::CommitRequest {
+    v1::CommitRequest {
+        hold_id: command.hold,
+        lines: encode_lines(&command.lines),
+        actual: true,
+        labels: encode_labels(&command.labels),
+        ..Default::default()
     }
 }
 

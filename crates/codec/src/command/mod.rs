@@ -37,7 +37,7 @@ pub use tree::encode_resource;
 pub(super) use tree::{decode_child_policy, decode_resource, encode_child_policy};
 
 use super::idempotency::Keys;
-use super::{access, automation, idempotency, settings};
+use super::{access, automation, credit, idempotency, settings};
 
 /// Reads the request id of a client.
 pub fn request_id(text: &str) -> Result<RequestId, Malformed> {
@@ -75,7 +75,7 @@ pub fn within(prefix: &str, error: Malformed) -> Malformed {
 }
 
 /// What is said of a time that need not be said.
-fn time(milliseconds: u64) -> Option<LogTime> {
+pub(crate) fn time(milliseconds: u64) -> Option<LogTime> {
     (milliseconds != 0).then_some(milliseconds)
 }
 
@@ -151,7 +151,7 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
 /// Of the commands that [`Forced`] wraps.
 fn force_mut(message: &mut Message) -> Option<&mut bool> {
     match message {
-        Message::Commit(message) => Some(&mut message.force),
+        Message::Commit(message) if !message.actual => Some(&mut message.force),
         Message::ApplyTemplate(message) => Some(&mut message.force),
         Message::SetQuota(message) => Some(&mut message.force),
         Message::AdjustQuota(message) => Some(&mut message.force),
@@ -165,7 +165,7 @@ fn force_mut(message: &mut Message) -> Option<&mut bool> {
 fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
     match message {
         Message::Reserve(message) => hold::reserve(message),
-        Message::Commit(message) => hold::commit(&message),
+        Message::Commit(message) => hold::commit(message),
         Message::Release(message) => hold::release(&message),
         Message::Renew(message) => hold::renew(&message),
         Message::Resize(message) => hold::resize(&message),
@@ -173,6 +173,8 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Refund(message) => timed::refund(message),
         Message::ResetQuota(message) => timed::reset_quota(&message),
         Message::SetPrice(message) => timed::set_price(&message),
+        Message::AddCredit(message) => credit::decode_add(&message),
+        Message::VoidCredit(message) => credit::decode_void(&message),
         Message::CreateBooking(message) => timed::create_booking(&message),
         Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)),
         Message::CountDenials(message) => timed::count_denials(&message),
@@ -317,6 +319,9 @@ pub fn encode(command: &Command) -> Message {
         Command::CountDenials(command) => {
             Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) })
         }
+        Command::AddCredit(command) => Message::AddCredit(credit::encode_add(command)),
+        Command::VoidCredit(command) => Message::VoidCredit(credit::encode_void(command)),
+        Command::CommitActual(command) => Message::Commit(hold::encode_actual(command)),
         Command::CommitAndClose(command) => {
             Message::Commit(v1::CommitRequest { close: true, ..hold::encode_commit(command) })
         }

@@ -7,11 +7,13 @@ use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 
 use super::hold::{encode_lines, lines};
-use super::{labels, name, path, time};
+use super::{encode_labels, labels, name, path, time};
 use crate::hold::encode_tags;
 use crate::{number, timing};
 
 const INHERIT: &str = "inherit";
+const REQUIRED: &str = "required";
+const OPTIONAL: &str = "optional";
 
 pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Command, Malformed> {
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
@@ -69,15 +71,27 @@ pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Command, Malfor
 }
 
 pub(crate) fn price(message: &v1::SetPriceRequest) -> Result<SetPrice, Malformed> {
-    let inherits = message.amount.eq_ignore_ascii_case(INHERIT);
-    SetPrice::new(
+    let (amount, is_requirement) = match message.amount.to_ascii_lowercase().as_str() {
+        INHERIT => (None, false),
+        OPTIONAL => (None, true),
+        REQUIRED => (Some(rust_decimal::Decimal::ZERO), true),
+        _ => (Some(number::parse("amount", &message.amount)?), false),
+    };
+    let labels = labels("labels", message.labels.clone())?;
+    if is_requirement && (message.per_million || !labels.is_empty()) {
+        return Err(Malformed::new("amount", "is no price, so it has neither labels nor a unit"));
+    }
+    let mut command = SetPrice::new(
         name("resource", &message.resource)?,
         (!message.scope.is_empty()).then(|| path("scope", &message.scope)).transpose()?,
         (!message.into.is_empty()).then(|| name("into", &message.into)).transpose()?,
-        (!inherits).then(|| number::parse("amount", &message.amount)).transpose()?,
+        amount,
         message.per_hour,
         time(message.effective_at_ms),
-    )
+    )?;
+    command.per_million = message.per_million;
+    command.entry = (is_requirement || !labels.is_empty()).then_some(labels);
+    Ok(command)
 }
 
 pub(crate) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
@@ -85,7 +99,12 @@ pub(crate) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
         resource: command.resource.to_string(),
         scope: command.scope.as_ref().map(ToString::to_string).unwrap_or_default(),
         into: command.into.to_string(),
-        amount: command.amount.map_or_else(|| INHERIT.to_owned(), number::write),
+        amount: match (&command.entry, command.amount) {
+            (Some(labels), amount) if labels.is_empty() => amount.map_or(OPTIONAL, |_| REQUIRED).to_owned(),
+            (_, amount) => amount.map_or_else(|| INHERIT.to_owned(), number::write),
+        },
+        per_million: command.per_million,
+        labels: command.entry.as_ref().map(encode_labels).unwrap_or_default(),
         per_hour: command.per_hour,
         effective_at_ms: command.effective_at.unwrap_or_default(),
         ..Default::default()

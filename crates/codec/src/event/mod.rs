@@ -29,6 +29,7 @@ use std::sync::Arc;
 pub use entry::{Recorded, decode_entry};
 pub use names::names_scope;
 use quorate_ledger::access::Identity;
+use quorate_ledger::credit::CreditChange;
 use quorate_ledger::epoch::EpochCause;
 use quorate_ledger::event::{Annotated, Part, Touched};
 use quorate_ledger::key::KeyedCause;
@@ -50,7 +51,9 @@ pub use write::{write_alone, write_entry};
 use super::command::{name, path};
 use super::policy::{decode_clock, encode_clock};
 use super::sum::Sum;
-use super::{Corrupt, access, array, automation, cost, idempotency, number, rejection, required, settings};
+use super::{
+    Corrupt, access, array, automation, cost, credit, idempotency, number, rejection, required, settings,
+};
 
 const WHAT: &str = "an event";
 
@@ -118,6 +121,7 @@ pub fn without_commands(event: &v1::Event) -> v1::Event {
         batch: None,
         body: event.body.clone(),
         cost: event.cost.clone(),
+        itemization: event.itemization.clone(),
         booking_id: event.booking_id,
         broken_booking_ids: event.broken_booking_ids.clone(),
     }
@@ -149,6 +153,10 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
         booking: Some(message.booking_id).filter(|id| *id > 0),
         broken: message.broken_booking_ids,
     };
+    let mut body = annotated.into_body();
+    if let Some(itemization) = &message.itemization {
+        *body.itemization_mut() = cost::decode_itemization(itemization)?;
+    }
     let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
     Ok(Event {
         revision: message.revision,
@@ -156,19 +164,21 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
         cause,
         part: message.part.map(|part| Part { index: part.index, of: part.of }),
         touched: touched.collect::<Result<_, _>>()?,
-        body: annotated.into_body(),
+        body,
     })
 }
 
 fn encode_body(event: &Event) -> Message {
     let body = event.body.plain();
     match body {
-        Body::Annotated(_) => unreachable!("it is never annotated twice"),
+        Body::Credit(event) => credit::encode_event(event),
+        Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
         Body::Consumed(_)
         | Body::Refunded { .. }
         | Body::QuotaReset { .. }
         | Body::DenialsCounted { .. }
         | Body::PriceSet { .. }
+        | Body::PriceListed(_)
         | Body::Accrued { .. }
         | Body::BudgetExhausted { .. }
         | Body::BookingCreated { .. }
@@ -272,6 +282,7 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::QuotaReset(_)
         | Message::DenialsCounted(_)
         | Message::PriceSet(_)
+        | Message::PriceListed(_)
         | Message::Accrued(_)
         | Message::BudgetExhausted(_)
         | Message::BookingCreated(_)
@@ -290,6 +301,10 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::ChannelAdvanced(_) => {
             automation::decode_event(message).map_err(Corrupt::from_malformed(WHAT))
         }
+        Message::CreditAdded(terms) => credit::decode_event(CreditChange::Added, terms, decimals),
+        Message::CreditActivated(terms) => credit::decode_event(CreditChange::Started, terms, decimals),
+        Message::CreditLapsed(terms) => credit::decode_event(CreditChange::Expired, terms, decimals),
+        Message::CreditVoided(terms) => credit::decode_event(CreditChange::Voided, terms, decimals),
         Message::AccessChanged(body) => {
             let change = access::decode(&required(body.change, WHAT, "the change")?);
             Ok(Body::AccessChanged(Box::new(change.map_err(Corrupt::from_malformed(WHAT))?)))

@@ -2,7 +2,9 @@
 
 use quorate_ledger::booking::BookingEnd;
 use quorate_ledger::event::{EventLine, Spend};
-use quorate_ledger::{Body, ResourceId, ScopeId};
+use quorate_ledger::price::{PriceKey, PriceStep};
+use quorate_ledger::price_list::PriceListed;
+use quorate_ledger::{Body, Name, Path, ResourceId, ScopeId};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;
 
@@ -17,6 +19,7 @@ pub(super) fn encode_annotations(body: &Body) -> v1::Event {
     let Body::Annotated(annotated) = body else { return v1::Event::default() };
     v1::Event {
         cost: annotated.cost.as_ref().map(cost::encode),
+        itemization: body.itemization().map(cost::encode_itemization),
         booking_id: annotated.booking.unwrap_or_default(),
         broken_booking_ids: annotated.broken.clone(),
         ..Default::default()
@@ -49,15 +52,12 @@ pub(super) fn encode(body: &Body) -> Message {
             Message::DenialsCounted(v1::DenialsCounted { counts: encode_counts(counts) })
         }
         Body::PriceSet { key, step, zero_limits, names } => Message::PriceSet(v1::PriceSet {
-            resource: names.0.to_string(),
-            scope: names.1.as_ref().map(ToString::to_string).unwrap_or_default(),
-            budget: names.2.to_string(),
-            resource_id: key.resource.0,
-            scope_id: key.scope.map(|scope| scope.0),
-            budget_id: key.budget.0,
-            amount: step.amount.map(number::write),
-            effective_at_ms: step.from,
             zero_limits: zero_limits.iter().map(encode_quota).collect(),
+            ..encode_price(*key, *step, names)
+        }),
+        Body::PriceListed(listed) => Message::PriceListed(v1::PriceSet {
+            labels: encode_labels(&listed.labels),
+            ..encode_price(listed.key, listed.step, &listed.names)
         }),
         Body::Accrued { hold, origin, through } => Message::Accrued(v1::Accrued {
             hold_id: *hold,
@@ -130,16 +130,12 @@ pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, C
         Message::DenialsCounted(body) => {
             Body::DenialsCounted { counts: decode_counts(&body.counts).map_err(malformed)? }
         }
-        Message::PriceSet(body) => Body::PriceSet {
-            names: Box::new((
-                decode_name(&body.resource)?,
-                body.scope_id.map(|_| decode_path(&body.scope)).transpose()?,
-                decode_name(&body.budget)?,
-            )),
-            key: cost::decode_price_key(body.resource_id, body.scope_id, body.budget_id, decimals)?,
-            step: cost::decode_step(body.effective_at_ms, body.amount.as_deref())?,
-            zero_limits: body.zero_limits.iter().map(decode_quota).collect::<Result<_, _>>()?,
-        },
+        Message::PriceSet(body) => {
+            let zero_limits = body.zero_limits.iter().map(decode_quota).collect::<Result<_, _>>()?;
+            let PriceListed { key, step, names, .. } = decode_price(body, decimals)?;
+            Body::PriceSet { key, step, zero_limits, names: Box::new(names) }
+        }
+        Message::PriceListed(body) => Body::PriceListed(Box::new(decode_price(body, decimals)?)),
         Message::Accrued(body) => Body::Accrued {
             hold: body.hold_id,
             origin: decode_origin(body.origin)?,
@@ -174,5 +170,32 @@ pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, C
             }
         }
         _ => unreachable!("the body is of another family"),
+    })
+}
+
+fn encode_price(key: PriceKey, step: PriceStep, names: &(Name, Option<Path>, Name)) -> v1::PriceSet {
+    v1::PriceSet {
+        resource: names.0.to_string(),
+        scope: names.1.as_ref().map(ToString::to_string).unwrap_or_default(),
+        budget: names.2.to_string(),
+        resource_id: key.resource.0,
+        scope_id: key.scope.map(|scope| scope.0),
+        budget_id: key.budget.0,
+        amount: step.amount.map(number::write),
+        effective_at_ms: step.from,
+        ..Default::default()
+    }
+}
+
+fn decode_price(body: v1::PriceSet, decimals: Decimals<'_>) -> Result<PriceListed, Corrupt> {
+    Ok(PriceListed {
+        names: (
+            decode_name(&body.resource)?,
+            body.scope_id.map(|_| decode_path(&body.scope)).transpose()?,
+            decode_name(&body.budget)?,
+        ),
+        key: cost::decode_price_key(body.resource_id, body.scope_id, body.budget_id, decimals)?,
+        step: cost::decode_step(body.effective_at_ms, body.amount.as_deref())?,
+        labels: labels("labels", body.labels).map_err(Corrupt::from_malformed(WHAT))?,
     })
 }

@@ -81,9 +81,9 @@ pub(super) fn decode_receipt(row: storage::ReceiptRow) -> Result<Row, Corrupt> {
     ))
 }
 
-fn units(text: &str) -> Result<i128, Corrupt> {
+pub(crate) fn units(text: &str) -> Result<i128, Corrupt> {
     text.parse()
         .ok()
         .filter(|units| UNITS.contains(units))
-        .ok_or_else(|| Corrupt::new(WHAT, "a lot's units are out of range"))
+        .ok_or_else(|| Corrupt::new(WHAT, "units are out of range"))
 }

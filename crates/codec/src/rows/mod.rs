@@ -18,11 +18,13 @@ use quorate_ledger::rows::{Count, PathHistory, Row, RowKey, TemplateId};
 use quorate_ledger::scope::Account;
 use quorate_ledger::state::Globals;
 use quorate_ledger::transfer::Transfer;
+use quorate_ledger::unsettled::Unsettled;
 use quorate_ledger::{Hold, Name, Quota, RequestId, ResourceId, ScopeId, State, template};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::row::Row as Message;
 
 pub use self::abridged::{count, in_full};
+pub(crate) use self::lots::units;
 use super::command::{decode_resource, encode_labels, encode_resource, labels, name};
 use super::event::{
     Decimals, decode_amount, decode_rules, decode_template, decode_total, decode_versions, encode_rules,
@@ -32,8 +34,8 @@ use super::fields::{Fields, Writer};
 use super::hold::write_tags;
 use super::keys::FORMAT;
 use super::{
-    Corrupt, access, array, automation, booking, cost, hold, keys, local, policy, required, settings, timing,
-    verdict,
+    Corrupt, access, array, automation, booking, cost, credit, hold, keys, local, policy, required, settings,
+    timing, verdict,
 };
 
 const WHAT: &str = "rows of the state";
@@ -206,6 +208,11 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
         }),
         Row::Lots(scope, resource, all) => Message::Lots(lots::encode(*scope, *resource, all)),
         Row::Receipt(hold, receipt) => Message::Receipt(lots::encode_receipt(*hold, receipt)),
+        Row::PriceEntry(key, number, entry) => Message::PriceEntry(cost::encode_entry(*key, *number, entry)),
+        Row::Credit(scope, resource, number, one) => {
+            Message::Credit(credit::encode_row(*scope, *resource, *number, one))
+        }
+        Row::Unsettled(id, expired) => Message::Unsettled(encode_unsettled(*id, expired)),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
         Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
         Row::Automation(entry) => Message::Automation(automation::encode_entry(entry)),
@@ -293,6 +300,9 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         ),
         Message::Lots(row) => lots::decode(row)?,
         Message::Receipt(row) => lots::decode_receipt(row)?,
+        Message::PriceEntry(row) => cost::decode_entry(row, decimals)?,
+        Message::Credit(row) => credit::decode_row(row, decimals)?,
+        Message::Unsettled(row) => decode_unsettled(row)?,
         Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
         Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::Principal(row) => Row::Principal(access::decode_row(row)?),
@@ -414,6 +424,10 @@ fn write_quota(bytes: &mut Writer<'_>, quota: &Quota) {
     if *quota.meter() != Meter::default() {
         bytes.of(7, &timing::encode_meter(quota.meter()));
     }
+    quota.cap_uses().iter().for_each(|cap| bytes.of(8, &timing::encode_cap(cap)));
+    if let Some(credits) = quota.credit_meter() {
+        bytes.of(9, &credit::encode_meter(&credits));
+    }
 }
 
 fn decode_quota(
@@ -432,7 +446,18 @@ fn decode_quota(
     };
     let policy = policy::decode(&required(row.policy, WHAT, "policy")?, resource, decimals)?;
     let meter = row.meter.map(|meter| timing::decode_meter(meter, resource, decimals)).transpose()?;
-    Ok(Quota::restore_metered(policy, row.lock.map(policy::decode_lock), live, meter.unwrap_or_default()))
+    if row.caps.len() != policy.pacing().caps.len() {
+        return Err(Corrupt::new(WHAT, "the windows of a quota do not match its caps"));
+    }
+    let mut quota =
+        Quota::restore_metered(policy, row.lock.map(policy::decode_lock), live, meter.unwrap_or_default());
+    quota.set_cap_uses(
+        row.caps.iter().map(|cap| timing::decode_cap(cap, resource, decimals)).collect::<Result<_, _>>()?,
+    );
+    if let Some(credits) = &row.credits {
+        quota.set_credit_meter(credit::decode_meter(credits)?);
+    }
+    Ok(quota)
 }
 
 fn write_request(bytes: &mut Writer<'_>, id: RequestId, decided: &Decided) {
@@ -491,4 +516,16 @@ fn decode_hold(row: storage::HoldRow, decimals: Decimals<'_>) -> Result<Hold, Co
         actor: row.actor.into(),
         tags: hold::decode_tags(WHAT, &row.job, &row.consumer, row.labels)?,
     })
+}
+
+fn encode_unsettled(hold_id: u64, expired: &Unsettled) -> storage::UnsettledRow {
+    let (job, consumer, labels) = hold::encode_tags(expired.tags.as_deref());
+    let scope_ids = expired.scopes.iter().map(|scope| scope.0).collect();
+    storage::UnsettledRow { hold_id, scope_ids, actor: expired.actor.to_string(), job, consumer, labels }
+}
+
+fn decode_unsettled(row: storage::UnsettledRow) -> Result<Row, Corrupt> {
+    let tags = hold::decode_tags(WHAT, &row.job, &row.consumer, row.labels)?;
+    let scopes = row.scope_ids.into_iter().map(ScopeId).collect();
+    Ok(Row::Unsettled(row.hold_id, Unsettled { scopes, actor: row.actor.into(), tags }))
 }

@@ -36,6 +36,9 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Automation(_)
         | RowKey::Lots(..)
         | RowKey::Receipt(_)
+        | RowKey::PriceEntry(..)
+        | RowKey::Credit(..)
+        | RowKey::Unsettled(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }

@@ -347,6 +347,12 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
         AccessChange::DeleteRole(name) => {
             check_custom(name)?;
             grant_of(state, name, None)?;
+            if state.custom_roles().all(|(custom, _)| custom != name) {
+                return Err(refusal(
+                    "ROLE_IS_SHIPPED",
+                    format!("the role {name} is shipped, and cannot be deleted"),
+                ));
+            }
             let has_it = |principal: &&Principal| state.grants_of(principal).any(|(_, role)| role == name);
             if let Some(principal) = state.directory.iter().find(has_it) {
                 return Err(refusal("ROLE_IN_USE", format!("{} still has the role {name}", principal.name)));

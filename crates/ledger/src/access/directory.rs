@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::permission::shipped;
 use super::{Asker, KeyOrigin, Permission, PrincipalName};
 use crate::rows::RowKey;
 use crate::{LogTime, Name, Path, ScopeId, State};
@@ -159,8 +158,10 @@ impl State {
     /// Whether a grant at exactly this scope may have a permission. Custom roles count: a what-if fork has none.
     pub(crate) fn is_granted_at(&self, scope: ScopeId, permission: Permission) -> bool {
         let ids = self.directory.by_grant.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
-        ids.flat_map(|(_, id)| &self.directory.principals[id].grants)
-            .any(|(at, role)| *at == Some(scope) && shipped(role).is_none_or(|role| role.has(permission)))
+        ids.flat_map(|(_, id)| &self.directory.principals[id].grants).any(|(at, role)| {
+            *at == Some(scope)
+                && self.shipped_roles().all(|(name, all)| name != role.as_str() || all.has(permission))
+        })
     }
 
     /// Where a key is administered; `None` is the top.

@@ -69,8 +69,11 @@ impl Permit<'_> {
                     })
                     .try_for_each(|(resource, _)| self.lift(scope.id, *resource))
             }
-            Body::ScopeDeleted { scope, .. } => state.subtree(*scope).try_for_each(|gone| self.shed(gone)),
+            Body::ScopeDeleted { scope, .. } => state
+                .subtree(*scope)
+                .try_for_each(|gone| self.vacate_credits(gone).and_then(|()| self.shed(gone))),
             Body::ScopeMoved { scope, to, .. } => {
+                state.subtree(*scope).try_for_each(|moved| self.vacate_credits(moved))?;
                 // A new scope at a vacated path has none of them.
                 state.subtree(*scope).try_for_each(|moved| self.shed(moved))?;
                 let Some(parent) = to.parent().and_then(|path| state.scope_at(&path)) else { return Ok(()) };
@@ -150,6 +153,18 @@ impl Permit<'_> {
             self.also(Permission::Alerts, path, "shedding an alert")?;
         }
         Ok(())
+    }
+
+    /// A new scope at the path would have no debt, and would take each payment a second time.
+    fn vacate_credits(self, scope: &Scope) -> Allowed {
+        if self.state.wallets_at(scope.id).next().is_none() {
+            return Ok(());
+        }
+        self.also(
+            Permission::Credits,
+            scope.path.parent().as_ref(),
+            "moving or deleting a scope that has had credits",
+        )
     }
 
     fn reprice(self, scope: &Scope) -> Allowed {

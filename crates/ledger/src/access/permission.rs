@@ -56,6 +56,10 @@ permissions! {
     Backups = "backups",
     /// Put, silence, test and delete alerts.
     Alerts = "alerts",
+    /// Commit the actual use of a held call, above limits too.
+    Actuals = "actuals",
+    /// Issue and void the credits of the scopes below.
+    Credits = "credits",
 }
 
 impl Permission {
@@ -75,6 +79,8 @@ pub struct Permissions(u32);
 impl Permissions {
     /// Every permission.
     pub const ALL: Self = Self::of(Permission::ALL);
+
+    pub(crate) const SINCE_14: Self = Self::of(&[Permission::Actuals, Permission::Credits]);
 
     /// The set of these.
     pub const fn of(permissions: &[Permission]) -> Self {
@@ -144,11 +150,30 @@ pub const SHIPPED_ROLES: [(&str, Permissions); 5] = {
     ]
 };
 
+/// Shipped from cluster version 14 on, unless a custom role has the name.
+const NEWER_ROLES: [(&str, Permissions); 2] = {
+    use Permission::*;
+    [
+        ("gateway", Permissions::of(&[Check, Reserve, Settle, Actuals, View])),
+        ("billing", Permissions::of(&[View, Credits])),
+    ]
+};
+
 pub(super) fn shipped(name: &Name) -> Option<Permissions> {
     SHIPPED_ROLES.iter().find(|(shipped, _)| *shipped == name.as_str()).map(|(_, permissions)| *permissions)
 }
 
 impl State {
+    /// The shipped roles at the cluster version.
+    #[doc(hidden)]
+    pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
+        let unknown = if self.is_exact() { 0 } else { Permissions::SINCE_14.0 };
+        let newer = NEWER_ROLES.into_iter().filter(|(name, _)| {
+            self.is_exact() && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
+        });
+        SHIPPED_ROLES.into_iter().map(move |(name, all)| (name, Permissions(all.0 & !unknown))).chain(newer)
+    }
+
     /// Whether authentication was turned on.
     #[inline]
     pub fn has_auth(&self) -> bool {
@@ -157,7 +182,10 @@ impl State {
 
     /// The permissions of a shipped or a custom role.
     pub fn role(&self, name: &Name) -> Option<Permissions> {
-        shipped(name).or_else(|| self.globals.roles.as_ref()?.get(name).copied())
+        let shipped = self.shipped_roles().find(|(shipped, _)| *shipped == name.as_str());
+        shipped
+            .map(|(_, permissions)| permissions)
+            .or_else(|| self.globals.roles.as_ref()?.get(name).copied())
     }
 
     /// The custom roles, by name.

@@ -7,7 +7,7 @@ use quorate_base::planted::{Bug, planted};
 use super::rights::lacks;
 use super::{Permission, Permissions, PlanWithGrants, Rights, permission_denied};
 use crate::booking::BookingId;
-use crate::command::{ByHoldKey, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject};
+use crate::command::{ByHoldKey, CommitActual, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject};
 use crate::event::OverrunReason;
 use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, booking};
 
@@ -47,6 +47,7 @@ impl<'a> Permit<'a> {
             self.side_effects(body.plain())?;
         }
         let overruns = match body.plain() {
+            _ if body.actual_of().is_some() => return Ok(()),
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),
             Body::Consumed(spend) => &spend.overruns,
@@ -122,6 +123,28 @@ impl<'a> Permit<'a> {
         let lines = self.state.hold(id).into_iter().flat_map(|hold| self.state.lines_of(hold));
         self.whole(permission, "hold", lines.map(|(_, path)| path))?;
         self.sees(named.iter().map(|line| &line.scope))
+    }
+
+    /// The lines lie at the scopes of the hold, which may have expired.
+    pub(crate) fn actual(self, command: &CommitActual) -> Allowed {
+        let expired =
+            self.state.unsettled.get(&command.hold).filter(|_| self.state.hold(command.hold).is_none());
+        let paths =
+            || expired.iter().flat_map(|hold| &hold.scopes).filter_map(|scope| self.state.path_of(*scope));
+        if paths().any(|path| self.rights.sees(path.as_str())) {
+            self.whole(Permission::Settle, "hold", paths())?;
+        } else {
+            self.hold(Permission::Settle, command.hold, &[])?;
+        }
+        self.amounts(Permission::Actuals, &command.lines)
+    }
+
+    /// From above, so that no tenant funds itself.
+    pub(crate) fn credit(self, path: &Path) -> Allowed {
+        self.sees(std::iter::once(path))?;
+        let parent = path.parent();
+        let above = parent.as_ref().map_or(self.rights.top(), |parent| self.rights.at(parent.as_str()));
+        if above.has(Permission::Credits) { Ok(()) } else { Err(lacks(Permission::Credits, parent.as_ref())) }
     }
 
     /// The error names none of the scopes, which may be another's.
@@ -258,6 +281,7 @@ fn hold_lines(command: &Command) -> &[HoldAmount] {
     match command {
         Command::Commit(commit) => &commit.lines,
         Command::CommitAndClose(commit) => &commit.lines,
+        Command::CommitActual(commit) => &commit.lines,
         Command::Release(release) => &release.lines,
         Command::Resize(resize) => &resize.lines,
         Command::Forced(forced) => hold_lines(forced.command()),

@@ -18,6 +18,8 @@ pub enum AlertKind {
     Denials,
     Forecast,
     Anomaly,
+    /// The credits of a quota are below `count` whole units.
+    Balance,
 }
 
 impl AlertKind {
@@ -77,6 +79,7 @@ impl Alert {
         let within_ms = match self.kind {
             AlertKind::Utilization | AlertKind::Budget => None,
             AlertKind::Grace => Some(HOUR_MS),
+            AlertKind::Balance => Some(0),
             AlertKind::Denials => Some(5 * MINUTE_MS),
             AlertKind::Forecast => Some(7 * DAY_MS),
             AlertKind::Anomaly => Some(3 * HOUR_MS),
@@ -87,9 +90,13 @@ impl Alert {
             ("warning_percent", self.warning_percent != 0 && !by_percent, percent_kinds),
             ("critical_percent", self.critical_percent != 0 && !by_percent, percent_kinds),
             ("hysteresis_percent", self.hysteresis_percent.is_some() && !by_percent, percent_kinds),
-            ("within_ms", self.within_ms != 0 && by_percent, other_kinds),
+            ("within_ms", self.within_ms != 0 && within_ms.unwrap_or(0) == 0, other_kinds),
             ("severity", self.severity.is_some() && by_percent, other_kinds),
-            ("count", self.count != 0 && self.kind != AlertKind::Denials, "denials"),
+            (
+                "count",
+                self.count != 0 && !matches!(self.kind, AlertKind::Denials | AlertKind::Balance),
+                "denials",
+            ),
         ];
         if let Some((field, _, kinds)) = misplaced.into_iter().find(|(_, is_misplaced, _)| *is_misplaced) {
             return Err(Malformed::new(field, format!("is only for alerts on {kinds}")));
@@ -101,7 +108,8 @@ impl Alert {
             }
             Some(default) => {
                 self.within_ms = if self.within_ms == 0 { default } else { self.within_ms };
-                self.count = self.count.max((self.kind == AlertKind::Denials).into());
+                self.count =
+                    self.count.max(matches!(self.kind, AlertKind::Denials | AlertKind::Balance).into());
                 self.severity.get_or_insert(Severity::Warning);
             }
         }

@@ -96,7 +96,13 @@ impl Gauge<'_> {
                 self.denials(time).is_some_and(|window| is_firing || window.count >= alert.count.into())
             }
             AlertKind::Forecast | AlertKind::Anomaly => is_firing,
+            AlertKind::Balance => self.balance().is_some_and(|balance| balance.number() < alert.count.into()),
         }
+    }
+
+    /// With its pins, so that holds do not make an alert flap. `None` if the quota never had a credit.
+    fn balance(&self) -> Option<crate::Amount> {
+        Some(self.account.used.total(self.quota.credit_meter().filter(|meter| meter.is_funded)?.balance))
     }
 
     fn denials(&self, time: LogTime) -> Option<DenialWindow> {
@@ -165,6 +171,9 @@ impl Gauge<'_> {
                 format!("{} denied within {}", window.count, span_text(alert.within_ms))
             }
             (AlertKind::Denials, ..) => format!("nothing denied for {}", span_text(alert.within_ms)),
+            (AlertKind::Balance, ..) => {
+                self.balance().map(|balance| format!("its credit balance is {balance}")).unwrap_or_default()
+            }
             _ => String::new(),
         }
     }
@@ -240,6 +249,7 @@ impl State {
         self.account(scope, resource).filter(|account| account.quota.is_some()).is_none_or(|account| {
             let standing = self.standing(scope, account, self.time);
             touched.clocks.grace.is_none()
+                && !self.wallets.contains_key(&(scope, resource))
                 && standing.period.is_none_or(|period| period.rolled_over.is_zero())
                 && (self.burns.is_empty() || !self.burns.contains_key(&(scope, resource)))
                 && self.automation.lowest_threshold.is_none_or(|percent| !reaches(&standing, percent))

@@ -285,7 +285,8 @@ impl Parts<'_> {
     fn fold(&mut self, decision: Decision) {
         match &decision.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
-                let limits = policy.effective().zip(previous.as_ref().and_then(Policy::effective));
+                let previous = previous.as_ref().filter(|old| old.period_length() == policy.period_length());
+                let limits = policy.effective().zip(previous.and_then(Policy::effective));
                 let trend = limits.filter(|_| self.state.is_exact()).map(|(new, old)| new.cmp(&old));
                 self.places.push(Place::Quota(*scope, *resource, trend));
             }
@@ -556,6 +557,7 @@ pub fn as_said(policy: &Policy) -> NewPolicy {
         max_ttl_ms: terms.max_ttl_ms,
         allow_transfer: terms.allow_transfer,
         timing: policy.timing().map(super::Amount::number),
+        pacing: policy.pacing().map(super::Amount::number),
     }
 }
 

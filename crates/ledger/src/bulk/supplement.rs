@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 use super::{Done, Parts, within};
 use crate::access::Permission;
 use crate::command::{Command, DeleteQuota, SetPrice, Supplement};
+use crate::decide::price::check_form;
 use crate::decide::{check_where_it_is, exceeded_limits};
-use crate::export::current_price;
-use crate::price::PriceKey;
+use crate::price::{PriceKey, step_at};
 use crate::rejection::QuotaName;
 use crate::{Name, Rejection, ResourceId, ScopeId, prune};
 
@@ -32,9 +32,9 @@ impl Parts<'_> {
             resource: self.resource_id(&price.resource)?,
             budget: self.resource_id(&price.into)?,
         };
-        if current_price(self.state, key, self.now)
-            .map_or(price.amount.is_none(), |current| current == *price)
-        {
+        let current =
+            step_at(self.state.price_steps(key, price.entry.as_ref()), self.now).and_then(|step| step.amount);
+        if current == price.unit_price() && check_form(self.context(), price, key).is_ok() {
             return Ok(());
         }
         self.run(&Command::SetPrice(Box::new(price.clone())))

@@ -1,11 +1,11 @@
 //! Every command, declared once. No property has a default, so none can be forgotten.
 
 use super::{
-    AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule, Commit,
-    Consume, CountDenials, CreateBooking, CreateScope, DeleteQuota, DeleteScope, Forced, HoldAmount, Keyed,
-    Line, LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, Reserve,
-    ReserveBooked, ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource,
-    UpdateScope,
+    AddCredit, AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule,
+    Commit, CommitActual, Consume, CountDenials, CreateBooking, CreateScope, CreditName, DeleteQuota,
+    DeleteScope, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate,
+    Refund, Release, Renew, Reserve, ReserveBooked, ResetQuota, Resize, SetPrice, SetQuota, TransferQuota,
+    UnlockQuota, UpdateResource, UpdateScope,
 };
 use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
 use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
@@ -278,7 +278,7 @@ commands! {
     }
     /// Makes everything as a document says, and deletes what it does not name below its roots.
     ApplyAndPrune(command: Box<ApplyAndPrune>) {
-        since: 13,
+        since: command.plan.since().max(13),
         subject: Subject::Ledger,
         permit: |may| may.plan(&command.plan),
         cost: Cost::Prune(&command.plan),
@@ -296,7 +296,7 @@ commands! {
     }
     /// Makes a hold final.
     Commit(command: Commit) {
-        since: 12,
+        since: if command.has_zero() { 14 } else { 12 },
         subject: Subject::Hold(command.hold),
         permit: |may| may.hold(Settle, command.hold, &command.lines),
         cost: Cost::Small,
@@ -350,12 +350,40 @@ commands! {
     }
     /// Commits, and closes the hold.
     CommitAndClose(command: Commit) {
-        since: 13,
+        since: if command.has_zero() { 14 } else { 13 },
         subject: Subject::Hold(command.hold),
         permit: |may| may.hold(Settle, command.hold, &command.lines),
         cost: Cost::Small,
         grows: Grows::BeyondHeld(command.hold, &command.lines),
         decide: decide::settle::commit_and_close,
+    }
+    /// Records the actual use of a held call.
+    CommitActual(command: Box<CommitActual>) {
+        since: 14,
+        subject: Subject::Hold(command.hold),
+        permit: |may| may.actual(command),
+        cost: Cost::Small,
+        // A full disk or key table must not lose the charge, and each hold has only one.
+        grows: Grows::Never,
+        decide: decide::actual::commit,
+    }
+    /// Issues a credit.
+    AddCredit(command: Box<AddCredit>) {
+        since: 14,
+        subject: Subject::Quota(&command.credit.scope, &command.credit.resource),
+        permit: |may| may.credit(&command.credit.scope),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::credit::add,
+    }
+    /// Takes back the unpinned rest of a credit.
+    VoidCredit(command: Box<CreditName>) {
+        since: 14,
+        subject: Subject::Quota(&command.scope, &command.resource),
+        permit: |may| may.credit(&command.scope),
+        cost: Cost::Small,
+        grows: Grows::Never,
+        decide: decide::credit::void,
     }
     /// Makes a budget whole.
     ResetQuota(command: ResetQuota) {
@@ -377,10 +405,10 @@ commands! {
     }
     /// Sets a price.
     SetPrice(command: Box<SetPrice>) {
-        since: 13,
+        since: if command.per_million || command.entry.is_some() { 14 } else { 13 },
         subject: Subject::Resource(&command.resource),
         permit: |may| may.top(Resources),
-        cost: Cost::Ledger,
+        cost: if command.entry.is_some() { Cost::Small } else { Cost::Ledger },
         grows: Grows::Always,
         decide: decide::price::set,
     }
@@ -413,7 +441,7 @@ commands! {
     }
     /// A command that limits and bookings do not stop.
     Forced(forced: Box<Forced>) {
-        since: if matches!(forced.command(), Command::ApplyTemplate(_)) { 14 } else { 13 },
+        since: if matches!(forced.command(), Command::ApplyTemplate(_)) { 14 } else { forced.command().since().max(13) },
         subject: forced.command().subject(),
         permit: |may| may.forced(forced.command()),
         cost: forced.command().cost(),
@@ -470,7 +498,11 @@ commands! {
     }
     /// Changes an API key, a grant or a role.
     Access(change: Box<AccessChange>) {
-        since: if matches!(**change, AccessChange::RevokeKeyCascading(_)) || change.names_issuer() { 14 } else { 13 },
+        since: match **change {
+            AccessChange::RevokeKeyCascading(_) => 14,
+            AccessChange::PutRole(_, permissions) if permissions.has_any(access::Permissions::SINCE_14) => 14,
+            _ => if change.names_issuer() { 14 } else { 13 },
+        },
         subject: Subject::Ledger,
         permit: |may| may.access(change),
         cost: Cost::Small,
@@ -486,7 +518,10 @@ commands! {
     }
     /// Changes a rule, an alert or the cursor of a channel.
     Automation(change: Box<AutomationChange>) {
-        since: 13,
+        since: match &**change {
+            AutomationChange::PutAlert(_, alert) if alert.kind == automation::AlertKind::Balance => 14,
+            _ => 13,
+        },
         subject: change.scope().map_or(Subject::Ledger, Subject::Scope),
         permit: |may| change.permit(may),
         cost: change.cost(),
@@ -495,7 +530,7 @@ commands! {
     }
     /// Applies a plan, and then makes grants.
     ApplyWithGrants(command: Box<PlanWithGrants>) {
-        since: if command.supplement().size() == 0 && !command.names_issuer() { 13 } else { 14 },
+        since: if command.supplement().size() == 0 && !command.names_issuer() { command.plan().since().max(13) } else { 14 },
         subject: Subject::Ledger,
         permit: |may| may.plan_with_grants(command),
         cost: command.plan().cost(),

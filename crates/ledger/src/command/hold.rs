@@ -170,7 +170,30 @@ impl Commit {
                 "is false, but without lines all is committed and nothing stays held",
             ));
         }
-        Ok(Self { hold, lines: check_lines(lines)?, is_final })
+        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)?, is_final })
+    }
+
+    pub(crate) fn has_zero(&self) -> bool {
+        self.lines.iter().any(|line| line.amount.is_zero())
+    }
+}
+
+/// Records the actual use of a held call, and closes its hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CommitActual {
+    /// It may have expired.
+    pub hold: HoldId,
+    /// Of any budgets, at the scopes of the hold.
+    pub lines: Vec<HoldAmount>,
+    /// They replace the hold's labels with the same keys.
+    pub labels: Labels,
+}
+
+impl CommitActual {
+    pub fn new(hold: HoldId, lines: Vec<HoldAmount>, labels: Labels) -> Result<Self, Malformed> {
+        check_count(lines.len())?;
+        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)?, labels })
     }
 }
 
@@ -225,8 +248,7 @@ impl Resize {
     /// Checks a resizing.
     pub fn new(hold: HoldId, lines: Vec<HoldAmount>) -> Result<Self, Malformed> {
         check_count(lines.len())?;
-        let or_zero = |amount: Decimal| if amount.is_zero() { Ok(()) } else { check_amount(amount) };
-        Ok(Self { hold, lines: check_lines_by(lines, or_zero)? })
+        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)? })
     }
 
     /// Whether it takes a line away altogether.
@@ -269,6 +291,10 @@ fn check_lines_by(
         line.amount = line.amount.normalize();
     }
     Ok(lines)
+}
+
+fn check_amount_or_zero(amount: Decimal) -> Result<(), &'static str> {
+    if amount.is_zero() { Ok(()) } else { check_amount(amount) }
 }
 
 pub(super) fn check_amount(amount: Decimal) -> Result<(), &'static str> {

@@ -71,6 +71,7 @@ fn hold_of(command: &mut Command) -> Option<&mut HoldId> {
     match command {
         Command::Commit(command) | Command::CommitAndClose(command) => Some(&mut command.hold),
         Command::Forced(forced) => hold_of(&mut forced.0),
+        Command::CommitActual(command) => Some(&mut command.hold),
         Command::Release(command) => Some(&mut command.hold),
         Command::Renew(command) => Some(&mut command.hold),
         Command::Resize(command) => Some(&mut command.hold),
@@ -85,6 +86,17 @@ impl Command {
         match self {
             Self::Keyed(keyed) => &keyed.command,
             command => command,
+        }
+    }
+
+    /// The commit of actual use within it; of a batch, in this part.
+    #[inline]
+    pub(crate) fn actual(&self, part: Option<crate::event::Part>) -> Option<&super::CommitActual> {
+        match self.unkeyed() {
+            Self::CommitActual(actual) => Some(actual),
+            Self::ByHoldKey(by_key) => by_key.command.actual(None),
+            Self::Batch(batch) => batch.commands.get(part?.index as usize)?.actual(None),
+            _ => None,
         }
     }
 
@@ -107,7 +119,7 @@ impl Command {
         match self.unkeyed() {
             Self::ByHoldKey(by_key) => by_key.command.verb(),
             Self::Forced(forced) => forced.0.verb(),
-            Self::CommitAndClose(_) => "Commit",
+            Self::CommitAndClose(_) | Self::CommitActual(_) => "Commit",
             Self::Access(change) => change.name(),
             Self::Automation(change) => change.name(),
             Self::ApplyWithGrants(command) => command.plan().name(),

@@ -7,13 +7,14 @@
 //! | `tree` | scopes, their labels, and what holds for a tree |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold` | reservations and what becomes of them |
-//! | `spend`, `booking` | spends and prices; bookings |
+//! | `spend`, `credit`, `booking` | spends and prices; credits; bookings |
 //! | `keyed` | commands that carry a key of the caller |
 //! | `template` | policies by the dozen |
 //! | `plan`, `supplement` | a whole tree as one document; its prices and exceptions |
 
 mod audit;
 mod booking;
+mod credit;
 mod declaration;
 pub mod hold;
 mod keyed;
@@ -27,8 +28,9 @@ pub mod tree;
 
 pub use audit::{AuditedOperation, OperationKind};
 pub use booking::{CreateBooking, Forced, Repeat, ReserveBooked};
+pub use credit::{AddCredit, CreditName};
 pub use declaration::{Command, Subject};
-pub use hold::{Commit, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
+pub use hold::{Commit, CommitActual, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
 pub use keyed::{ByHoldKey, Keyed};
 pub use plan::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
 pub use policy::{

@@ -7,6 +7,7 @@ use rust_decimal::Decimal;
 use super::check_reason;
 use crate::amount::MAX_AMOUNT;
 use crate::name::{Name, Path};
+use crate::pacing::Pacing;
 use crate::quota::{
     Enforcement, MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS, OnReduce, PolicyField,
 };
@@ -73,6 +74,8 @@ pub struct NewPolicy {
     pub allow_transfer: bool,
     /// Its period and its rate.
     pub timing: Timing<Decimal>,
+    #[doc(hidden)]
+    pub pacing: Pacing<Decimal>,
 }
 
 impl NewPolicy {
@@ -98,6 +101,8 @@ impl NewPolicy {
             }
             number => Ok(number),
         })?;
+        self.pacing =
+            self.pacing.try_map(|number| check_limit(&field("caps"), number))?.checked(&field("caps"))?;
         let durations = [
             ("rate", self.timing.rate.map(|rate| rate.per_ms)),
             ("grace_ms", self.grace_ms),
@@ -319,13 +324,22 @@ impl TransferQuota {
 }
 
 /// The first cluster version that has all of these policies.
-pub(super) fn since<'a>(mut policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
-    if policies.any(|policy| policy.timing != Timing::NONE) { timing::SINCE } else { version::OLDEST }
+pub(super) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
+    let since = |policy: &NewPolicy| match policy {
+        _ if !policy.pacing.is_empty() => 14,
+        _ if policy.timing != Timing::NONE => timing::SINCE,
+        _ => version::OLDEST,
+    };
+    policies.map(since).fold(version::OLDEST, Version::max)
 }
 
 impl SetQuota {
     pub(super) fn since(&self) -> Version {
-        let names_timing = self.fields.iter().flatten().any(|field| *field >= PolicyField::Period);
-        if names_timing { timing::SINCE } else { since([&self.policy].into_iter()) }
+        let of_mask = match self.fields.iter().flatten().max() {
+            Some(field) if *field >= PolicyField::Caps => 14,
+            Some(field) if *field >= PolicyField::Period => timing::SINCE,
+            _ => version::OLDEST,
+        };
+        of_mask.max(since([&self.policy].into_iter()))
     }
 }

@@ -6,11 +6,11 @@ use rust_decimal::Decimal;
 
 use super::hold::{HoldAmount, check_lines_of_tree};
 use super::policy::check_limit;
-use crate::LogTime;
 use crate::hold::Tags;
 use crate::name::{Name, Path};
 use crate::price::COST;
 use crate::rejection::{Malformed, QuotaName};
+use crate::{Labels, LogTime, Resource, ResourceKind};
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +81,16 @@ pub struct SetPrice {
     pub per_hour: bool,
     /// Now when absent.
     pub effective_at: Option<LogTime>,
+    /// Per million units of a budget.
+    #[doc(hidden)]
+    pub per_million: bool,
+    /// The labels of its [`PriceEntry`](crate::price_list::PriceEntry); `None` for a plain price.
+    #[doc(hidden)]
+    pub entry: Option<Labels>,
 }
+
+/// The digits of a million.
+const MILLION: u32 = 6;
 
 impl SetPrice {
     /// Checks a price. It charges `cost_usd` unless `into` names another budget.
@@ -99,7 +108,40 @@ impl SetPrice {
         let into = into.unwrap_or_else(|| Name::parse(COST).expect("it is in the catalogue"));
         let amount = amount.map(|amount| check_limit("amount", amount)).transpose();
         let amount = amount.map_err(|_| Malformed::new("amount", "is not from 0 to 10^18"))?;
-        Ok(Self { resource, scope, into, amount, per_hour, effective_at })
+        Ok(Self { resource, scope, into, amount, per_hour, effective_at, per_million: false, entry: None })
+    }
+
+    /// The command for a stored price. It is per million where it has to be, and for labels where that reads better.
+    pub(crate) fn of_unit_price(
+        resource: &Resource,
+        scope: Option<Path>,
+        budget: &Resource,
+        entry: Option<&Labels>,
+        price: Option<Decimal>,
+    ) -> Self {
+        let is_fine = |price: &Decimal| {
+            price.scale() > budget.decimals.into()
+                || entry.is_some() && price.scale() > 4 && *price < Decimal::ONE
+        };
+        let per_million =
+            price.filter(is_fine).and_then(|price| price.checked_mul(10u32.pow(MILLION).into()));
+        Self {
+            resource: resource.name.clone(),
+            scope,
+            into: budget.name.clone(),
+            amount: per_million.or(price).map(|amount| amount.normalize()),
+            per_hour: resource.kind == ResourceKind::Capacity,
+            effective_at: None,
+            per_million: per_million.is_some(),
+            entry: entry.cloned(),
+        }
+    }
+
+    /// Exact for an amount with at most the decimals of a resource.
+    pub(crate) fn unit_price(&self) -> Option<Decimal> {
+        self.amount.map(|amount| {
+            if self.per_million { (amount * Decimal::new(1, MILLION)).normalize() } else { amount }
+        })
     }
 }
 

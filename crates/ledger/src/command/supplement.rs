@@ -29,9 +29,14 @@ impl Supplement {
             return Err(Malformed::new("plan", problem));
         }
         let mut seen = BTreeSet::new();
-        if let Some(at) =
-            self.prices.iter().position(|price| !seen.insert((&price.resource, &price.scope, &price.into)))
-        {
+        if let Some(at) = self.prices.iter().position(|price| {
+            !seen.insert((
+                &price.resource,
+                &price.scope,
+                &price.into,
+                price.entry.as_ref().map(|labels| labels.iter().collect::<Vec<_>>()),
+            ))
+        }) {
             let problem = format!("names a price of {} a second time", self.prices[at].resource);
             return Err(Malformed::new(format!("plan.prices[{at}]"), problem));
         }

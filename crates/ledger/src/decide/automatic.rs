@@ -81,5 +81,5 @@ pub(super) fn fitted(policy: &Policy, limit: Amount) -> Policy {
     };
     let mut timing = policy.timing().clone();
     timing.autoscale.take_if(|autoscale| limit < autoscale.min);
-    Policy::with_timing(Limit::Amount(limit), terms, timing)
+    Policy::with_pacing(Limit::Amount(limit), terms, timing, policy.pacing().clone())
 }

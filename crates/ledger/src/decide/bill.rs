@@ -8,25 +8,30 @@ use super::joint::{LineChange, Step};
 use super::overflow::uncountable;
 use super::spend::own_spend;
 use super::{Context, Decided, Decision, Rejection, State, charge, settle};
-use crate::LogTime;
 use crate::amount::Amount;
 use crate::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use crate::bounds::{MAX_HOURLY, MAX_UNITS, Width};
 use crate::calendar::HOUR_MS;
 use crate::event::Body;
 use crate::hold::{Hold, HoldId, HoldLine};
+use crate::itemization::{ItemizedCost, LineItem};
+use crate::lots::Reversal;
 use crate::meter::{Metering, divide_up};
 use crate::price::Flow;
 use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::ScopeId;
 use crate::state::Due;
+use crate::{Labels, LogTime, Quota};
 
 /// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.
 const PAST_PERIODS: u64 = 32;
 
+/// Of the unit-hours of an accrual.
+const QUANTITY_DECIMALS: u32 = 9;
+
 pub(super) struct Bill {
     pub(super) changes: Vec<LineChange>,
-    pub(super) costing: Costing,
+    pub(super) costing: ItemizedCost,
 }
 
 /// What becomes of one key, in units.
@@ -67,6 +72,7 @@ fn through(
     let before = step.before.and_then(|hold| state.billing(hold.id));
     let time = before.map_or(time, |billing| time.max(billing.since));
     let mut items = Items::new();
+    let labels = Costing::labels_of(step.tags);
     for (billing, line) in
         before.into_iter().flat_map(|billing| billing.lines.iter().map(move |line| (billing, line)))
     {
@@ -77,9 +83,11 @@ fn through(
     for (key, units) in step.reversal.iter().flat_map(|reversal| &reversal.costs) {
         items.entry(*key).or_default().spent -= units;
     }
-    add_spends(state, &mut items, &step.changes, admission.metering.spent_at.unwrap_or(time));
+    let spends =
+        add_spends(state, &mut items, &step.changes, &labels, admission.metering.spent_at.unwrap_or(time));
+    let mut invoice = itemize(state, &items, before, step.reversal, spends);
     let billable = || step.after.iter().filter(|line| state.is_billable(line));
-    billable().for_each(|line| add_line(state, &mut items, line, time, step.expires_at));
+    billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step.expires_at));
     let price_change = billable()
         .filter_map(|line| state.tariff().next_change(line.scope, line.resource, time.saturating_add(1)))
         .min();
@@ -104,6 +112,8 @@ fn through(
         {
             return Err(uncountable(state, (key.scope, key.budget)));
         }
+        // A capped cost has no quantity.
+        invoice.retain(|line| line.key != key || used == wanted[0]);
         let settled = if was_accruing { item.accrued.min(used.max(0)) } else { 0 };
         let hourly = if prepaid { 0 } else { (item.hourly - item.hourly_before).clamp(0, MAX_HOURLY) };
         changes.push((
@@ -112,8 +122,7 @@ fn through(
             Change { used, held: held - item.held_before, settled, hourly, offset: 0 },
         ));
         if used != 0 {
-            let amount = zero.clamped(used.abs()).number();
-            charges.push(Charged { key, amount: if used < 0 { -amount } else { amount } });
+            charges.push(Charged { key, amount: zero.signed(used.max(-MAX_UNITS)) });
         }
         if held > 0 || item.hourly > 0 {
             let remainder = item.remainder.try_into().expect("it is less than an hour");
@@ -139,7 +148,40 @@ fn through(
     if before.is_none() && billing.is_none() && charges.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Bill { changes, costing: Costing { charges, billing, labels: Costing::labels_of(step.tags) } }))
+    Ok(Some(Bill { changes, costing: (Costing { charges, billing, labels }, invoice) }))
+}
+
+/// The spends of a step with its accruals and reversals, from cluster version 14 on.
+fn itemize(
+    state: &State,
+    items: &Items,
+    before: Option<&Billing>,
+    reversal: Option<&Reversal>,
+    mut lines: Vec<LineItem>,
+) -> Vec<LineItem> {
+    if !state.is_exact() {
+        return Vec::new();
+    }
+    let number = |resource, units| Amount::zero(state.resource(resource).decimals).signed(units);
+    lines.extend(items.iter().filter(|(_, item)| item.accrued > 0).filter_map(|(&key, item)| {
+        let unit_price = state.tariff().price(key.scope, key.priced, key.budget, before?.since)?;
+        let cost = number(key.budget, item.accrued);
+        Some(LineItem {
+            key,
+            quantity: cost.checked_div(unit_price)?.round_dp(QUANTITY_DECIMALS).normalize(),
+            unit_price,
+            cost,
+        })
+    }));
+    for (&(key, unit_price), (units, cost)) in reversal.iter().flat_map(|reversal| &reversal.by_price) {
+        lines.push(LineItem {
+            key,
+            quantity: number(key.priced, -units),
+            unit_price,
+            cost: number(key.budget, -cost),
+        });
+    }
+    lines
 }
 
 /// The units of a budget that a step can still charge.
@@ -172,16 +214,22 @@ impl Countable {
 }
 
 /// The cost of budget that is spent. Without lots, budget is also taken back at the price of `time`.
-fn add_spends(state: &State, items: &mut Items, changes: &[LineChange], time: LogTime) {
+fn add_spends(
+    state: &State,
+    items: &mut Items,
+    changes: &[LineChange],
+    labels: &Labels,
+    time: LogTime,
+) -> Vec<LineItem> {
+    let mut lines = Vec::new();
     let mut refundable = BTreeMap::new();
     for &(scope, resource, Change { used, .. }) in changes {
         let counted = state.resource(resource);
         if used == 0 || used < 0 && state.is_exact() || counted.kind == ResourceKind::Capacity {
             continue;
         }
-        for flow in
-            state.tariff().flows(scope, resource, Amount::zero(counted.decimals).clamped(used.abs()), time)
-        {
+        let quantity = Amount::zero(counted.decimals).clamped(used.abs());
+        for flow in state.tariff_for(labels).flows(scope, resource, quantity, time) {
             let mut units = flow.units;
             if used < 0 {
                 let left = refundable.entry((scope, flow.budget)).or_insert_with(|| {
@@ -192,8 +240,14 @@ fn add_spends(state: &State, items: &mut Items, changes: &[LineChange], time: Lo
                 *left += units;
             }
             item(items, scope, &flow).spent += units;
+            let (key, cost) = (
+                CostKey { scope, priced: resource, budget: flow.budget },
+                Amount::zero(state.resource(flow.budget).decimals).signed(units),
+            );
+            lines.push(LineItem { key, quantity: quantity.number(), unit_price: flow.price, cost });
         }
     }
+    lines
 }
 
 /// What a line costs from a time on.
@@ -201,12 +255,15 @@ fn add_line(
     state: &State,
     items: &mut Items,
     line: &HoldLine,
+    labels: &Labels,
     time: LogTime,
     expires_at: Option<NonZeroU64>,
 ) {
     let flows = |amount, time| state.tariff().flows(line.scope, line.resource, amount, time);
     if state.resource(line.resource).kind == ResourceKind::Budget {
-        return flows(line.held, time)
+        return state
+            .tariff_for(labels)
+            .flows(line.scope, line.resource, line.held, time)
             .iter()
             .for_each(|flow| item(items, line.scope, flow).held += flow.units);
     }
@@ -223,19 +280,24 @@ fn add_line(
     }
 }
 
-/// The next boundary of a period that is charged.
+/// The next boundary of a period or a cap that is charged.
 fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Option<LogTime> {
     let quotas = lines
         .iter()
         .filter(|line| !line.hourly.is_zero())
         .flat_map(|line| cx.state.path_up(line.key.scope).filter_map(|scope| scope.quota(line.key.budget)));
-    let boundaries = quotas.filter_map(|quota| {
+    let of_caps = |quota: &Quota| {
+        let oldest =
+            cx.now.saturating_sub(PAST_PERIODS * quota.policy.pacing().caps.first()?.every.mean_ms());
+        quota.caps_at(since.max(oldest)).map(|(_, current)| current.window.end).min()
+    };
+    let of_period = |quota: &Quota| {
         let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());
         let period = quota.period_at(since.max(oldest))?;
         // A command may have turned the period while this hold was in the backlog.
         Some(if cx.state.is_exact() && since.max(oldest) < period.start { period.start } else { period.end })
-    });
-    boundaries.min()
+    };
+    quotas.flat_map(|quota| [of_period(quota), of_caps(quota)]).flatten().min()
 }
 
 /// Settles a hold, since its time has come.

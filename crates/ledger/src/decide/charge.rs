@@ -316,6 +316,9 @@ pub(super) fn admit(
                 None => {}
             };
             note(over(cx, charge, admission));
+            if !quota.cap_uses().is_empty() {
+                over_caps(cx, charge, quota, admission).map(Some).for_each(&mut note);
+            }
             if quota.policy.has_terms() && admission.metering.takes_tokens {
                 note(over_rate(cx, charge, quota, admission));
             }
@@ -365,6 +368,36 @@ fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Ov
         return None;
     }
     Some(granted(charge, OverrunReason::Soft, blocking(Rule::SoftLimit, soft)?))
+}
+
+fn over_caps(
+    cx: Context<'_>,
+    charge: &Charge<'_>,
+    quota: &Quota,
+    admission: Admission,
+) -> impl Iterator<Item = Over> {
+    // A move brings its holds, and no window's use.
+    let asked =
+        if admission.metering.spent_at.is_none() { charge.change.held } else { charge.asked(admission) };
+    let account =
+        charge.account.filter(|_| asked > 0 && quota.policy.terms().enforcement != Enforcement::Off);
+    let rooms =
+        account.into_iter().flat_map(move |account| cx.state.cap_rooms(charge.scope.id, account, cx.now));
+    rooms.filter(move |(.., room)| asked > *room).map(move |(cap, current, room)| {
+        let (limit, held) = (cap.amount, charge.counters(cx.state).1);
+        let blocking = Blocking {
+            quota: quota_name(cx.state, charge.scope, charge.resource),
+            rule: Rule::Cap,
+            limit: limit.number(),
+            used: current.used.number(),
+            held: charge.taken(cx).1.number(),
+            requested: limit.total(asked).number(),
+            shortfall: limit.total(asked - room).number(),
+            waiting_can_help: asked <= limit.units(),
+            fits_at: (held.units() + asked <= limit.units()).then_some(current.window.end),
+        };
+        enforced(charge, quota, admission, blocking)
+    })
 }
 
 /// Whether a charge lacks tokens.

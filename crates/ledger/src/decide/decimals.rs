@@ -139,7 +139,8 @@ impl Finer<'_> {
 
     fn account_problem(&self, scope: &Scope, account: &Account) -> Option<String> {
         let loans = self.state.loans(scope.id, self.id).map(|loan| loan.amount);
-        self.too_large(loans.chain([account.taken()])).or_else(|| {
+        let credits = self.state.credits(scope.id, self.id).iter().map(|credit| credit.terms.amount);
+        self.too_large(loans.chain(credits).chain([account.taken()])).or_else(|| {
             let quota = account.quota.as_ref()?;
             let scheduled = |plan: &Planned| match plan {
                 Planned::Change { policy, .. } => self.policy_problem(policy),
@@ -153,7 +154,8 @@ impl Finer<'_> {
     fn policy_problem(&self, policy: &Policy) -> Option<String> {
         let terms = policy.terms();
         let amounts = [policy.effective(), terms.soft, terms.burst].into_iter().flatten();
-        self.too_large(amounts.chain(policy.timing().amounts())).or_else(|| {
+        let caps = policy.pacing().caps.iter().map(|cap| cap.amount);
+        self.too_large(amounts.chain(caps).chain(policy.timing().amounts())).or_else(|| {
             if !policy.timing().map(|amount| self.amount(amount)).is_countable() {
                 return Some(self.overflows("a rate"));
             }
@@ -177,6 +179,7 @@ impl Finer<'_> {
     /// Whether the nearest limits below a scope fit its own now, and would no longer.
     fn nesting_problem(&self, scope: &Scope) -> Option<String> {
         let limit = |scope: &Scope| self.effective(&scope.quota(self.id)?.policy);
+        let period = |scope: &Scope| self.state.period_length(scope.id, self.id);
         let (ceiling_before, ceiling) = limit(scope)?;
         let join: fn(i128, i128) -> i128 = match self.state.rules(scope.id).child_policy {
             ChildPolicy::Unchecked => return None,
@@ -187,6 +190,7 @@ impl Finer<'_> {
             self.state.subtree_pruned(scope.id, |below| below.id == scope.id || limit(below).is_none());
         let (before, after) = below
             .skip(1)
+            .filter(|below| self.state.compares(period(below), period(scope)))
             .filter_map(limit)
             .fold((0, 0), |all, (before, after)| (join(all.0, before.units()), join(all.1, after.units())));
         (before <= ceiling_before.units() && after > ceiling.units()).then(|| {

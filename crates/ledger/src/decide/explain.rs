@@ -60,13 +60,15 @@ pub(super) fn with_times(
     denied: Vec<(&Charge<'_>, Blocking)>,
     admission: Admission,
 ) -> Vec<Blocking> {
-    if !admission.explains || denied.iter().all(|(_, blocking)| blocking.rule == Rule::Rate) {
+    if !admission.explains
+        || denied.iter().all(|(_, blocking)| matches!(blocking.rule, Rule::Rate | Rule::Cap))
+    {
         return denied.into_iter().map(|(_, blocking)| blocking).collect();
     }
     let hold = admission.hold;
     let expiries = Expiries::of(cx, &denied, hold);
     let told = denied.into_iter().map(|(charge, blocking)| {
-        if blocking.rule == Rule::Rate {
+        if matches!(blocking.rule, Rule::Rate | Rule::Cap) {
             return blocking;
         }
         let asked = charge.asked(admission);

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::charge::{Admission, Admitted, Change};
 use super::{Context, Rejection, State, bill, booked, booking, charge, overflow};
-use crate::billing::Costing;
 use crate::booking::Booking;
 use crate::hold::{Hold, HoldLine, Tags};
+use crate::itemization::ItemizedCost;
 use crate::lots::Reversal;
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
@@ -27,6 +27,8 @@ pub(super) struct Step<'a> {
     pub(super) booking: Option<&'a Booking>,
     pub(super) tags: Option<&'a Arc<Tags>>,
     pub(super) reversal: Option<&'a Reversal>,
+    /// Whether it records use that has happened, which neither a lock nor a missing price refuses.
+    pub(super) is_actual: bool,
 }
 
 impl Step<'_> {
@@ -39,6 +41,7 @@ impl Step<'_> {
             booking: None,
             tags: None,
             reversal: None,
+            is_actual: false,
         }
     }
 }
@@ -57,7 +60,7 @@ pub(super) fn admit(
     cx: Context<'_>,
     mut step: Step<'_>,
     admission: Admission,
-) -> Result<(Admitted, Option<Costing>), Rejection> {
+) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
     let state = cx.state;
     if !state.has_prices_or_bookings() && step.reversal.is_none() {
         let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
@@ -66,10 +69,14 @@ pub(super) fn admit(
     if let Some(booking) = step.booking.filter(|_| admission.is_checked && !cx.force) {
         booking::check_left(cx, booking, &step)?;
     }
+    let is_refusable = admission.is_checked && !step.is_actual;
+    if is_refusable && !state.price_lists.is_empty() {
+        super::price::check_priced(cx, &step)?;
+    }
     let intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
     let mut cost = None;
     if let Some(bill) = bill::of(cx, &step, admission)? {
-        if admission.is_checked {
+        if is_refusable {
             charge::check_locks(state, &charge::charges(state, bill.changes.iter().copied()))?;
         }
         step.changes.extend(bill.changes);
@@ -84,7 +91,7 @@ pub(super) fn admit(
     overflow::check_step(
         cx,
         &step,
-        cost.as_ref().and_then(|cost| cost.billing.as_ref()),
+        cost.as_ref().and_then(|(cost, _)| cost.billing.as_ref()),
         admission.is_checked,
     )?;
     Ok((admitted, cost))

@@ -27,11 +27,16 @@ impl State {
             .path_up(scope)
             .skip(1)
             .find_map(|above| Some((above, above.quota(resource)?.policy.effective()?)))?;
+        let period = self.period_length(above.id, resource);
+        if !self.compares(period, self.period_length(scope, resource)) {
+            return None;
+        }
         let others = match self.rules(scope).child_policy {
             ChildPolicy::Unchecked => return None,
             ChildPolicy::EachWithinParent => 0,
             ChildPolicy::SumWithinParent => {
-                self.promised_below(above.id, resource) - self.promise(scope, resource)
+                self.share(&self.promised_below(above.id, resource), period)
+                    - self.share(&self.promise(scope, resource), period)
             }
         };
         Some((above, limit.clamped(limit.units() - others).number()))

@@ -20,15 +20,18 @@
 //! | `booking`, `booked` | bookings; what they keep out |
 //! | `overflow` | commands whose later cost or limit could not be counted |
 //! | `joint` | limits, rates, cost and bookings in one step |
-//! | `reserve`, `settle` | holds, and what becomes of them |
+//! | `reserve`, `settle`, `actual` | holds, and what becomes of them |
+//! | `credit` | credits |
 //!
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
+pub(super) mod actual;
 pub(super) mod automatic;
 pub(super) mod bill;
 mod booked;
 pub(super) mod booking;
 mod charge;
+pub(super) mod credit;
 pub(super) mod decimals;
 mod explain;
 mod joint;
@@ -158,6 +161,7 @@ pub(super) fn due(cx: Context<'_>, due: Due) -> Decided {
     match due {
         Due::Quota(scope, resource) => Ok(schedule::due(timely, scope, resource)),
         Due::Billing(hold) => bill::due(cx, hold),
+        Due::Credit(scope, resource, number) => Ok(credit::due(timely, scope, resource, number)),
         Due::Booking(id) => Ok(booking::due(cx, id)),
         Due::Exhaustion(scope, budget) => Ok(bill::exhaust(cx, scope, budget)),
         Due::Transfer(id) => transfer::back(timely, id, None),

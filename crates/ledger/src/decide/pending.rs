@@ -46,7 +46,7 @@ fn fitted(policy: &Policy, limit: Amount) -> Policy {
     let fitted = automatic::fitted(policy, limit);
     let mut timing = fitted.timing().clone();
     timing.autoscale.take_if(|_| fitted.check_autoscale().is_err());
-    Policy::with_timing(fitted.limit, fitted.terms().clone(), timing)
+    Policy::with_pacing(fitted.limit, fitted.terms().clone(), timing, fitted.pacing().clone())
 }
 
 fn is_binding(state: &State, scope: &Scope, resource: ResourceId, item: &Scheduled, new: &Policy) -> bool {

@@ -5,6 +5,7 @@
 
 use super::{Context, State, quota_name};
 use crate::amount::Amount;
+use crate::promise::PeriodLength;
 use crate::quota::{Limit, Policy};
 use crate::rejection::Rejection;
 use crate::resource::ResourceId;
@@ -28,12 +29,31 @@ enum Says {
 }
 
 impl<'a> Limits<'a> {
-    fn says(&self, scope: &Scope) -> Says {
-        let policy = match self.replaced.iter().find(|(id, _)| *id == scope.id) {
+    fn policy<'s>(&self, scope: &'s Scope) -> Option<&'s Policy>
+    where
+        'a: 's,
+    {
+        match self.replaced.iter().find(|(id, _)| *id == scope.id) {
             Some((_, policy)) => *policy,
             None => scope.quota(self.resource).map(|quota| &quota.policy),
-        };
-        match policy.map(|policy| (policy.limit, policy.effective())) {
+        }
+    }
+
+    fn period(&self, scope: &Scope) -> PeriodLength {
+        self.policy(scope).map_or(0, Policy::period_length)
+    }
+
+    fn compares(&self, one: &Scope, other: &Scope) -> bool {
+        self.state.compares(self.period(one), self.period(other))
+    }
+
+    /// With another period, a limit is compared with other limits than before.
+    fn changes_period(&self, scope: &Scope) -> bool {
+        !self.state.compares(self.period(scope), self.state.period_length(scope.id, self.resource))
+    }
+
+    fn says(&self, scope: &Scope) -> Says {
+        match self.policy(scope).map(|policy| (policy.limit, policy.effective())) {
             Some((_, Some(effective))) => Says::Amount(effective),
             Some((Limit::Unlimited, _)) => Says::Unlimited,
             _ => Says::Nothing,
@@ -63,13 +83,15 @@ impl<'a> Limits<'a> {
     /// What would be promised directly below a scope, in units. It cannot overflow: 2^96 units at
     /// most of fewer than 2^31 scopes.
     fn sum_below(&self, scope: ScopeId) -> i128 {
+        let (state, resource) = (self.state, self.resource);
+        let share = |promise| state.share(&promise, self.period(state.scope(scope)));
         let changes =
             self.replaced.iter().filter(|(id, _)| self.counts_for(*id, scope)).map(|(id, policy)| {
-                let limit = policy.and_then(Policy::effective).map(Amount::units);
-                let after = limit.unwrap_or_else(|| self.state.promised_below(*id, self.resource));
-                after - self.state.promise(*id, self.resource)
+                let after =
+                    policy.and_then(Policy::promise).unwrap_or_else(|| state.promised_below(*id, resource));
+                share(after) - share(state.promise(*id, resource))
             });
-        self.state.promised_below(scope, self.resource) + changes.sum::<i128>()
+        share(state.promised_below(scope, resource)) + changes.sum::<i128>()
     }
 
     /// Whether what a scope promises is promised by another one: there is no limit in between.
@@ -125,7 +147,7 @@ impl<'a> Limits<'a> {
     fn lowers(&self, scope: &Scope, ceiling: Amount) -> bool {
         let replaced = self.replaced.iter().any(|(id, _)| *id == scope.id);
         let present = scope.quota(self.resource).and_then(|quota| quota.policy.effective());
-        !replaced || present.is_none_or(|present| ceiling < present)
+        !replaced || self.changes_period(scope) || present.is_none_or(|present| ceiling < present)
     }
 
     /// Whether what a scope says for a while fits what lies above it.
@@ -146,7 +168,7 @@ impl<'a> Limits<'a> {
     /// Whether what a scope says fits under one limit.
     fn check_under(&self, scope: &Scope, above: &Scope, ceiling: Amount) -> Result<(), Rejection> {
         let rises = match (Limits { replaced: &[], ..*self }.says(scope), self.says(scope)) {
-            (Says::Amount(old), Says::Amount(new)) => new > old,
+            (Says::Amount(old), Says::Amount(new)) => new > old || self.changes_period(scope),
             (Says::Unlimited, _) => false,
             _ => true,
         };
@@ -154,7 +176,7 @@ impl<'a> Limits<'a> {
             return Ok(());
         }
         let problem = match self.says(scope) {
-            Says::Amount(limit) if limit > ceiling => {
+            Says::Amount(limit) if limit > ceiling && self.compares(scope, above) => {
                 format!("of {limit} is over the {ceiling} of {}", above.path)
             }
             Says::Unlimited => {
@@ -169,7 +191,7 @@ impl<'a> Limits<'a> {
     fn check_below(&self, scope: &Scope, ceiling: Amount, rules: ChildPolicy) -> Result<(), Rejection> {
         for (below, says) in self.nearest_below(scope.id) {
             let problem = match says {
-                Says::Amount(limit) if limit > ceiling => {
+                Says::Amount(limit) if limit > ceiling && self.compares(scope, below) => {
                     format!("of {ceiling} is under the {limit} of {}; lower that first", below.path)
                 }
                 Says::Unlimited => {
@@ -194,7 +216,7 @@ impl<'a> Limits<'a> {
         if sum <= ceiling.units()
             || scope.id != above.id
                 && self.may_stay_over(scope)
-                && sum <= self.state.promised_below(above.id, self.resource)
+                && sum <= (Limits { replaced: &[], ..*self }).sum_below(above.id)
         {
             return Ok(());
         }
@@ -211,11 +233,11 @@ impl<'a> Limits<'a> {
         if rules == ChildPolicy::Unchecked {
             return 0;
         }
-        let each = self.nearest_below(scope.id).map(|(_, says)| match says {
-            Says::Amount(limit) => limit.units(),
+        let each = self.nearest_below(scope.id).map(|(below, says)| match says {
+            Says::Amount(limit) if self.compares(scope, below) => limit.units(),
             // Nothing is enough for it.
             Says::Unlimited => i128::MAX,
-            Says::Nothing => 0,
+            Says::Amount(_) | Says::Nothing => 0,
         });
         let most = each.max().unwrap_or_default();
         match rules {
@@ -306,6 +328,7 @@ pub(super) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
         let mut sum = 0;
         for (scope, says) in first {
             match says {
+                Says::Amount(_) if !limits.compares(scope, above) => {}
                 Says::Amount(limit) if limit > ceiling => {
                     let problem = format!("of {limit} is over the {ceiling} of {}", above.path);
                     return Err(limits.conflict(scope, above, problem));

@@ -31,13 +31,21 @@ pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> 
     let timing =
         new.timing.try_map(|name, number| at_scale_of(state, resource, &format!("policy.{name}"), number))?;
     let counted = state.resource(resource);
-    if timing.period.is_some() && counted.kind == ResourceKind::Capacity {
+    let pacing = new.pacing.try_map(|number| at_scale_of(state, resource, "policy.caps", number))?;
+    let of_budgets = [
+        ("period", timing.period.is_some()),
+        ("caps", !pacing.caps.is_empty()),
+        ("rate_refund", pacing.rate_refund),
+    ];
+    if let Some((field, _)) =
+        of_budgets.iter().find(|(_, is_set)| *is_set && counted.kind == ResourceKind::Capacity)
+    {
         return Err(Malformed::new(
-            "policy.period",
+            format!("policy.{field}"),
             format!("is for budgets, and {} is a capacity", counted.name),
         ));
     }
-    Ok(Policy::with_timing(limit, terms, timing))
+    Ok(Policy::with_pacing(limit, terms, timing, pacing))
 }
 
 /// A limit at the scale of a resource.
@@ -102,7 +110,7 @@ pub(super) fn check(policy: &Policy) -> Result<(), Malformed> {
     if terms.overcommit.is_some() && effective.is_none() {
         return wrong("overcommit", "is for a limit that is an amount".into());
     }
-    policy.timing().check()?;
+    policy.timing().check(policy.pacing())?;
     policy.check_autoscale()?;
     match (terms.default_ttl_ms, terms.max_ttl_ms) {
         (Some(default), Some(maximum)) if default > maximum => {

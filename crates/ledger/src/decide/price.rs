@@ -1,12 +1,15 @@
 //! Setting prices.
 
+use super::joint::Step;
 use super::reserve::check_known;
 use super::{Context, Decided, Decision, Rejection, overflow, precondition_failed, quota_name};
 use crate::amount::Amount;
+use crate::billing::Costing;
 use crate::calendar::time_text;
 use crate::command::SetPrice;
 use crate::event::Body;
-use crate::price::{COST, MAX_STEPS, PriceKey, PriceStep, Tariff, with_step};
+use crate::price::{COST, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step};
+use crate::price_list::{MAX_ENTRIES, MAX_SHAPES, PriceListed};
 use crate::rejection::Malformed;
 use crate::resource::ResourceKind;
 use crate::scope::Scope;
@@ -26,7 +29,7 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
     let key = PriceKey { resource, scope: scope.map(|scope| scope.id), budget };
     check_form(cx, command, key).map_err(Rejection::Malformed)?;
 
-    let step = PriceStep { from: command.effective_at.unwrap_or(cx.now), amount: command.amount };
+    let step = PriceStep { from: command.effective_at.unwrap_or(cx.now), amount: command.unit_price() };
     if step.from < cx.now {
         let problem = format!(
             "{} is past, and a price never takes effect backwards; leave the time out for now",
@@ -34,11 +37,19 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
         );
         return Err(precondition_failed("PRICE_IN_THE_PAST", vec![problem]));
     }
-    let steps = with_step(state.prices.get(&key).map_or(&[], Vec::as_slice), step);
+    let steps = with_step(state.price_steps(key, command.entry.as_ref()), step);
     if steps.len() == MAX_STEPS && steps[0].from > cx.now {
         let problem =
             format!("{} has {} scheduled prices there, which is the most", command.resource, MAX_STEPS - 1);
         return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
+    }
+
+    let names = (command.resource.clone(), command.scope.clone(), command.into.clone());
+    // An entry visits no scope and no hold, so thousands fit into one request.
+    if let Some(labels) = command.entry.clone() {
+        let listed = PriceListed { key, labels, step, names };
+        check_entry(cx, &listed)?;
+        return Ok(Decision::plain(Body::PriceListed(Box::new(listed))));
     }
 
     let affected = state.priced_through(resource);
@@ -58,14 +69,60 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
     let scopes = above.chain(tops.into_iter().flat_map(|top| state.subtree(top.id))).filter(admits_nothing);
     let most = if command.amount.is_some_and(|amount| !amount.is_zero()) { MOST_NAMED } else { 0 };
     let zero_limits = scopes.take(most).map(|scope| quota_name(state, scope, budget)).collect();
-    let names = Box::new((command.resource.clone(), command.scope.clone(), command.into.clone()));
-    Ok(Decision::plain(Body::PriceSet { key, step, zero_limits, names }))
+    Ok(Decision::plain(Body::PriceSet { key, step, zero_limits, names: Box::new(names) }))
 }
 
-fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> Result<(), Malformed> {
+fn check_entry(
+    cx: Context<'_>,
+    PriceListed { key, labels, step, names }: &PriceListed,
+) -> Result<(), Rejection> {
+    let Some(list) = cx.state.price_lists.get(key) else { return Ok(()) };
+    if !list.has_room_for(labels) {
+        let problem = format!(
+            "{} can have prices for {MAX_ENTRIES} label sets there, with {MAX_SHAPES} combinations of keys",
+            names.0
+        );
+        return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
+    }
+    let Some(rival) =
+        step.amount.and_then(|_| list.ties(labels).find(|rival| !have_ended(&rival.steps, step.from)))
+    else {
+        return Ok(());
+    };
+    let problem = format!(
+        "a request could match both {} and {}, and neither has more labels: add a label, or end the other price",
+        labels.text(),
+        rival.labels.text()
+    );
+    Err(precondition_failed("AMBIGUOUS_PRICE", vec![problem]))
+}
+
+/// Rejects the growing lines that lack a required price.
+pub(super) fn check_priced(cx: Context<'_>, step: &Step<'_>) -> Result<(), Rejection> {
+    let labels = Costing::labels_of(step.tags);
+    let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
+        change.growth() > 0 && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
+    });
+    let violations: Vec<_> = unpriced.map(|(scope, resource, _)| {
+let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
+let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
+format!("{name} requires a price, and has none at {path} for {request}; see: quorate price list {name}")
+}).collect();
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("PRICE_REQUIRED", violations)) }
+}
+
+pub(crate) fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> Result<(), Malformed> {
     let (name, budget) = (&command.resource, cx.state.resource(key.budget));
     let wrong = |field: &str, problem: String| Err(Malformed::new(field, problem));
     match (cx.state.resource(key.resource).kind, command.per_hour) {
+        (ResourceKind::Capacity, _) if command.per_million || command.entry.is_some() => {
+            return wrong(
+                "resource",
+                format!(
+                    "is {name}, a capacity: only budgets have required prices, or prices by label or per million"
+                ),
+            );
+        }
         (ResourceKind::Capacity, false) if command.amount.is_some() => {
             return wrong("per_hour", format!("is missing: {name} is a capacity, which is priced per hour"));
         }

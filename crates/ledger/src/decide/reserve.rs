@@ -142,13 +142,14 @@ fn reserve_jointly(
         granted,
         overruns: admitted.overruns,
     };
+    let (cost, items) = cost.unzip();
     let annotated = Annotated {
         body: Body::Reserved(reserved),
         cost,
         booking: booking.map(|booking| booking.id),
         broken: Vec::new(),
     };
-    Ok(Decision { body: annotated.into_body(), touched: admitted.touched })
+    Ok(Decision { body: annotated.into_body().with_items(items), touched: admitted.touched })
 }
 
 /// As the hold would have them. A sum that cannot be counted is refused with the charges.
@@ -195,7 +196,8 @@ fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
                 quota.ceiling_in(cx.state, cx.now).map(|ceiling| ceiling.amount.units() - taken.units());
             let tokens = quota.tokens_at(cx.now).map(|tokens| tokens.available().units());
             let given = given.get(&(scope.id, found.resource)).copied().unwrap_or_default();
-            Some(room.into_iter().chain(tokens).min()? - given)
+            let caps = cx.state.cap_rooms(scope.id, account, cx.now).map(|(.., room)| room);
+            Some(room.into_iter().chain(tokens).chain(caps).min()? - given)
         });
         let room = room.min().unwrap_or(i128::MAX);
         if room < found.amount.units() {

@@ -16,6 +16,7 @@ use crate::billing::Costing;
 use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
 use crate::event::{Body, EventLine, HoldAfter, Spend};
 use crate::hold::{Hold, HoldId, HoldLine, HoldState};
+use crate::itemization::ItemizedCost;
 use crate::lots::{Reversal, Selection};
 use crate::meter::Metering;
 use crate::rejection::{Malformed, QuotaName, TooSmall};
@@ -110,6 +111,9 @@ pub(crate) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
 
 pub(crate) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
     let (hold, mut parts) = committed(cx, command)?;
+    if parts.iter().all(|part| part.held + part.used == 0) {
+        return commit_and_close(cx, command);
+    }
     let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Stays)?;
     if planted(Bug::PartialCommitLosesRest) {
         parts.iter_mut().for_each(|part| part.held = 0);
@@ -212,14 +216,7 @@ pub(crate) fn expire(cx: Context<'_>, id: HoldId) -> Decided {
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
 /// time is up, though the expiry may be recorded only with a later entry.
 fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a Hold, Vec<Part>), Rejection> {
-    let Some(hold) = cx.state.hold(id) else {
-        return Err(match cx.state.closing(id) {
-            Some(closing) => {
-                Rejection::HoldClosed { hold: id, state: closing.state, revision: closing.revision }
-            }
-            None => Rejection::UnknownHold(id),
-        });
-    };
+    let hold = cx.state.hold(id).ok_or_else(|| closed(cx.state, id))?;
     let mut parts: Vec<Part> = hold.lines.iter().map(Part::of).collect();
     if is_over(cx, hold) {
         parts.iter_mut().for_each(|part| part.held = 0);
@@ -228,6 +225,15 @@ fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a Hold, Vec<Part>), Rejec
         }
     }
     Ok((hold, parts))
+}
+
+/// The rejection for a hold that is not live.
+pub(super) fn closed(state: &State, hold: HoldId) -> Rejection {
+    state.closing(hold).map_or(Rejection::UnknownHold(hold), |closing| Rejection::HoldClosed {
+        hold,
+        state: closing.state,
+        revision: closing.revision,
+    })
 }
 
 /// Whether its time is up.
@@ -322,7 +328,7 @@ fn check_growth(
     hold: &Hold,
     parts: &[Part],
     spent: Spent,
-) -> Result<(Admitted, Option<Costing>), Rejection> {
+) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
     let reversal = (spent == Spent::Corrected).then(|| correction(cx, hold, parts)).flatten();
     let change = |(line, part): (&HoldLine, &Part)| {
         let before = Part::of(line);

@@ -51,7 +51,9 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
     let spent_at = command.spent_at.map_or(cx.now, |time| time.min(cx.now));
     let admission = Admission::unchecked(Metering::refund(cx.state, cx.now, spent_at));
     let asked = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units()));
-    let reversal = cx.state.is_exact().then(|| cx.state.reversal(asked, Selection::At(spent_at), cx.now));
+    let labels = Costing::labels_of(command.tags.as_ref());
+    let reversal =
+        cx.state.is_exact().then(|| cx.state.reversal(asked, Selection::At(spent_at, &labels), cx.now));
     let step = Step { reversal: reversal.as_ref(), ..step(&lines, -1, command.tags.as_ref()) };
     let (admitted, cost) = joint::admit(cx, step, admission)?;
     let body = Body::Refunded { spend: spend(cx, &lines, command.tags.as_ref(), Vec::new()), spent_at };
@@ -85,11 +87,11 @@ fn step<'a>(lines: &[Named<'_>], sign: i128, tags: Option<&'a Arc<Tags>>) -> Ste
     Step { tags, ..Step::new(changes(lines, sign).collect()) }
 }
 
-fn changes(lines: &[Named<'_>], sign: i128) -> impl ExactSizeIterator<Item = joint::LineChange> {
+pub(super) fn changes(lines: &[Named<'_>], sign: i128) -> impl ExactSizeIterator<Item = joint::LineChange> {
     lines.iter().map(move |line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)))
 }
 
-fn spend(
+pub(super) fn spend(
     cx: Context<'_>,
     lines: &[Named<'_>],
     tags: Option<&Arc<Tags>>,

@@ -277,6 +277,14 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
     if !loans.is_empty() {
         return Err(Rejection::OnLoan(loans.into_iter().take(MAX_LOANS).collect()));
     }
+    let mut wallets = state.subtree(scope.id).flat_map(|gone| state.wallets_at(gone.id));
+    if let Some((at, _)) = wallets.find(|place| state.open_credits(*place).next().is_some()) {
+        let problem = format!(
+            "{0} has unspent credits: void them first; see: quorate credit list {0}",
+            state.scope(at).path
+        );
+        return Err(super::precondition_failed("HAS_CREDITS", vec![problem]));
+    }
     check_unbooked(state, scope)?;
     Ok(Decision::plain(Body::ScopeDeleted {
         scope: scope.id,
@@ -370,7 +378,11 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
             .flat_map(|billing| &billing.lines)
             .any(|line| line.key.priced == id || line.key.budget == id);
     let is_booked = state.timelines.keys().any(|(_, resource)| *resource == id);
-    let timed = [(is_priced, "a price"), (is_booked, "a booking")].into_iter().filter(|(refers, _)| *refers);
+    let is_funded =
+        state.wallets.keys().any(|place| place.1 == id && state.open_credits(*place).next().is_some());
+    let timed = [(is_funded, "a credit"), (is_priced, "a price"), (is_booked, "a booking")]
+        .into_iter()
+        .filter(|(refers, _)| *refers);
     let timed = timed.map(|(_, what)| format!("{what} names {name}"));
     let violations: Vec<_> =
         templates.chain(quotas).chain(taken).chain(holds).chain(timed).take(MOST_REFERENCES).collect();

@@ -47,6 +47,9 @@ impl State {
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
+        if closed != HoldState::Expired {
+            self.forget_unsettled(id);
+        }
         let within = self.has_auth().then(|| self.common_scope(id)).flatten();
         self.end_draw(id);
         self.mark(RowKey::Hold(id));

@@ -11,13 +11,13 @@ mod policy;
 mod time;
 mod tree;
 
-use self::time::Settled;
-pub(crate) use self::time::hold_of;
+pub(crate) use self::time::{Settled, hold_of};
 use super::access::IdSpaces;
 use super::epoch::Epoch;
 use super::event::{Body, Cause, Event, Touched};
 use super::floors::Floors;
 use super::hold::HoldState;
+use super::itemization::CreditPayment;
 use super::meter::Metering;
 use super::outcome::{Details, Grant, Granted};
 use super::quota::Quota;
@@ -65,8 +65,9 @@ impl State {
         self.changed.clear();
     }
 
-    /// Folds the next event into the state and nothing else.
-    pub(super) fn fold(&mut self, event: &Event) {
+    /// Folds the next event into the state and nothing else. The payments of credits follow from the state, and are
+    /// recorded only for readers.
+    pub(super) fn fold(&mut self, event: &Event) -> Vec<CreditPayment> {
         assert_eq!(event.revision, self.revision + 1, "events are folded without a gap");
         assert!(event.time >= self.time, "log time never goes back");
         self.mark(RowKey::Ledger);
@@ -79,6 +80,7 @@ impl State {
         let metering = self.metering(event);
         let spends = self.spends_of(event);
         self.turn_before_backlog(event, metering.at);
+        let funded = self.funded_by(event, metering.at);
         self.fold_body(event, metering.at);
         for touched in &event.touched {
             let offset = spends
@@ -89,9 +91,14 @@ impl State {
         if let Some(spends) = spends {
             self.record_spends(event, *spends, metering.spent_at.unwrap_or(event.time));
         }
+        let payments = funded
+            .into_iter()
+            .filter_map(|before| self.burn_credits(event, before, &settled, metering.at))
+            .collect();
         self.fold_exhaustion(event, metering);
         self.note_for_automation(event);
         self.note_minute();
+        payments
     }
 
     /// Says that a row is about to change.
@@ -146,11 +153,17 @@ impl State {
         self.changed.note(RowKey::Account(scope, resource));
         let accrued = settled.get(&(scope, resource)).copied().unwrap_or_default();
         let width = self.width();
+        let metering = self.metering_at((scope, resource), metering);
         let meter = |account: &mut Account| {
             let used = touched.used.units() - account.used.units();
             let growth = used + touched.held.units() - account.held.units() - accrued;
+            let unused = (account.held.units() - touched.held.units()).min(-growth);
             count(account);
-            account.quota.iter_mut().for_each(|quota| quota.count(metering, used + offset, growth, width));
+            let Some(quota) = &mut account.quota else { return };
+            quota.count(metering, used + offset, growth, width);
+            if unused > 0 && metering.spent_at.is_some() {
+                quota.refund_tokens(metering.at, unused);
+            }
         };
         // Within a period, a meter moves no deadline but that of what accrues.
         if self.burns.is_empty()
@@ -279,6 +292,7 @@ impl State {
                 self.settle(event, *hold, after.as_ref(), HoldState::Released);
             }
             Body::Expired { hold, after, .. } => {
+                self.remember_unsettled(*hold);
                 self.settle(event, *hold, after.as_ref(), HoldState::Expired);
             }
             Body::Renewed { hold, expires_at, .. } => {
@@ -298,6 +312,7 @@ impl State {
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
                 self.globals.version = *version;
+                self.directory.invalidate();
                 if *is_new && self.is_exact() {
                     self.globals.settings.begin_new_ledger();
                 }

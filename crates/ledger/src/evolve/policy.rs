@@ -17,6 +17,8 @@ impl State {
             Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
                 if policy.timing().period.is_some()
                     && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
+                    || !policy.pacing().caps.is_empty()
+                        && previous.as_ref().is_none_or(|before| before.with_limit(policy.limit) != *policy)
                 {
                     self.settle_within(*scope, *resource, at);
                 }
@@ -86,6 +88,8 @@ impl State {
                 self.mark(RowKey::Transfer(*id));
                 self.drop_transfer(*id);
             }
+            Body::Credit(credit) => self.fold_credit(credit, at),
+            Body::PriceListed(listed) => self.fold_price_listed(listed),
             // That the clock has ended stands in what was touched.
             Body::ClockEnded { .. } => {}
             _ => self.fold_timed(event),
@@ -106,9 +110,7 @@ impl State {
             account.quota.iter_mut().for_each(|quota| quota.turn(at));
             change(account);
         });
-        let after = self.promise(scope, resource);
-        let parent = self.scope(scope).parent;
-        self.promise_more(parent, resource, after - before);
+        self.replace_promise(scope, resource, &before);
     }
 
     pub(crate) fn change_quota(
@@ -150,6 +152,9 @@ impl State {
     pub(crate) fn count_overruns(&mut self, overruns: &[Overrun]) {
         let mut last = None;
         for overrun in overruns {
+            if overrun.reason == OverrunReason::Forced {
+                self.note_overage(overrun);
+            }
             // A request over both the limit and the rate of a quota counts once.
             let place = (overrun.scope, overrun.resource);
             if matches!(overrun.reason, OverrunReason::Warn | OverrunReason::Shadow)

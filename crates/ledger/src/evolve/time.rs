@@ -29,6 +29,7 @@ pub(crate) fn hold_of(body: &Body) -> Option<HoldId> {
     match body {
         Body::Reserved(reserved) => Some(reserved.hold),
         Body::Consumed(spend) => spend.hold,
+        Body::Itemized(itemized) => hold_of(&itemized.0),
         Body::Committed { hold, .. }
         | Body::Released { hold, .. }
         | Body::Expired { hold, .. }
@@ -45,6 +46,8 @@ impl State {
             Body::Consumed(spend) => {
                 if let Some(hold) = spend.hold {
                     self.settle(event, hold, None, HoldState::Committed);
+                } else if let Some(expired) = event.body.actual_of() {
+                    self.settle_late(expired);
                 }
                 self.count_overruns(&spend.overruns);
             }
@@ -151,6 +154,9 @@ impl State {
             | Body::OverrideSwitched { .. }
             | Body::ClockEnded { .. }
             | Body::TransferReturned { asked: None, .. } => Metering::passive(self.effective_time(now)),
+            Body::Credit(_) if event.cause == crate::Cause::Time => {
+                Metering::passive(self.effective_time(now))
+            }
             _ => Metering::passive(now),
         };
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
@@ -256,6 +262,7 @@ impl State {
         for key in keys {
             self.mark(RowKey::Price(key));
             self.prices.remove(&key);
+            self.drop_price_list(key);
         }
     }
 

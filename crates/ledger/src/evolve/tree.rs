@@ -99,6 +99,7 @@ impl State {
         for resource in resources {
             self.mark(RowKey::Account(id, resource));
             self.drop_lots((id, resource));
+            self.drop_wallet((id, resource));
         }
         self.drop_prices(self.prices_at(id).collect());
         self.mark(RowKey::Scope(id));
@@ -132,6 +133,7 @@ impl State {
         for scope in counted.map(|scope| scope.id).collect::<Vec<_>>() {
             self.retire_numbers(scope, resource);
             self.drop_lots((scope, resource));
+            self.drop_wallet((scope, resource));
             self.mark(RowKey::Account(scope, resource));
             self.scope_mut(scope).accounts.retain(|account| account.resource != resource);
         }

@@ -68,9 +68,12 @@ impl State {
                 charges.insert(charged.key, units);
             }
         }
+        let unlabelled = Default::default();
         let selection = match event.body.plain() {
-            Body::Refunded { spent_at, .. } => Selection::At(*spent_at),
-            _ => hold.and_then(|id| self.hold(id)).map_or(Selection::At(event.time), Selection::Of),
+            Body::Refunded { spent_at, spend } => Selection::At(*spent_at, &spend.labels),
+            _ => hold
+                .and_then(|id| self.hold(id))
+                .map_or(Selection::At(event.time, &unlabelled), Selection::Of),
         };
         let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
         let reversal = self.reversal(taken_back, selection, event.time);
@@ -104,9 +107,13 @@ impl State {
         for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
             let paid = cost.and_then(|budget| {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
+                let items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
+                let items = items.filter(|item| {
+                    item.key == CostKey { scope, priced, budget } && item.cost.is_sign_positive()
+                });
                 Some(Paid {
                     budget,
-                    price: self.tariff().price(scope, priced, budget, time)?,
+                    price: items.map(|item| item.unit_price).min()?,
                     units,
                     baseline: self.baseline((scope, budget)),
                 })
@@ -127,6 +134,7 @@ impl State {
                         unclaimed: if is_claimed { 0 } else { units },
                         refunded: 0,
                     },
+                    is_hold_live,
                 );
             }
         }
@@ -190,7 +198,7 @@ impl State {
         meters
     }
 
-    fn add_lot(&mut self, place @ (scope, budget): Place, new: Lot) {
+    fn add_lot(&mut self, place @ (scope, budget): Place, mut new: Lot, is_claimed: bool) {
         self.mark(RowKey::Lots(scope, budget));
         let mut lots = std::mem::take(self.lots.entry(place).or_default());
         let terms = |lot: &Lot| {
@@ -202,8 +210,7 @@ impl State {
             lot.meters
                 .retain(|meter| self.still_counts((*meter, budget), lot.revision, new.times.0).is_some());
         }
-        lots.push(new);
-        lots.dedup_by(|later, earlier| {
+        let merge = |later: &mut Lot, earlier: &mut Lot| {
             let are_alike = later.meters == earlier.meters && terms(later) == terms(earlier);
             if are_alike {
                 if let Some((earlier, later)) = earlier.paid.as_mut().zip(later.paid) {
@@ -212,7 +219,13 @@ impl State {
                 earlier.absorb(later);
             }
             are_alike
-        });
+        };
+        // Prices by label alternate, and would use up the lots. A claim needs the lot that spans its revision.
+        let may_interleave = !is_claimed && self.has_price_list(budget);
+        if !(may_interleave && lots.iter_mut().rev().any(|earlier| merge(&mut new, earlier))) {
+            lots.push(new);
+        }
+        lots.dedup_by(merge);
         if lots.len() > MAX_LOTS {
             let second = Lot { is_merged: true, ..lots.remove(1) };
             let Lot { units, paid, .. } = lots[0].absorb(&second);

@@ -8,7 +8,7 @@ use crate::booking::timeline::Place;
 use crate::bounds::MAX_TOTAL;
 use crate::decide::spend::own_spend;
 use crate::price::COST;
-use crate::{Hold, LogTime, State};
+use crate::{Hold, Labels, LogTime, State};
 
 const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
 const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
@@ -16,8 +16,8 @@ const BACKDATED: &str = "the current period is not freed, since it began after t
 /// The spends that are taken back first.
 #[derive(Clone, Copy)]
 pub(crate) enum Selection<'a> {
-    /// Those nearest to a time, then earlier ones, then later ones.
-    At(LogTime),
+    /// Those nearest to a time, then earlier ones, then later ones; before all, those at the price of the labels.
+    At(LogTime, &'a Labels),
     /// Only those of a hold, newest first.
     Of(&'a Hold),
 }
@@ -28,6 +28,8 @@ pub(crate) struct Reversal {
     /// By line. A correction may get less than it asks for, after refunds.
     pub(crate) returned: BTreeMap<Place, i128>,
     pub(crate) costs: BTreeMap<CostKey, i128>,
+    /// The priced units and their cost.
+    pub(crate) by_price: BTreeMap<(CostKey, rust_decimal::Decimal), (i128, i128)>,
     /// By meter: the change of its period, less the change of its lifetime total.
     pub(crate) offsets: BTreeMap<Place, i128>,
     /// By line: the units that were unrecorded, or in a merged lot.
@@ -56,7 +58,7 @@ impl State {
     ) -> Reversal {
         let mut reversing = Reversing { state: self, now, spent_at: now, done: Reversal::default() };
         match selection {
-            Selection::At(time) => reversing.spent_at = time,
+            Selection::At(time, _) => reversing.spent_at = time,
             Selection::Of(hold) => {
                 reversing.done.receipt = self.receipts.get(&hold.id).cloned().unwrap_or_default();
                 for Claim { place, revision, units, baseline } in &reversing.done.receipt.claims {
@@ -76,7 +78,7 @@ impl State {
             let recorded: i128 = self.lots_at(place).iter().map(|lot| lot.units).sum();
             let unrecorded = (own_spend(self, place.0, place.1) - recorded).max(0);
             let left = match selection {
-                Selection::At(time) => reversing.refund(place, units, unrecorded, time),
+                Selection::At(time, labels) => reversing.refund(place, units, unrecorded, time, labels),
                 Selection::Of(hold) => reversing.correct(place, units, unrecorded, hold),
             };
             reversing.lower_totals(place, units - left);
@@ -89,12 +91,34 @@ impl State {
 
 impl Reversing<'_> {
     /// Returns the units that it could not take back.
-    fn refund(&mut self, place: Place, mut left: i128, unrecorded: i128, time: LogTime) -> i128 {
+    fn refund(
+        &mut self,
+        place: Place,
+        mut left: i128,
+        unrecorded: i128,
+        time: LogTime,
+        labels: &Labels,
+    ) -> i128 {
         let lots = self.state.lots_at(place);
         let mut end = lots.iter().take_while(|lot| lot.times.0 <= time).count();
         // The time comes from a client's clock, and may lie just before its spend.
         if let Some((earlier, later)) = lots[..end].last().zip(lots.get(end)) {
             end += usize::from(later.times.0 - time < time.saturating_sub(earlier.times.1));
+        }
+        if self.state.has_price_list(place.1) {
+            let tariff = self.state.tariff_for(labels);
+            let has_price = |index: &usize| {
+                let Lot { paid, times, .. } = &lots[*index];
+                paid.is_some_and(|paid| {
+                    tariff.price(place.0, place.1, paid.budget, time.max(times.0).min(times.1))
+                        == Some(paid.price)
+                })
+            };
+            (0..end)
+                .rev()
+                .chain(end..lots.len())
+                .filter(has_price)
+                .for_each(|index| left -= self.draw_refund(place, index, left));
         }
         (0..end).rev().for_each(|index| left -= self.draw_refund(place, index, left));
         left -= self.unknown(place, left.min(unrecorded));
@@ -165,7 +189,7 @@ impl Reversing<'_> {
         let cost_of = |units| state.cost_of(priced, units, paid.price, paid.budget);
         let spare = (paid.units - cost_of(lot.units)).max(0);
         let cost = if lot.units == 0 { spare } else { spare.min(cost_of(units)) };
-        let Paid { budget, units: claimed, baseline, .. } = *paid;
+        let Paid { budget, units: claimed, baseline, price } = *paid;
         paid.units -= cost;
         if let Some(index) = spanning(state.lots_at((scope, budget)), lot.revision) {
             let backed = self.lot((scope, budget), index).backed(claimed, baseline);
@@ -175,6 +199,8 @@ impl Reversing<'_> {
             }
             self.lower_totals((scope, budget), cost);
             *self.done.costs.entry(CostKey { scope, priced, budget }).or_default() += cost;
+            let sums = self.done.by_price.entry((CostKey { scope, priced, budget }, price)).or_default();
+            *sums = (sums.0 + units, sums.1 + cost);
         }
         units
     }

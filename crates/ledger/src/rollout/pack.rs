@@ -197,7 +197,16 @@ pub(super) fn absent(quotas: &[QuotaName], part_bytes: usize) -> Vec<Command> {
 pub(super) fn prices(prices: &[SetPrice], most: usize, part_bytes: usize) -> Vec<Command> {
     let bytes = |price: &SetPrice| {
         let scope = price.scope.as_ref().map_or(0, |path| path.as_str().len());
-        2 * ITEM_BYTES + price.resource.as_str().len() + price.into.as_str().len() + scope
+        let labels = price
+            .entry
+            .iter()
+            .flat_map(crate::Labels::iter)
+            .map(|(key, value)| ITEM_BYTES + key.len() + value.len());
+        labels.sum::<usize>()
+            + 2 * ITEM_BYTES
+            + price.resource.as_str().len()
+            + price.into.as_str().len()
+            + scope
     };
     let size = (part_bytes / prices.iter().map(bytes).max().unwrap_or(1)).clamp(1, most);
     let parts =

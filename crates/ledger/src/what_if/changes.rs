@@ -10,8 +10,9 @@ use crate::command::{
     CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, SetPrice, UpdateResource,
 };
 use crate::event::Touched;
+use crate::price::PriceStep;
 use crate::quota::Planned;
-use crate::{Body, Command, Event, Policy, ResourceKind, as_said};
+use crate::{Body, Command, Event, Labels, Name, Path, Policy, as_said};
 
 impl Replay {
     /// `event` is one of those of `command`, which took effect.
@@ -55,18 +56,9 @@ impl Replay {
             Body::QuotaLocked { .. } | Body::QuotaUnlocked { .. } | Body::QuotaReset { .. } => {
                 self.force(&unconditional(command))
             }
-            Body::PriceSet { step, names, .. } => {
-                let (resource, scope, into) = (**names).clone();
-                let kind = self.fork.state.resource(self.fork.state.resource_id(&resource)?).kind;
-                self.force(&Command::SetPrice(Box::new(SetPrice {
-                    resource,
-                    scope,
-                    into,
-                    amount: step.amount,
-                    per_hour: kind == ResourceKind::Capacity,
-                    effective_at: Some(step.from.max(self.fork.now)),
-                })))
-            }
+            Body::PriceSet { step, names, .. } => self.set_price(names, None, *step),
+            Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
+            Body::Credit(_) => self.force(command),
             Body::DenialsCounted { counts } => {
                 self.report.counted_denials = counts
                     .iter()
@@ -76,6 +68,22 @@ impl Replay {
             Body::Automation(automation) => self.change_rule(automation),
             body => self.change_tree(body).and_then(|()| self.change_catalogue(command, body)),
         }
+    }
+
+    fn set_price(
+        &mut self,
+        (resource, scope, budget): &(Name, Option<Path>, Name),
+        entry: Option<&Labels>,
+        step: PriceStep,
+    ) -> Option<()> {
+        let state = &self.fork.state;
+        let (resource, budget) =
+            (state.resource(state.resource_id(resource)?), state.resource(state.resource_id(budget)?));
+        let price = SetPrice::of_unit_price(resource, scope.clone(), budget, entry, step.amount);
+        self.force(&Command::SetPrice(Box::new(SetPrice {
+            effective_at: Some(step.from.max(self.fork.now)),
+            ..price
+        })))
     }
 
     fn change_tree(&mut self, body: &Body) -> Option<()> {

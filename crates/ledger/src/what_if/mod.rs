@@ -152,7 +152,8 @@ impl Replay {
     }
 
     fn forget(&mut self, event: &Event) {
-        if let Some((hold, _)) = event.closed() {
+        let closed = event.closed().map(|(hold, _)| hold).or(event.body.actual_of());
+        if let Some(hold) = closed.filter(|hold| !self.actual.unsettled.contains_key(hold)) {
             self.ids.remove(&hold);
         } else if let Body::BookingEnded { id, .. } = event.body.plain()
             && self.actual.booking(*id).is_err()

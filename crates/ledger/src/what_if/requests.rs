@@ -162,6 +162,7 @@ impl Replay {
             Command::Commit(commit) | Command::CommitAndClose(commit) => {
                 commit.hold = self.id_in_fork(commit.hold)?;
             }
+            Command::CommitActual(commit) => commit.hold = self.id_in_fork(commit.hold)?,
             Command::Release(release) => release.hold = self.id_in_fork(release.hold)?,
             Command::Renew(renew) => renew.hold = self.id_in_fork(renew.hold)?,
             Command::Resize(resize) => resize.hold = self.id_in_fork(resize.hold)?,
@@ -228,7 +229,7 @@ fn hold_of(event: &Event) -> Option<HoldId> {
         | Body::Released { hold, .. }
         | Body::Renewed { hold, .. }
         | Body::Resized { hold, .. } => Some(*hold),
-        Body::Consumed(spend) => spend.hold,
+        Body::Consumed(spend) => spend.hold.or(event.body.actual_of()),
         _ => None,
     }
 }

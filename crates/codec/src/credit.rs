@@ -1,0 +1,204 @@
+//! Credits as commands, events, rows and views.
+
+use quorate_ledger::command::{AddCredit, CreditName};
+use quorate_ledger::credit::{Credit, CreditChange, CreditEvent, CreditMeter, CreditTerms, Ending, Phase};
+use quorate_ledger::rows::Row;
+use quorate_ledger::{Body, Command, Malformed, ResourceId, ScopeId, State};
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::v1;
+use quorate_proto::v1::event::Body as Message;
+
+use crate::command::{name, path, time};
+use crate::event::{Decimals, decode_amount};
+use crate::rows::units;
+use crate::{Corrupt, number, required};
+
+const WHAT: &str = "a credit";
+
+fn credit_name(scope: &str, resource: &str, credit: &str) -> Result<CreditName, Malformed> {
+    CreditName::new(path("scope", scope)?, name("resource", resource)?, credit)
+}
+
+pub(crate) fn decode_add(message: &v1::AddCreditRequest) -> Result<Command, Malformed> {
+    let command = AddCredit {
+        credit: credit_name(&message.scope, &message.resource, &message.name)?,
+        amount: number::parse("amount", &message.amount)?,
+        priority: message.priority.unwrap_or(AddCredit::DEFAULT_PRIORITY),
+        from: time(message.from_ms),
+        until: time(message.until_ms),
+    };
+    command.checked().map(Box::new).map(Command::AddCredit)
+}
+
+pub(crate) fn encode_add(command: &AddCredit) -> v1::AddCreditRequest {
+    let v1::VoidCreditRequest { scope, resource, name, .. } = encode_void(&command.credit);
+    v1::AddCreditRequest {
+        scope,
+        resource,
+        name,
+        amount: number::write(command.amount),
+        priority: Some(command.priority),
+        from_ms: command.from.unwrap_or_default(),
+        until_ms: command.until.unwrap_or_default(),
+        ..Default::default()
+    }
+}
+
+pub(crate) fn decode_void(message: &v1::VoidCreditRequest) -> Result<Command, Malformed> {
+    credit_name(&message.scope, &message.resource, &message.name).map(Box::new).map(Command::VoidCredit)
+}
+
+pub(crate) fn encode_void(CreditName { scope, resource, name }: &CreditName) -> v1::VoidCreditRequest {
+    v1::VoidCreditRequest {
+        scope: scope.to_string(),
+        resource: resource.to_string(),
+        name: name.to_string(),
+        ..Default::default()
+    }
+}
+
+fn encode_terms(scope: ScopeId, resource: ResourceId, terms: &CreditTerms) -> v1::CreditTerms {
+    v1::CreditTerms {
+        scope_id: scope.0,
+        resource_id: resource.0,
+        name: terms.name.to_string(),
+        amount: terms.amount.to_string(),
+        priority: terms.priority,
+        from_ms: terms.from,
+        until_ms: terms.until.unwrap_or_default(),
+    }
+}
+
+fn decode_terms(
+    message: v1::CreditTerms,
+    decimals: Decimals<'_>,
+) -> Result<(ScopeId, ResourceId, CreditTerms), Corrupt> {
+    let resource = ResourceId(message.resource_id);
+    let terms = CreditTerms {
+        name: message.name.into(),
+        amount: decode_amount(WHAT, &message.amount, resource, decimals)?,
+        priority: message.priority,
+        from: message.from_ms,
+        until: time(message.until_ms),
+    };
+    Ok((ScopeId(message.scope_id), resource, terms))
+}
+
+pub(crate) fn encode_event(event: &CreditEvent) -> Message {
+    let terms = encode_terms(event.scope, event.resource, &event.terms);
+    match event.change {
+        CreditChange::Added => Message::CreditAdded(terms),
+        CreditChange::Started => Message::CreditActivated(terms),
+        CreditChange::Expired => Message::CreditLapsed(terms),
+        CreditChange::Voided => Message::CreditVoided(terms),
+    }
+}
+
+pub(crate) fn decode_event(
+    change: CreditChange,
+    message: v1::CreditTerms,
+    decimals: Decimals<'_>,
+) -> Result<Body, Corrupt> {
+    let (scope, resource, terms) = decode_terms(message, decimals)?;
+    Ok(Body::Credit(Box::new(CreditEvent { scope, resource, terms, change })))
+}
+
+fn state_of(credit: &Credit) -> v1::CreditState {
+    match credit.phase {
+        Phase::Pending => v1::CreditState::Pending,
+        Phase::Active => v1::CreditState::Active,
+        Phase::Ended(Ending { is_voided: true, .. }) => v1::CreditState::Voided,
+        Phase::Ended(_) => v1::CreditState::Expired,
+    }
+}
+
+pub(crate) fn encode_row(
+    scope: ScopeId,
+    resource: ResourceId,
+    number: u32,
+    credit: &Credit,
+) -> storage::CreditRow {
+    let (next_hold_id, held) =
+        if let Phase::Ended(end) = credit.phase { (end.next_hold, end.held) } else { (0, 0) };
+    storage::CreditRow {
+        number,
+        terms: Some(encode_terms(scope, resource, &credit.terms)),
+        state: state_of(credit).into(),
+        spent: credit.spent.to_string(),
+        forfeited: credit.forfeited.to_string(),
+        refundable: credit.refundable.to_string(),
+        period_start_ms: credit.period,
+        next_hold_id,
+        held: held.to_string(),
+    }
+}
+
+pub(crate) fn decode_row(row: storage::CreditRow, decimals: Decimals<'_>) -> Result<Row, Corrupt> {
+    let phase = match row.state() {
+        v1::CreditState::Unspecified => return Err(Corrupt::new(WHAT, "it has no state")),
+        v1::CreditState::Pending => Phase::Pending,
+        v1::CreditState::Active => Phase::Active,
+        ended => Phase::Ended(Ending {
+            is_voided: ended == v1::CreditState::Voided,
+            next_hold: row.next_hold_id,
+            held: units(&row.held)?,
+        }),
+    };
+    let (scope, resource, terms) = decode_terms(required(row.terms, WHAT, "terms")?, decimals)?;
+    let credit = Credit {
+        terms,
+        phase,
+        spent: units(&row.spent)?,
+        forfeited: units(&row.forfeited)?,
+        refundable: units(&row.refundable)?,
+        period: row.period_start_ms,
+    };
+    if credit.unspent() < 0 || credit.refundable > credit.spent {
+        return Err(Corrupt::new(WHAT, "its figures do not add up"));
+    }
+    Ok(Row::Credit(scope, resource, row.number, Box::new(credit)))
+}
+
+pub(crate) fn encode_meter(meter: &CreditMeter) -> storage::CreditMeterRow {
+    let [balance, paid, excess, debt, arrears] =
+        [meter.balance, meter.paid, meter.excess, meter.debt, meter.arrears].map(|units| units.to_string());
+    storage::CreditMeterRow { funded: meter.is_funded, balance, paid, excess, debt, arrears }
+}
+
+pub(crate) fn decode_meter(row: &storage::CreditMeterRow) -> Result<CreditMeter, Corrupt> {
+    Ok(CreditMeter {
+        is_funded: row.funded,
+        balance: units(&row.balance)?,
+        paid: units(&row.paid)?,
+        excess: units(&row.excess)?,
+        debt: units(&row.debt)?,
+        arrears: units(&row.arrears)?,
+    })
+}
+
+/// A credit of which holds pin so many units: see [`State::pins`].
+pub fn view(
+    state: &State,
+    (scope, resource): (ScopeId, ResourceId),
+    credit: &Credit,
+    pinned: i128,
+) -> v1::Credit {
+    let (terms, stage) = (&credit.terms, state_of(credit));
+    let amount = |units| terms.amount.total(units).to_string();
+    let forfeited = |cause| amount(if stage == cause { credit.forfeited } else { 0 });
+    v1::Credit {
+        scope: state.scope(scope).path.to_string(),
+        resource: state.resource(resource).name.to_string(),
+        name: terms.name.to_string(),
+        state: stage.into(),
+        priority: terms.priority,
+        from_ms: terms.from,
+        until_ms: terms.until.unwrap_or_default(),
+        issued: terms.amount.to_string(),
+        spent: amount(credit.spent),
+        pinned: amount(pinned),
+        left: amount(credit.unspent() - pinned),
+        lapsed: forfeited(v1::CreditState::Expired),
+        voided: forfeited(v1::CreditState::Voided),
+    }
+}

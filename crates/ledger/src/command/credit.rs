@@ -1,0 +1,63 @@
+//! Commands on credits.
+
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use super::hold::check_amount;
+use crate::bounds::END_OF_TIME;
+use crate::text::{check_length, check_printable};
+use crate::{LogTime, Malformed, Name, Path};
+
+/// Names a credit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CreditName {
+    pub scope: Path,
+    pub resource: Name,
+    /// Unique at its quota.
+    pub name: Arc<str>,
+}
+
+impl CreditName {
+    pub fn new(scope: Path, resource: Name, name: &str) -> Result<Self, Malformed> {
+        if name.trim().is_empty() {
+            return Err(Malformed::new(
+                "name",
+                "is empty; use the id of the payment, so that a repeat adds nothing",
+            ));
+        }
+        check_length(name)
+            .and_then(|()| check_printable(name))
+            .map_err(|problem| Malformed::new("name", problem))?;
+        Ok(Self { scope, resource, name: name.into() })
+    }
+}
+
+/// Issues a credit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddCredit {
+    pub credit: CreditName,
+    pub amount: Decimal,
+    /// The lowest is spent first.
+    pub priority: u32,
+    /// Now when absent or past.
+    pub from: Option<LogTime>,
+    pub until: Option<LogTime>,
+}
+
+impl AddCredit {
+    pub const DEFAULT_PRIORITY: u32 = 50;
+
+    pub fn checked(self) -> Result<Self, Malformed> {
+        check_amount(self.amount).map_err(|problem| Malformed::new("amount", problem))?;
+        for (field, time) in [("from_ms", self.from), ("until_ms", self.until)] {
+            if time > Some(END_OF_TIME) {
+                return Err(Malformed::new(field, "is after the year 9000"));
+            }
+        }
+        if self.until.is_some() && self.until <= self.from {
+            return Err(Malformed::new("until_ms", "is not after the start of the credit"));
+        }
+        Ok(Self { amount: self.amount.normalize(), ..self })
+    }
+}

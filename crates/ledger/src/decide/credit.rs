@@ -1,0 +1,96 @@
+//! Issuing, voiding, starting and expiring credits.
+
+use super::charge::touched_by_policy;
+use super::quota::existing;
+use super::{Context, Decided, Decision, Rejection, find, precondition_failed, unchanged};
+use crate::bounds::MAX_UNITS;
+use crate::calendar::time_text;
+use crate::command::{AddCredit, CreditName};
+use crate::credit::{
+    CREDIT_EXISTS, Credit, CreditChange, CreditEvent, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT,
+};
+use crate::{Amount, Body, Malformed, ResourceId, ResourceKind, Scope, ScopeId};
+
+pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
+    let CreditName { scope: path, resource: budget, name } = &command.credit;
+    let (scope, resource) = find(cx.state, path, budget)?;
+    let malformed = |field, problem: String| Rejection::Malformed(Malformed::new(field, problem));
+    let refusal = |reason, problem| Err(precondition_failed(reason, vec![problem]));
+    let counted = cx.state.resource(resource);
+    if counted.kind == ResourceKind::Capacity {
+        return Err(malformed("resource", format!("is {budget}, a capacity: only budgets have credits")));
+    }
+    let amount = Amount::new(command.amount, counted.decimals)
+        .map_err(|error| malformed("amount", error.to_string()))?;
+    // A repeated webhook computes its times anew, so only the amount is compared.
+    match cx.state.credit_named(scope.id, resource, name).map(|credit| credit.terms.amount) {
+        Some(issued) if issued == amount => return Ok(unchanged("AddCredit", 0)),
+        Some(issued) => {
+            return refusal(
+                CREDIT_EXISTS,
+                format!("{path} already has the credit \"{name}\" of {issued} {budget}; use another name"),
+            );
+        }
+        None => {}
+    }
+    if !existing(cx.state, scope, resource).is_ok_and(|quota| quota.policy.effective().is_some()) {
+        return refusal(
+            "CREDIT_NEEDS_LIMIT",
+            format!(
+                "credits are spent above a limit, and {path} has none of {budget}; for a prepaid account: quorate quota set {path} {budget} 0"
+            ),
+        );
+    }
+    if let Some(until) = command.until.filter(|until| *until <= cx.now) {
+        return Err(malformed("until_ms", format!("is past: {}", time_text(until))));
+    }
+    let open = || cx.state.open_credits((scope.id, resource));
+    if open().count() >= MAX_OPEN {
+        return refusal(
+            "TOO_MANY_CREDITS",
+            format!("{path} has {MAX_OPEN} unspent credits of {budget}, which is the most"),
+        );
+    }
+    if open().map(Credit::unspent).sum::<i128>() + amount.units() > MAX_UNITS {
+        return Err(super::overflow::uncountable(cx.state, (scope.id, resource)));
+    }
+    let from = command.from.unwrap_or(0).max(cx.now);
+    let terms =
+        CreditTerms { name: name.clone(), amount, priority: command.priority, from, until: command.until };
+    Ok(decision(cx, scope, resource, terms, CreditChange::Added))
+}
+
+pub(crate) fn void(
+    cx: Context<'_>,
+    CreditName { scope: path, resource: budget, name }: &CreditName,
+) -> Decided {
+    let (scope, resource) = find(cx.state, path, budget)?;
+    let unknown =
+        || precondition_failed(UNKNOWN_CREDIT, vec![format!("{path} has no credit \"{name}\" of {budget}")]);
+    let credit = cx.state.credit_named(scope.id, resource, name).ok_or_else(unknown)?;
+    Ok(match credit.phase {
+        Phase::Ended(_) => unchanged("VoidCredit", 0),
+        Phase::Pending | Phase::Active => {
+            decision(cx, scope, resource, credit.terms.clone(), CreditChange::Voided)
+        }
+    })
+}
+
+pub(super) fn due(cx: Context<'_>, scope: ScopeId, resource: ResourceId, number: u32) -> Decision {
+    let credit = &cx.state.credits(scope, resource)[number as usize];
+    let change = if credit.phase == Phase::Pending { CreditChange::Started } else { CreditChange::Expired };
+    decision(cx, cx.state.scope(scope), resource, credit.terms.clone(), change)
+}
+
+fn decision(
+    cx: Context<'_>,
+    scope: &Scope,
+    resource: ResourceId,
+    terms: CreditTerms,
+    change: CreditChange,
+) -> Decision {
+    Decision {
+        body: Body::Credit(Box::new(CreditEvent { scope: scope.id, resource, terms, change })),
+        touched: vec![touched_by_policy(cx, scope, resource, scope.quota(resource))],
+    }
+}

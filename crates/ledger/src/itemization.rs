@@ -1,0 +1,72 @@
+//! The invoice data of an event. Released structs cannot gain fields, so it wraps the body of an [`Annotated`].
+
+use rust_decimal::Decimal;
+
+use crate::billing::{CostKey, Costing};
+use crate::event::Annotated;
+use crate::{Body, HoldId, ResourceId, ScopeId};
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Itemization {
+    pub items: Vec<LineItem>,
+    pub payments: Vec<CreditPayment>,
+    /// The hold whose actual use the event records. It may have expired.
+    pub actual_of: Option<HoldId>,
+}
+
+pub(crate) type ItemizedCost = (Costing, Vec<LineItem>);
+
+/// A part of a charge at one price. Quantity and cost are negative in a reversal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LineItem {
+    pub key: CostKey,
+    /// Units of a budget, or unit-hours of a capacity.
+    pub quantity: Decimal,
+    pub unit_price: Decimal,
+    pub cost: Decimal,
+}
+
+/// The amount that the credits of one quota paid; negative when they were refilled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CreditPayment {
+    pub scope: ScopeId,
+    pub resource: ResourceId,
+    pub amount: Decimal,
+}
+
+impl Body {
+    #[inline]
+    #[doc(hidden)]
+    pub fn itemization(&self) -> Option<&Itemization> {
+        match self {
+            Self::Annotated(annotated) => annotated.body.itemization(),
+            Self::Itemized(itemized) => Some(&itemized.1),
+            _ => None,
+        }
+    }
+
+    /// Adds the wrappers that are missing.
+    #[doc(hidden)]
+    pub fn itemization_mut(&mut self) -> &mut Itemization {
+        if !matches!(self, Self::Annotated(_)) {
+            self.wrap(|body| {
+                Self::Annotated(Box::new(Annotated { body, cost: None, booking: None, broken: Vec::new() }))
+            });
+        }
+        let Self::Annotated(annotated) = self else { unreachable!("it was just wrapped") };
+        if annotated.body.itemization().is_none() {
+            annotated.body.wrap(|body| Self::Itemized(Box::new((body, Itemization::default()))));
+        }
+        let Self::Itemized(itemized) = &mut annotated.body else { unreachable!("it was just wrapped") };
+        &mut itemized.1
+    }
+
+    fn wrap(&mut self, wrapper: impl FnOnce(Self) -> Self) {
+        *self = wrapper(std::mem::replace(self, Self::DenialsCounted { counts: Vec::new() }));
+    }
+
+    #[inline]
+    pub(crate) fn actual_of(&self) -> Option<HoldId> {
+        self.itemization()?.actual_of
+    }
+}

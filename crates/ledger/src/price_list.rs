@@ -1,0 +1,204 @@
+//! The prices of one budget at one scope that depend on the labels of a request.
+
+use std::collections::BTreeMap;
+
+use smallvec::SmallVec;
+
+use crate::price::{PriceKey, PriceStep, step_at, with_step};
+use crate::rows::RowKey;
+use crate::{Labels, LogTime, Name, Path, ResourceId, ScopeId, State};
+
+/// Most label sets of one list.
+pub(crate) const MAX_ENTRIES: usize = 16_384;
+
+/// Most combinations of label keys in one list: a spend makes one lookup for each.
+pub(crate) const MAX_SHAPES: usize = 16;
+
+/// The prices for requests with some labels. Without labels it is a requirement instead: while its step has an amount,
+/// unpriced requests are rejected.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PriceEntry {
+    pub labels: Labels,
+    pub steps: Vec<PriceStep>,
+}
+
+/// The event of a new step of a [`PriceEntry`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PriceListed {
+    pub key: PriceKey,
+    pub labels: Labels,
+    pub step: PriceStep,
+    /// The resource, the scope and the budget.
+    pub names: (Name, Option<Path>, Name),
+}
+
+/// The entries with the same label keys, by their values.
+#[derive(Debug, Clone)]
+struct Shape {
+    keys: Vec<String>,
+    positions: BTreeMap<Vec<u8>, usize>,
+}
+
+impl Shape {
+    fn is_of(&self, labels: &Labels) -> bool {
+        self.keys.iter().eq(labels.iter().map(|(key, _)| key))
+    }
+
+    fn values(&self, labels: &Labels) -> Option<SmallVec<[u8; 128]>> {
+        let mut packed = SmallVec::new();
+        for key in &self.keys {
+            packed.extend_from_slice(labels.get(key)?.as_bytes());
+            packed.push(0);
+        }
+        Some(packed)
+    }
+
+    fn find(&self, labels: &Labels) -> Option<usize> {
+        self.positions.get(&self.values(labels)?[..]).copied()
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct PriceList {
+    /// Append-only: the position is part of the row key.
+    pub(crate) entries: Vec<PriceEntry>,
+    /// Most labels first.
+    shapes: Vec<Shape>,
+}
+
+impl PriceList {
+    fn position(&self, labels: &Labels) -> Option<usize> {
+        self.shapes.iter().find(|shape| shape.is_of(labels))?.find(labels)
+    }
+
+    /// The prices whose labels a request has, most labels first.
+    pub(crate) fn matching(&self, labels: &Labels) -> impl Iterator<Item = &[PriceStep]> {
+        let shapes = self.shapes.iter().filter(|shape| !shape.keys.is_empty());
+        shapes.filter_map(|shape| Some(&self.entries[shape.find(labels)?].steps[..]))
+    }
+
+    pub(crate) fn has_room_for(&self, labels: &Labels) -> bool {
+        self.position(labels).is_some()
+            || self.entries.len() < MAX_ENTRIES
+                && (self.shapes.len() < MAX_SHAPES || self.shapes.iter().any(|shape| shape.is_of(labels)))
+    }
+
+    /// The entries with as many labels that one request could match as well.
+    pub(crate) fn ties(&self, labels: &Labels) -> impl Iterator<Item = &PriceEntry> {
+        let rivals = self
+            .shapes
+            .iter()
+            .filter(|shape| shape.keys.len() == labels.iter().count() && !shape.is_of(labels));
+        rivals.flat_map(|shape| shape.positions.values().map(|position| &self.entries[*position])).filter(
+            |entry| entry.labels.iter().all(|(key, value)| labels.get(key).is_none_or(|own| own == value)),
+        )
+    }
+
+    fn push(&mut self, entry: PriceEntry) {
+        let keys: Vec<String> = entry.labels.iter().map(|(key, _)| key.to_owned()).collect();
+        let found =
+            self.shapes.binary_search_by(|shape| (keys.len(), &keys).cmp(&(shape.keys.len(), &shape.keys)));
+        let at = found.unwrap_or_else(|at| {
+            self.shapes.insert(at, Shape { keys, positions: BTreeMap::new() });
+            at
+        });
+        let values = self.shapes[at].values(&entry.labels).expect("it has the keys of its shape");
+        self.shapes[at].positions.insert(values.to_vec(), self.entries.len());
+        self.entries.push(entry);
+    }
+
+    fn pop(&mut self) {
+        let Some(PriceEntry { labels, .. }) = self.entries.pop() else { return };
+        self.shapes.retain_mut(|shape| {
+            if let Some(values) = shape.values(&labels).filter(|_| shape.is_of(&labels)) {
+                shape.positions.remove(&values[..]);
+            }
+            !shape.positions.is_empty()
+        });
+    }
+}
+
+/// A position in a list as it stands in a row key.
+pub(crate) fn row_number(position: usize) -> u32 {
+    position.try_into().expect("a list has fewer than 2^32 rows")
+}
+
+impl State {
+    /// In the order in which they were first set. [`State::prices_from`] has each key with entries, if need be
+    /// without steps.
+    #[doc(hidden)]
+    pub fn price_entries(&self, key: PriceKey) -> &[PriceEntry] {
+        self.price_lists.get(&key).map_or(&[], |list| &list.entries)
+    }
+
+    /// The steps of an entry, or without labels those of the plain price.
+    pub(crate) fn price_steps(&self, key: PriceKey, entry: Option<&Labels>) -> &[PriceStep] {
+        let steps = match entry {
+            Some(labels) => {
+                self.price_lists.get(&key).and_then(|list| Some(&list.entries[list.position(labels)?].steps))
+            }
+            None => self.prices.get(&key),
+        };
+        steps.map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn has_price_list(&self, resource: ResourceId) -> bool {
+        let first = PriceKey { resource, scope: None, budget: ResourceId(0) };
+        self.price_lists.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
+    }
+
+    /// Whether a price is required for a line, and none applies.
+    pub(crate) fn lacks_price(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        labels: &Labels,
+        now: LogTime,
+    ) -> bool {
+        let Some(&budget) = self.resource_ids.get(crate::price::COST) else { return false };
+        let requires = |scope| {
+            let steps = self.price_steps(PriceKey { resource, scope, budget }, Some(&Labels::default()));
+            step_at(steps, now).is_some_and(|step| step.amount.is_some())
+        };
+        [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id))).any(requires)
+            && self.tariff_for(labels).price(scope, resource, budget, now).is_none()
+    }
+
+    pub(crate) fn fold_price_listed(&mut self, PriceListed { key, labels, step, .. }: &PriceListed) {
+        if !self.prices.contains_key(key) {
+            self.mark(RowKey::Price(*key));
+            self.prices.insert(*key, Vec::new());
+        }
+        let position =
+            self.price_lists.get(key).map_or(0, |list| list.position(labels).unwrap_or(list.entries.len()));
+        let entry = PriceEntry {
+            labels: labels.clone(),
+            steps: with_step(self.price_steps(*key, Some(labels)), *step),
+        };
+        self.mark(RowKey::PriceEntry(*key, row_number(position)));
+        self.put_price_entry(*key, row_number(position), entry);
+    }
+
+    pub(crate) fn put_price_entry(&mut self, key: PriceKey, number: u32, entry: PriceEntry) {
+        let list = self.price_lists.entry(key).or_default();
+        match list.entries.get_mut(number as usize) {
+            Some(old) => *old = entry,
+            None => list.push(entry),
+        }
+    }
+
+    pub(crate) fn pop_price_entry(&mut self, key: PriceKey) {
+        self.price_lists.entry(key).or_default().pop();
+        if self.price_entries(key).is_empty() {
+            self.price_lists.remove(&key);
+        }
+    }
+
+    /// Last first, so that a rollback appends them in order.
+    pub(crate) fn drop_price_list(&mut self, key: PriceKey) {
+        (0..row_number(self.price_entries(key).len()))
+            .rev()
+            .for_each(|number| self.mark(RowKey::PriceEntry(key, number)));
+        self.price_lists.remove(&key);
+    }
+}
