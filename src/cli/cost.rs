@@ -1,14 +1,18 @@
 //! The cost report, as a table, JSON or CSV.
 
 use std::io;
+use std::str::FromStr;
 
 use clap::{Args, Subcommand};
-use quorate_client::v1;
+use jiff::civil::Date;
+use jiff::fmt::temporal::Pieces;
+use quorate_client::{Client, v1};
+use quorate_codec::sum::Sum;
 
 use super::output::table;
 use super::read::ReadArgs;
 use super::times::{Bound, utc};
-use super::{Context, Failure};
+use super::{Context, Failure, arguments};
 
 #[derive(Debug, Subcommand)]
 pub enum CostCommand {
@@ -22,13 +26,19 @@ pub struct ReportArgs {
     scope: String,
     /// From this minute: 2026-11-21T12:00:00Z, 2026-11-21, or how long ago like 2h [default: the beginning]
     #[arg(long, value_name = "TIME")]
-    from: Option<Bound>,
+    from: Option<Edge>,
     /// Up to this minute, which is not included [default: no end]
     #[arg(long, value_name = "TIME")]
-    until: Option<Bound>,
-    /// What a row is: scope, resource, consumer or label:KEY
+    until: Option<Edge>,
+    /// What a row is: scope, resource, consumer, label:KEY, day or month; may be given several times
     #[arg(long, value_name = "GROUP", default_value = "scope")]
-    by: String,
+    by: Vec<String>,
+    /// The time zone of days, months and dates, such as Asia/Tokyo [default: UTC]
+    #[arg(long, value_name = "ZONE", value_parser = arguments::wanted)]
+    tz: Option<String>,
+    /// Show credit payments and, by resource, quantities and unit prices; several groups, day or month imply it
+    #[arg(long)]
+    itemize: bool,
     /// Write the rows as CSV; the total and the projection go to standard error
     #[arg(long)]
     csv: bool,
@@ -36,58 +46,150 @@ pub struct ReportArgs {
     read: ReadArgs,
 }
 
+/// One end of the span.
+#[derive(Debug, Clone, Copy)]
+struct Edge {
+    time: Bound,
+    /// If it was given without a time of day.
+    date: Option<Date>,
+}
+
+impl FromStr for Edge {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let date =
+            Pieces::parse(text).ok().filter(|pieces| pieces.time().is_none()).map(|pieces| pieces.date());
+        Ok(Self { time: text.parse()?, date })
+    }
+}
+
 impl CostCommand {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self::Report(ReportArgs { scope, from, until, by, csv, read }) = self;
+        let Self::Report(ReportArgs { scope, from, until, by, tz, itemize, csv, read }) = self;
         let now_ms = context.now_ms();
-        let by = match by.split_once(':') {
-            Some((word, key)) => format!("{}:{key}", word.to_ascii_lowercase()),
-            None => by.to_ascii_lowercase(),
-        };
-        let message = v1::GetCostReportRequest {
-            scope,
-            from_ms: from.map_or(0, |time| time.ms(now_ms)),
+        let edge = |edge: Option<Edge>| match edge {
+            Some(Edge { date: Some(date), .. }) if tz.is_some() => (0, date.to_string()),
             // 0 would be no end.
-            to_ms: until.map_or(0, |time| time.ms(now_ms).max(1)),
-            by: by.clone(),
-            ..Default::default()
+            _ => (edge.map_or(0, |edge| edge.time.ms(now_ms).max(1)), String::new()),
         };
-        let report = read.client(context).get_cost_report(message).await?;
+        let ((from_ms, from_date), (to_ms, to_date)) = (edge(from), edge(until));
+        let tz = tz.unwrap_or_default();
+        let mut message =
+            v1::GetCostReportRequest { scope, from_ms, to_ms, tz, from_date, to_date, ..Default::default() };
+        let by: Vec<_> = by.iter().map(|group| lowercase(group)).collect();
+        let client = read.client(context);
+        let (report, sheet) = if itemize || by.len() > 1 || ["day", "month"].contains(&&*by[0]) {
+            message.group_by.clone_from(&by);
+            let report = whole_invoice(&client, message).await?;
+            let sheet = Sheet::invoice(&by, &report);
+            (report, sheet)
+        } else {
+            message.by.clone_from(&by[0]);
+            let report = client.get_cost_report(message).await?;
+            let sheet = Sheet::ranking(&by[0], &report);
+            (report, sheet)
+        };
         if csv {
-            context.output.raw(&csv_of(&by, &report)?)?;
+            context.output.raw(&sheet.csv()?)?;
             context.output.note(&summary(&report));
             return Ok(());
         }
         context.output.show(&report, |report| {
-            let rows = table(&[by.as_str(), "#cost_usd"], rows(report));
-            read.told(&format!("{rows}\n{}", summary(report)), report.revision)
+            read.told(&format!("{}\n{}", table(&sheet.headers, sheet.rows), summary(report)), report.revision)
         })?;
         Ok(())
     }
 }
 
-/// They add up to the total.
-fn rows(report: &v1::GetCostReportResponse) -> impl Iterator<Item = Vec<String>> {
-    let name = |group: &str| if group.is_empty() { "(none)" } else { group }.to_owned();
-    let rest = report.omitted_cost.iter().map(|cost| vec!["(others)".to_owned(), cost.clone()]);
-    report.rows.iter().map(move |row| vec![name(&row.group), row.cost.clone()]).chain(rest)
+/// The key of a label keeps its case.
+fn lowercase(group: &str) -> String {
+    match group.split_once(':') {
+        Some((word, key)) => format!("{}:{key}", word.to_ascii_lowercase()),
+        None => group.to_ascii_lowercase(),
+    }
 }
 
-fn csv_of(by: &str, report: &v1::GetCostReportResponse) -> io::Result<Vec<u8>> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record([by, "cost_usd"])?;
-    for mut row in rows(report) {
-        // Clients choose the names, and a spreadsheet would run this one as a formula.
-        if row[0].starts_with(['=', '+', '-', '@']) {
-            row[0].insert(0, '\'');
-        }
-        writer.write_record(row)?;
+/// Joins all pages. Spending goes on between them, so the totals are summed from the lines.
+async fn whole_invoice(
+    client: &Client,
+    mut message: v1::GetCostReportRequest,
+) -> Result<v1::GetCostReportResponse, Failure> {
+    let mut whole = client.get_cost_report(message.clone()).await?;
+    while !whole.next_page_token.is_empty() {
+        message.page_token = whole.next_page_token;
+        let page = client.get_cost_report(message.clone()).await?;
+        whole.lines.extend(page.lines);
+        whole.next_page_token = page.next_page_token;
+        whole.revision = whole.revision.min(page.revision);
+        whole.approximate_until_ms = whole.approximate_until_ms.max(page.approximate_until_ms);
     }
-    writer.into_inner().map_err(csv::IntoInnerError::into_error)
+    let sum = |figure: fn(&v1::CostLine) -> &str| {
+        let sum: Option<Sum> = whole.lines.iter().map(|line| Sum::parse(figure(line))).sum();
+        sum.map(|sum| sum.to_string())
+            .ok_or_else(|| io::Error::other("the node sent a cost that is no number"))
+    };
+    let (total, credits_paid) = (sum(|line| &line.cost)?, sum(|line| &line.credits_paid)?);
+    Ok(v1::GetCostReportResponse { total, credits_paid, omitted_cost: None, ..whole })
+}
+
+/// The cells of a report. The rows add up to its total, and the header of a number starts with `#`.
+struct Sheet<'a> {
+    headers: Vec<&'a str>,
+    rows: Vec<Vec<String>>,
+}
+
+fn name(group: &str) -> String {
+    if group.is_empty() { "(none)" } else { group }.to_owned()
+}
+
+impl<'a> Sheet<'a> {
+    fn ranking(by: &'a str, report: &v1::GetCostReportResponse) -> Self {
+        let rest = report.omitted_cost.iter().map(|cost| vec!["(others)".to_owned(), cost.clone()]);
+        let rows = report.rows.iter().map(|row| vec![name(&row.group), row.cost.clone()]).chain(rest);
+        Self { headers: vec![by, "#cost_usd"], rows: rows.collect() }
+    }
+
+    fn invoice(by: &'a [String], report: &v1::GetCostReportResponse) -> Self {
+        let hidden = if by.iter().any(|group| group == "resource") { 0 } else { 2 };
+        let figures = ["#quantity", "#unit_price", "#cost_usd", "#credits_paid"].into_iter().skip(hidden);
+        let rows = report.lines.iter().map(|line| {
+            let figures =
+                [line.quantity(), line.unit_price(), &line.cost, &line.credits_paid].map(str::to_owned);
+            line.groups.iter().map(|group| name(group)).chain(figures.into_iter().skip(hidden)).collect()
+        });
+        Self { headers: by.iter().map(String::as_str).chain(figures).collect(), rows: rows.collect() }
+    }
+
+    fn csv(self) -> io::Result<Vec<u8>> {
+        let mut writer = csv::Writer::from_writer(Vec::new());
+        writer.write_record(self.headers.iter().map(|header| header.trim_start_matches('#')))?;
+        for mut row in self.rows {
+            for (cell, header) in row.iter_mut().zip(&self.headers) {
+                // Clients choose the names, and a spreadsheet would run this one as a formula.
+                if !header.starts_with('#') && cell.starts_with(['=', '+', '-', '@']) {
+                    cell.insert(0, '\'');
+                }
+            }
+            writer.write_record(row)?;
+        }
+        writer.into_inner().map_err(csv::IntoInnerError::into_error)
+    }
 }
 
 fn summary(report: &v1::GetCostReportResponse) -> String {
     let mut text = format!("total: {}", report.total);
+    if !report.credits_paid.is_empty() {
+        for (word, time) in [("from", report.from_ms), ("until", report.to_ms)] {
+            text.extend((time > 0).then(|| format!(" {word} {}", utc(time))));
+        }
+        text.push_str(&format!("\ncredits paid: {}", report.credits_paid));
+    }
+    if report.approximate_until_ms > 0 {
+        text.push_str(&format!(
+"\nwarning: days are approximate up to the one that starts at {}: old sums are kept by the hour or day in UTC; months are exact",
+utc(report.approximate_until_ms)));
+    }
     if let Some(v1::CostProjection { start_ms, end_ms, spent, projected, limit, uncharged, hourly_cost }) =
         &report.period
     {

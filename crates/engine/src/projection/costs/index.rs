@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use prost::Message as _;
-use quorate_codec::sum::Sum;
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::LogTime;
+use quorate_ledger::calendar::{Calendar, Every};
 use quorate_proto::storage::v1::{CostSum, CostSums, UpkeepCursor};
 
 use super::moves::Moves;
-use super::{CURSOR, INDEX, MINUTE, MOVES, SUMS, WHAT, key, number_in};
+use super::{CURSOR, Figures, INDEX, MINUTE, MOVES, SUMS, WHAT, key, number_in};
 use crate::projection::ProjectionError;
 use crate::projection::upkeep::{Page, Upkeep};
 use crate::projection::usage::Period;
@@ -21,6 +21,11 @@ use crate::projection::views::{ViewBatch, Views};
 
 /// A roll-up reads the whole index, so it waits for this much more to roll up.
 const ROLL_UP_MS: LogTime = 6 * 60 * MINUTE;
+
+/// The bounds and the granularity of UTC offsets, in minutes.
+const MOST_BEHIND: u64 = 12 * 60;
+const MOST_AHEAD: u64 = 14 * 60;
+const OFFSET_STEP: u64 = 15;
 
 /// `end` is 0 for the scope itself, 1 for its children, and 2 for the end of both.
 pub(super) fn prefix(path: &str, end: u8) -> Vec<u8> {
@@ -36,27 +41,31 @@ pub(super) fn key_at(path: &str, minute: u64) -> Vec<u8> {
     [&prefix(path, 0)[..], &minute.to_be_bytes()].concat()
 }
 
-/// The minute and the sum of a record.
-pub(super) fn decode(key: &[u8], value: &[u8]) -> Result<(u64, CostSum), Corrupt> {
+/// The minute of a record, and its sum without figures.
+pub(super) fn decode(key: &[u8]) -> Result<(u64, CostSum), Corrupt> {
     let decoded = || {
         let (path, rest) = key.split_at(key.iter().position(|byte| *byte == 0)?);
         let (minute, tags) = rest[1..].split_first_chunk()?;
         let scope = str::from_utf8(path.get(1..)?).ok()?.replace('\u{1}', "/");
-        let cost = str::from_utf8(value).ok()?.to_owned();
-        Some((u64::from_be_bytes(*minute), CostSum { scope, cost, ..CostSum::decode(tags).ok()? }))
+        Some((u64::from_be_bytes(*minute), CostSum { scope, ..CostSum::decode(tags).ok()? }))
     };
     decoded().ok_or_else(|| Corrupt::new(WHAT, "an indexed sum is malformed"))
 }
 
-pub(super) fn cost(text: &[u8]) -> Result<Sum, Corrupt> {
-    str::from_utf8(text).ok().and_then(Sum::parse).ok_or_else(|| Corrupt::new(WHAT, "a cost is no number"))
-}
-
-/// The first minute of the bucket with a minute.
-pub(super) fn bucket(cursor: &UpkeepCursor, minute: u64) -> u64 {
+/// The minutes of the bucket with a minute. No bucket spans the start of a month in any time zone.
+pub(super) fn bucket(cursor: &UpkeepCursor, minute: u64) -> Range<u64> {
+    let aligned = |length: u64| minute - minute % length..minute - minute % length + length;
     let periods = [(cursor.days_before_ms, Period::Day), (cursor.hours_before_ms, Period::Hour)];
-    let period = periods.into_iter().find(|(before, _)| minute < before / MINUTE);
-    minute - period.map_or(0, |(_, period)| minute % (period.length() / MINUTE))
+    let Some((_, period)) = periods.into_iter().find(|(before, _)| minute < before / MINUTE) else {
+        return aligned(1);
+    };
+    let month = Calendar::new(Every::Month, None, None).period_at(minute * MINUTE);
+    let everywhere = month.start / MINUTE + MOST_BEHIND..month.end / MINUTE - MOST_AHEAD;
+    if !everywhere.contains(&minute) {
+        return aligned(OFFSET_STEP);
+    }
+    let whole = aligned(period.length() / MINUTE);
+    whole.start.max(everywhere.start)..whole.end.min(everywhere.end)
 }
 
 /// One step.
@@ -66,7 +75,7 @@ pub(super) struct Indexer<'a, 'b> {
     cursor: UpkeepCursor,
     /// A hint that saves skipping the tombstones of earlier steps.
     resume: &'a mut Vec<u8>,
-    added: BTreeMap<Vec<u8>, Sum>,
+    added: BTreeMap<Vec<u8>, Figures>,
 }
 
 impl<'a, 'b> Indexer<'a, 'b> {
@@ -83,8 +92,8 @@ impl<'a, 'b> Indexer<'a, 'b> {
         }
         let stored = views.get_all(this.added.keys().map(Vec::as_slice))?;
         for ((key, mut sum), stored) in this.added.into_iter().zip(stored) {
-            sum += stored.as_deref().map(cost).transpose()?.unwrap_or_default();
-            this.batch.put(&key, sum.to_string());
+            sum += stored.as_deref().map(Figures::decode).transpose()?.unwrap_or_default();
+            this.batch.put(&key, sum.encode());
         }
         if this.cursor != before {
             this.batch.put_message(&[CURSOR], &this.cursor);
@@ -92,12 +101,11 @@ impl<'a, 'b> Indexer<'a, 'b> {
         Ok(())
     }
 
-    fn add(&mut self, path: Option<String>, minute: u64, sum: CostSum) -> Result<(), Corrupt> {
-        let Some(path) = path else { return Ok(()) };
-        let (mut key, cost) = (key_at(&path, bucket(&self.cursor, minute)), cost(sum.cost.as_bytes())?);
-        key.extend(CostSum { scope: String::new(), cost: String::new(), ..sum }.encode_to_vec());
-        *self.added.entry(key).or_default() += cost;
-        Ok(())
+    fn add(&mut self, path: Option<String>, minute: u64, sum: CostSum, figures: Figures) {
+        let Some(path) = path else { return };
+        let mut key = key_at(&path, bucket(&self.cursor, minute).start);
+        key.extend(CostSum { scope: String::new(), ..sum }.encode_to_vec());
+        *self.added.entry(key).or_default() += figures;
     }
 
     /// Deletes a page of a range. True if that leaves the range empty.
@@ -119,8 +127,8 @@ impl<'a, 'b> Indexer<'a, 'b> {
         let Some((source, revision)) = next.sources(0).zip(next.revisions()).next() else { return Ok(false) };
         let (page, is_done) = self.drain(&subtree(source))?;
         for (key, value) in &page.records {
-            let (minute, sum) = decode(key, value)?;
-            self.add(next.heir(sum.scope.clone(), 0), minute, sum)?;
+            let (minute, sum) = decode(key)?;
+            self.add(next.heir(sum.scope.clone(), 0), minute, sum, Figures::decode(value)?);
         }
         if is_done {
             self.cursor.revision = revision;
@@ -133,8 +141,9 @@ impl<'a, 'b> Indexer<'a, 'b> {
         self.views.try_scan(&[MOVES], &[MOVES + 1], |key, value| moves.add(key, value).map(|()| true))?;
         let (page, is_done) = self.drain(&(vec![SUMS]..vec![SUMS + 1]))?;
         for (key, value) in &page.records {
-            for sum in local::message::<CostSums>(WHAT, value)?.sums {
-                self.add(moves.heir(sum.scope.clone(), number_in(key, 1)?), number_in(key, 0)?, sum)?;
+            for mut sum in local::message::<CostSums>(WHAT, value)?.sums {
+                let figures = Figures::take(&mut sum)?;
+                self.add(moves.heir(sum.scope.clone(), number_in(key, 1)?), number_in(key, 0)?, sum, figures);
             }
         }
         if is_done {
@@ -156,10 +165,10 @@ impl<'a, 'b> Indexer<'a, 'b> {
         }
         let page = Page::read(self.views, &self.cursor.next_key, &[INDEX + 1])?;
         for (key, value) in &page.records {
-            let (minute, sum) = decode(key, value)?;
-            if bucket(&self.cursor, minute) != minute {
+            let (minute, sum) = decode(key)?;
+            if bucket(&self.cursor, minute).start != minute {
                 self.batch.delete(key);
-                self.add(Some(sum.scope.clone()), minute, sum)?;
+                self.add(Some(sum.scope.clone()), minute, sum, Figures::decode(value)?);
             }
         }
         self.cursor.next_key = page.next;

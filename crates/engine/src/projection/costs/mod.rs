@@ -1,11 +1,11 @@
-//! Costs: spending of `cost_usd`, by minute, scope, priced resource, consumer and labels.
+//! Costs: spending of `cost_usd`, by minute, scope, priced resource, unit price, consumer and labels.
 //!
 //! | key | value |
 //! |---|---|
 //! | 0; minute, 8 bytes; first revision of the stretch, 8 bytes; page, 8 bytes | `CostSums` |
 //! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
 //! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
-//! | 3; path, with 1 for `/`; 0; minute, 8 bytes; `CostSum` without scope and cost | the cost, as text |
+//! | 3; path, with 1 for `/`; 0; minute, 8 bytes; `CostSum` without scope and figures | cost, quantity and credits, as text |
 //! | 4 | `UpkeepCursor` of `index` |
 //!
 //! Sums are append-only and keep the path that their scope had at the time. Each sum covers one *stretch* of events,
@@ -13,7 +13,9 @@
 //! finds a sum's current path by replaying those that follow the first revision of its stretch. From cluster version 14
 //! on they stay only until `index` has merged them.
 
+mod figures;
 mod index;
+mod lines;
 mod moves;
 mod report;
 
@@ -21,7 +23,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
 use quorate_codec::event::stored::Happened;
-use quorate_codec::sum::Sum;
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::price::COST;
 use quorate_ledger::{HoldId, LogTime, Revision};
@@ -29,8 +30,12 @@ use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 use quorate_store::Space;
-use rust_decimal::Decimal;
 
+#[doc(hidden)]
+pub use self::figures::Figures;
+use self::lines::Article;
+#[doc(hidden)]
+pub use self::report::Entry;
 pub use self::report::{Group, Grouping, Report};
 use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
@@ -72,10 +77,6 @@ fn number_in(key: &[u8], position: usize) -> Result<u64, Corrupt> {
     bytes.copied().map(u64::from_be_bytes).ok_or_else(|| Corrupt::new(WHAT, "its key is too short"))
 }
 
-fn amount(text: &str) -> Result<Decimal, Corrupt> {
-    text.parse().map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
-}
-
 fn parent(path: &str) -> Option<&str> {
     path.rsplit_once('/').map(|(parent, _)| parent)
 }
@@ -84,10 +85,33 @@ fn parent(path: &str) -> Option<&str> {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Item {
     scope: String,
-    /// The priced resource; `None` for what was spent directly.
-    priced: Option<u32>,
+    article: Article,
     consumer: String,
     labels: Labels,
+}
+
+impl Item {
+    fn encode(self, figures: &Figures) -> storage::CostSum {
+        let (Self { scope, article, consumer, labels }, [cost, quantity, credits_paid]) =
+            (self, figures.texts());
+        let (priced_id, price) = match article {
+            Article::Priced(resource, price) => (Some(resource), price),
+            Article::Direct | Article::Debt => (None, None),
+        };
+        let unit_price = price.map(|price| price.to_string()).unwrap_or_default();
+        let debt = article == Article::Debt;
+        storage::CostSum {
+            scope,
+            priced_id,
+            consumer,
+            labels,
+            cost,
+            unit_price,
+            quantity,
+            credits_paid,
+            debt,
+        }
+    }
 }
 
 /// The fold.
@@ -96,7 +120,7 @@ pub struct Costs {
     /// By the number of a resource, whether it is `cost_usd`, once an event has told. Numbers are never reused.
     is_cost: Vec<Option<bool>>,
     /// By minute and stretch.
-    sums: BTreeMap<(u64, Revision), BTreeMap<Item, Sum>>,
+    sums: BTreeMap<(u64, Revision), BTreeMap<Item, Figures>>,
     items: usize,
     stretch: Option<Revision>,
     /// Before the first sum, moves have nothing to take along.
@@ -149,19 +173,19 @@ impl Costs {
         };
         let labels = told.filter(|labels| !labels.is_empty()).or_else(|| self.labels.get(&hold?));
         let minute = spent_at(&message) / MINUTE;
-        for ((scope, priced), cost) in own_costs(&message)? {
+        for ((scope, article), figures) in lines::of(&message, !matches!(event.happened, Happened::Other))? {
             let item = Item {
                 scope: scope.to_owned(),
-                priced,
+                article,
                 consumer: String::from_utf8_lossy(consumer).into_owned(),
                 labels: labels.cloned().unwrap_or_default(),
             };
             let stretch = *self.stretch.get_or_insert(event.revision);
             let sum = self.sums.entry((minute, stretch)).or_default().entry(item).or_insert_with(|| {
                 self.items += 1;
-                Sum::default()
+                Figures::default()
             });
-            *sum += cost;
+            *sum += figures;
             self.has_sums = true;
         }
         Ok(())
@@ -175,35 +199,6 @@ fn spent_at(event: &v1::Event) -> LogTime {
         Some(Body::Refunded(refund)) if refund.spent_at_ms > 0 => refund.spent_at_ms.min(event.log_time_ms),
         _ => event.log_time_ms,
     }
-}
-
-/// By scope and priced resource.
-type OwnCosts<'a> = BTreeMap<(&'a str, Option<u32>), Sum>;
-
-/// What an event spent at each scope itself: its change, less that of its children. What no charge explains was spent
-/// directly.
-fn own_costs(event: &v1::Event) -> Result<OwnCosts<'_>, Corrupt> {
-    let mut own = OwnCosts::new();
-    let mut add = |key, cost: Decimal| *own.entry(key).or_default() += cost;
-    for touched in event.touched.iter().filter(|touched| touched.resource == COST) {
-        let scope = touched.scope.as_str();
-        if !touched.used_change.is_empty() {
-            let change = amount(&touched.used_change)?;
-            add((scope, None), change);
-            if let Some(parent) = parent(scope) {
-                add((parent, None), -change);
-            }
-        }
-        for charge in event.cost.iter().flat_map(|cost| &cost.charges) {
-            if (charge.scope_id, charge.budget_id) == (touched.scope_id, touched.resource_id) {
-                let cost = amount(&charge.amount)?;
-                add((scope, Some(charge.priced_id)), cost);
-                add((scope, None), -cost);
-            }
-        }
-    }
-    own.retain(|_, cost| !cost.is_zero());
-    Ok(own)
 }
 
 impl Projection for Costs {
@@ -238,6 +233,8 @@ impl Projection for Costs {
                     self.changed_holds.insert(*hold);
                 }
             }
+            // A new credit pays debt.
+            Happened::Other => self.fold_spend(event, None, &[])?,
             _ => {}
         }
         Ok(())
@@ -255,14 +252,7 @@ impl Projection for Costs {
     fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
         (self.items, self.stretch) = (0, None);
         for ((minute, stretch), sums) in std::mem::take(&mut self.sums) {
-            let encode = |(Item { scope, priced, consumer, labels }, cost)| storage::CostSum {
-                scope,
-                priced_id: priced,
-                consumer,
-                labels,
-                cost: Sum::to_string(&cost),
-            };
-            let mut sums = sums.into_iter().map(encode).peekable();
+            let mut sums = sums.into_iter().map(|(item, figures)| item.encode(&figures)).peekable();
             let mut page = 0;
             while sums.peek().is_some() {
                 let record = storage::CostSums { sums: sums.by_ref().take(PAGE).collect() };

@@ -11,7 +11,7 @@ use quorate_store::StateStore;
 use rust_decimal::Decimal;
 
 use super::moves::Moves;
-use super::{ABOUT, CURSOR, MINUTE, MOVES, SUMS, WHAT, index, key, number_in};
+use super::{ABOUT, CURSOR, Figures, MINUTE, MOVES, SUMS, WHAT, index, key, number_in};
 use crate::projection::ProjectionError;
 use crate::projection::views::{TryScan, Views};
 
@@ -38,6 +38,28 @@ pub enum Group {
     Priced(Option<ResourceId>),
 }
 
+/// One stored sum.
+pub struct Entry<'a> {
+    /// Its bucket.
+    pub span: Range<LogTime>,
+    pub unit_price: Option<Sum>,
+    pub figures: Figures,
+    branch: &'a str,
+    tags: storage::CostSum,
+}
+
+impl Entry<'_> {
+    pub fn group(&self, by: &Grouping) -> Group {
+        match by {
+            Grouping::Scope => Group::Named(self.branch.to_owned()),
+            Grouping::Resource if self.tags.debt => Group::Named(String::new()),
+            Grouping::Resource => Group::Priced(self.tags.priced_id.map(ResourceId)),
+            Grouping::Consumer => Group::Named(self.tags.consumer.clone()),
+            Grouping::Label(label) => Group::Named(self.tags.labels.get(label).cloned().unwrap_or_default()),
+        }
+    }
+}
+
 /// The costs at and below a scope.
 pub struct Report<'a> {
     views: Views<'a>,
@@ -53,7 +75,7 @@ impl<'a> Report<'a> {
     /// A time, rounded down to the minute, or to the hour or day where sums are rolled up.
     #[doc(hidden)]
     pub fn rounded(&self, time: LogTime) -> Result<LogTime, ProjectionError> {
-        Ok(index::bucket(&self.views.message(&[CURSOR])?.unwrap_or_default(), time / MINUTE) * MINUTE)
+        Ok(index::bucket(&self.views.message(&[CURSOR])?.unwrap_or_default(), time / MINUTE).start * MINUTE)
     }
 
     /// The scope itself or the child of it that a path lies in; `None` for a path outside it.
@@ -80,8 +102,22 @@ impl<'a> Report<'a> {
     pub fn exact_sums(
         &self,
         by: &Grouping,
-        (from, to): (LogTime, LogTime),
+        span: (LogTime, LogTime),
     ) -> Result<BTreeMap<Group, Sum>, ProjectionError> {
+        let mut sums = self.fold(span, |sums: &mut BTreeMap<Group, Sum>, entry| {
+            *sums.entry(entry.group(by)).or_default() += entry.figures.cost;
+        })?;
+        sums.retain(|_, cost| !cost.is_zero());
+        Ok(sums)
+    }
+
+    /// Visits the sums of a span in one snapshot, in no order.
+    #[doc(hidden)]
+    pub fn fold<T: Default>(
+        &self,
+        (from, to): (LogTime, LogTime),
+        visit: impl Fn(&mut T, &Entry<'_>),
+    ) -> Result<T, ProjectionError> {
         self.views.consistently(|scan| {
             let (mut cursor, mut moves) = (storage::UpkeepCursor::default(), Moves::default());
             scan(&[CURSOR], &[CURSOR + 1], &mut |_, value| {
@@ -89,22 +125,27 @@ impl<'a> Report<'a> {
                 Ok(false)
             })?;
             scan(&[MOVES], &[MOVES + 1], &mut |key, value| moves.add(key, value).map(|()| true))?;
-            let minutes = index::bucket(&cursor, from / MINUTE)..index::bucket(&cursor, to / MINUTE);
-            let mut sums: BTreeMap<Group, Sum> = BTreeMap::new();
-            let mut add = |mut sum: storage::CostSum, since| {
-                let path = moves.heir(sum.scope, since);
+            let minutes =
+                index::bucket(&cursor, from / MINUTE).start..index::bucket(&cursor, to / MINUTE).start;
+            let mut folded = T::default();
+            let mut add = |minute, mut tags: storage::CostSum, figures, since| -> Result<(), Corrupt> {
+                let path = moves.heir(std::mem::take(&mut tags.scope), since);
                 let Some(branch) = path.as_deref().and_then(|path| self.branch(path)) else { return Ok(()) };
-                let group = match by {
-                    Grouping::Scope => Group::Named(branch.to_owned()),
-                    Grouping::Resource => Group::Priced(sum.priced_id.map(ResourceId)),
-                    Grouping::Consumer => Group::Named(sum.consumer),
-                    Grouping::Label(label) => Group::Named(sum.labels.remove(label).unwrap_or_default()),
+                let unit_price = match tags.unit_price.as_str() {
+                    "" => None,
+                    text => Some(Sum::parse(text).ok_or_else(|| Corrupt::new(WHAT, "a price is no number"))?),
                 };
-                index::cost(sum.cost.as_bytes()).map(|cost| *sums.entry(group).or_default() += cost)
+                let Range { start, end } = index::bucket(&cursor, minute);
+                visit(
+                    &mut folded,
+                    &Entry { span: start * MINUTE..end * MINUTE, unit_price, figures, branch, tags },
+                );
+                Ok(())
             };
             scan(&key(SUMS, &[minutes.start]), &key(SUMS, &[minutes.end]), &mut |key, value| {
-                for sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
-                    add(sum, number_in(key, 1)?)?;
+                for mut sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
+                    let figures = Figures::take(&mut sum)?;
+                    add(number_in(key, 0)?, sum, figures, number_in(key, 1)?)?;
                 }
                 Ok(true)
             })?;
@@ -114,10 +155,11 @@ impl<'a> Report<'a> {
             ranges.sort_by(|one, other| one.start.cmp(&other.start));
             ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
             for range in ranges {
-                skip_scan(scan, range, &minutes, |sum| add(sum, cursor.revision))?;
+                skip_scan(scan, range, &minutes, |minute, sum, figures| {
+                    add(minute, sum, figures, cursor.revision)
+                })?;
             }
-            sums.retain(|_, cost| !cost.is_zero());
-            Ok(sums)
+            Ok(folded)
         })
     }
 }
@@ -127,14 +169,14 @@ fn skip_scan(
     scan: &TryScan<'_>,
     keys: Range<Vec<u8>>,
     minutes: &Range<u64>,
-    mut visit: impl FnMut(storage::CostSum) -> Result<(), Corrupt>,
+    mut visit: impl FnMut(u64, storage::CostSum, Figures) -> Result<(), Corrupt>,
 ) -> Result<(), ProjectionError> {
     let mut next = Some(keys.start);
     while let Some(start) = next.take() {
         scan(&start, &keys.end, &mut |key, value| {
-            let (minute, sum) = index::decode(key, value)?;
+            let (minute, sum) = index::decode(key)?;
             if minutes.contains(&minute) {
-                return visit(sum).map(|()| true);
+                return visit(minute, sum, Figures::decode(value)?).map(|()| true);
             }
             next = Some(if minute < minutes.start {
                 index::key_at(&sum.scope, minutes.start)

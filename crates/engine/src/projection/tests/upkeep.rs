@@ -168,7 +168,7 @@ fn only_the_records_of_removed_events_are_rolled_up_and_pruned() {
     compact(&source, &mut runner, 40);
     settle(&mut runner, &source);
     assert_eq!(answers(), before);
-    // Three days, 43 hours, the 20 retained spends and the cursor; three days and 48 hours.
-    assert_eq!(sizes(), [3 + 43 + 20 + 1, 3 + 48, 3]);
+    // The first 48 quarter hours of the month, three days, 43 hours, the 20 retained spends and the cursor; three days and 48 hours.
+    assert_eq!(sizes(), [48 + 3 + 43 + 20 + 1, 3 + 48, 3]);
     assert!(keys_of(&source, history::ABOUT).len() < runs / 5);
 }

@@ -1,0 +1,60 @@
+//! The additive part of a sum, and its stored forms.
+
+use std::ops::AddAssign;
+
+use quorate_codec::Corrupt;
+use quorate_codec::sum::Sum;
+use quorate_proto::storage::v1::CostSum;
+
+use super::WHAT;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Figures {
+    pub cost: Sum,
+    pub quantity: Sum,
+    pub credits_paid: Sum,
+}
+
+impl Figures {
+    pub fn is_zero(&self) -> bool {
+        *self == Self::default()
+    }
+
+    fn parse(cost: &str, quantity: &str, credits_paid: &str) -> Result<Self, Corrupt> {
+        let number = |text: &str| Sum::parse(text).ok_or_else(|| Corrupt::new(WHAT, "a sum is no number"));
+        let or_zero = |text: &str| if text.is_empty() { Ok(Sum::default()) } else { number(text) };
+        Ok(Self { cost: number(cost)?, quantity: or_zero(quantity)?, credits_paid: or_zero(credits_paid)? })
+    }
+
+    /// Cost, quantity and credits.
+    pub(super) fn texts(&self) -> [String; 3] {
+        let or_empty = |sum: Sum| if sum.is_zero() { String::new() } else { sum.to_string() };
+        [self.cost.to_string(), or_empty(self.quantity), or_empty(self.credits_paid)]
+    }
+
+    /// Leaves the scope and the tags of the sum.
+    pub(super) fn take(sum: &mut CostSum) -> Result<Self, Corrupt> {
+        let [cost, quantity, paid] =
+            [&mut sum.cost, &mut sum.quantity, &mut sum.credits_paid].map(std::mem::take);
+        Self::parse(&cost, &quantity, &paid)
+    }
+
+    /// As a value of the index.
+    pub(super) fn encode(&self) -> String {
+        self.texts().join(" ").trim_end().to_owned()
+    }
+
+    pub(super) fn decode(value: &[u8]) -> Result<Self, Corrupt> {
+        let mut texts = str::from_utf8(value).map_err(|error| Corrupt::new(WHAT, error))?.splitn(3, ' ');
+        let mut next = || texts.next().unwrap_or_default();
+        Self::parse(next(), next(), next())
+    }
+}
+
+impl AddAssign for Figures {
+    fn add_assign(&mut self, other: Self) {
+        self.cost += other.cost;
+        self.quantity += other.quantity;
+        self.credits_paid += other.credits_paid;
+    }
+}

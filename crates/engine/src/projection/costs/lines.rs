@@ -1,0 +1,107 @@
+//! Divides the cost and the credit payments of one event by scope, resource and unit price.
+
+use std::collections::BTreeMap;
+
+use quorate_codec::Corrupt;
+use quorate_ledger::price::COST;
+use quorate_proto::v1;
+use rust_decimal::Decimal;
+
+use super::{Figures, WHAT, parent};
+
+/// The share of a payment has so many decimals, or those of its cost.
+const SHARE_DECIMALS: u32 = 9;
+
+/// The object of a cost or a payment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Article {
+    /// `cost_usd` itself.
+    Direct,
+    /// A resource, with its unit price if the event has one.
+    Priced(u32, Option<Decimal>),
+    Debt,
+}
+
+type Lines<'a> = BTreeMap<(&'a str, Article), Figures>;
+
+fn amount(text: &str) -> Result<Decimal, Corrupt> {
+    text.parse().map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
+}
+
+fn cost_accounts(event: &v1::Event) -> impl Iterator<Item = &v1::Touched> {
+    event.touched.iter().filter(|touched| touched.resource == COST)
+}
+
+/// Other events than spends change counters too, but can only pay debt.
+pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<Lines<'_>, Corrupt> {
+    let mut lines = if is_spend { own_costs(event)? } else { Lines::new() };
+    for payment in event.itemization.iter().flat_map(|itemization| &itemization.payments) {
+        let place = (payment.scope_id, payment.resource_id);
+        if let Some(quota) =
+            cost_accounts(event).find(|touched| (touched.scope_id, touched.resource_id) == place)
+        {
+            spread(&mut lines, &quota.scope, amount(&payment.amount)?);
+        }
+    }
+    lines.retain(|_, figures| !figures.is_zero());
+    Ok(lines)
+}
+
+/// The spend of each scope itself is its change, less that of its children. Charges and line items only move parts of it
+/// to other articles, so the lines always add up to the counters.
+fn own_costs(event: &v1::Event) -> Result<Lines<'_>, Corrupt> {
+    let mut lines = Lines::new();
+    let mut shift = |from: Option<_>, to, cost: Decimal, quantity: Decimal| {
+        if let Some(from) = from {
+            lines.entry(from).or_default().cost += -cost;
+        }
+        let figures = lines.entry(to).or_default();
+        figures.cost += cost;
+        figures.quantity += quantity;
+    };
+    for touched in cost_accounts(event) {
+        let (scope, place) = (touched.scope.as_str(), (touched.scope_id, touched.resource_id));
+        let (direct, priced) = ((scope, Article::Direct), |id, price| (scope, Article::Priced(id, price)));
+        if !touched.used_change.is_empty() {
+            let above = parent(scope).map(|parent| (parent, Article::Direct));
+            shift(above, direct, amount(&touched.used_change)?, Decimal::ZERO);
+        }
+        let charges = event.cost.iter().flat_map(|cost| &cost.charges);
+        for charge in charges.filter(|charge| (charge.scope_id, charge.budget_id) == place) {
+            shift(Some(direct), priced(charge.priced_id, None), amount(&charge.amount)?, Decimal::ZERO);
+        }
+        let items = event.itemization.iter().flat_map(|itemization| &itemization.items);
+        for item in items.filter(|item| (item.scope_id, item.budget_id) == place) {
+            let to = priced(item.priced_id, Some(amount(&item.unit_price)?.normalize()));
+            shift(Some(priced(item.priced_id, None)), to, amount(&item.cost)?, amount(&item.quantity)?);
+        }
+    }
+    Ok(lines)
+}
+
+/// Spreads a payment over the costs below its quota, or a refill over the refunds, in proportion. The rest paid debt.
+fn spread<'a>(lines: &mut Lines<'a>, quota: &'a str, payment: Decimal) {
+    let sign = if payment.is_sign_negative() { Decimal::NEGATIVE_ONE } else { Decimal::ONE };
+    let is_below =
+        |scope: &str| scope.strip_prefix(quota).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+    let costs: Vec<_> = lines
+        .iter()
+        .filter(|((scope, _), figures)| !figures.cost.is_zero() && is_below(scope))
+        .map(|((_, article), figures)| (*article, figures.cost.approximate() * sign))
+        .filter(|(_, cost)| *cost > Decimal::ZERO)
+        .collect();
+    let mut total = costs.iter().map(|(_, cost)| *cost).fold(Decimal::ZERO, Decimal::saturating_add);
+    let mut left = payment.abs();
+    let mut pay =
+        |article, amount: Decimal| lines.entry((quota, article)).or_default().credits_paid += amount;
+    pay(Article::Debt, payment);
+    for (article, cost) in costs {
+        let fair = (left * (cost / total.max(cost))).round_dp(SHARE_DECIMALS.max(cost.scale()));
+        total = (total - cost).max(Decimal::ZERO);
+        // Rounding must leave no more than the other costs can take.
+        let share = fair.max(left - total).min(cost).min(left);
+        left -= share;
+        pay(article, share * sign);
+        pay(Article::Debt, -share * sign);
+    }
+}
