@@ -238,6 +238,8 @@ fn inherit_settings(
         carry_overage,
         count_denials,
         autoscale,
+        caps,
+        rate_refund,
         tz_rule: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
@@ -254,11 +256,13 @@ fn inherit_settings(
     keep(&mut policy.period, period, has(12));
     let no_period = policy.period.is_empty();
     keep(&mut policy.anchor, anchor, has(13) || no_period);
-    keep(&mut policy.tz, tz, has(14) || no_period);
+    keep(&mut policy.caps, caps, has(22));
+    keep(&mut policy.tz, tz, has(14) || no_period && policy.caps.is_empty());
     keep(&mut policy.rollover, rollover, has(16) || no_period);
     keep(&mut policy.carry_overage, carry_overage, has(17) || no_period);
     keep(&mut policy.rate, rate, has(18));
     keep(&mut policy.rate_burst, rate_burst, has(19) || policy.rate.is_empty());
+    keep(&mut policy.rate_refund, rate_refund, has(23) || policy.rate.is_empty());
     keep(&mut policy.count_denials, count_denials, has(20));
     match (&mut policy.autoscale, autoscale) {
         (Some(settings), Some(present)) => inherit_autoscale(settings, *present, of_autoscale),

@@ -97,8 +97,11 @@ pub(super) fn merge(encoder: Encoder) -> Result<(v1::Plan, Places), Conflict> {
             places.grants.push(mark);
         }
         for price in part.prices {
-            let key = format!("{}//{}//{}", canonical(&price.scope), price.resource, price.into);
-            let what = format!("the price of {}", excerpt(&price.resource));
+            let v1::PlannedPrice { scope, resource, into, labels, amount, .. } = &price;
+            let is_requirement =
+                ["required", "optional"].iter().any(|word| amount.eq_ignore_ascii_case(word));
+            let key = format!("{}//{resource}//{into}//{labels:?}{is_requirement}", canonical(scope));
+            let what = format!("the price of {}", excerpt(resource));
             note_use(&mut places.resource_uses, &price.resource, mark);
             add(&mut plan.prices, &mut places.prices, price, &key, origin)
                 .map_err(|first| places.repeated(&what, first, origin))?;

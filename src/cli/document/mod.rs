@@ -18,6 +18,7 @@
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
 //! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
+//! | `prices` | the files of `price import` |
 //! | `folder` | the files of a folder |
 //! | `commands` | batch files |
 //! | `untyped` | files of other programs: a kubeconfig |
@@ -36,6 +37,7 @@ mod limits;
 mod manifest;
 mod merge;
 mod plan_files;
+mod prices;
 mod problem;
 mod read;
 mod source_map;
@@ -66,7 +68,8 @@ use quorate_codec::fields::Writer;
 pub(super) use self::commands::COMMAND_BYTES;
 pub(super) use self::commands::Commands;
 pub(super) use self::ledger_view::resources;
-pub(super) use self::plan_files::{LoadedPlan, PlanFiles};
+pub(super) use self::plan_files::{LoadedPlan, PlanFiles, note};
+pub(super) use self::prices::PriceFile;
 use self::problem::Problem;
 use self::read::Encoder;
 use self::source_map::SourceMap;

@@ -83,7 +83,7 @@ impl PlanFiles {
 }
 
 /// Tells on standard error what was assumed or left out. Also for scripts: their logs should have it.
-pub(super) fn note(text: &str) {
+pub(in crate::cli) fn note(text: &str) {
     // There is nowhere to report that standard error is closed.
     drop(writeln!(std::io::stderr(), "note: {}", escape::line(text)));
 }
@@ -136,13 +136,7 @@ impl Loader {
         let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
         self.digest = sha256(&[&self.digest, &bytes]);
         let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
-        let text = match is_table.then(|| text_file::windows_1252(&bytes)).flatten() {
-            Some(text) => {
-                notes.extend(code_page_note(&text));
-                text
-            }
-            None => text_file::utf8(bytes).map_err(|error| super::unreadable(file, &error))?,
-        };
+        let text = text_of(file, bytes, is_table, &mut notes)?;
         self.encoder.map.enter_file(&name);
         let is_blank = |line: &str| line.starts_with('#') || ["", "---"].contains(&line);
         let read = match is_table {
@@ -263,6 +257,22 @@ impl Loader {
         let resources = self.plan.get_field_by_name("resources").expect("a plan has resources");
         self.encoder.documents += 1;
         self.encoder.top_level_item(&resources, &node)
+    }
+}
+
+/// Only a table may be in a code page.
+pub(super) fn text_of(
+    file: &Path,
+    bytes: Vec<u8>,
+    is_table: bool,
+    notes: &mut Vec<Problem>,
+) -> Result<String, Failure> {
+    match is_table.then(|| text_file::windows_1252(&bytes)).flatten() {
+        Some(text) => {
+            notes.extend(code_page_note(&text));
+            Ok(text)
+        }
+        None => text_file::utf8(bytes).map_err(|error| super::unreadable(file, &error)),
     }
 }
 

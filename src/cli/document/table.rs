@@ -10,11 +10,11 @@ use rust_decimal::Decimal;
 use super::cell_amount::Notation;
 use super::cell_date::DateOrder;
 use super::problem::{Position, Problem, excerpt};
-use super::tree::Node;
+use super::tree::{Node, Value};
 use crate::cli::arguments;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 28] = [
+const COLUMNS: [&str; 30] = [
     "scope",
     "resource",
     "limit",
@@ -34,6 +34,8 @@ const COLUMNS: [&str; 28] = [
     "rollover",
     "rate",
     "rate_burst",
+    "rate_refund",
+    "caps",
     "carry_overage",
     "count_denials",
     "autoscale",
@@ -66,7 +68,7 @@ const DURATIONS: [(&str, &str); 4] = [
     ("max_ttl", "max_ttl_ms"),
 ];
 const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
-const SEPARATORS: [u8; 3] = *b",;\t";
+pub(super) const SEPARATORS: [u8; 3] = *b",;\t";
 
 /// A file that begins with one of these keys is YAML, whatever its comments look like.
 const YAML_KEYS: [&str; 9] =
@@ -111,11 +113,15 @@ pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
     let is_yaml =
         first.contains(": ") || first.contains(":\t") || first.contains("\":") || first.ends_with(':');
     !first.starts_with(['{', '[', '-', '%'])
-        && (find_header(&start, &SEPARATORS).is_some() || !is_yaml && first.contains([',', ';', '\t']))
+        && (find_header(&start, &SEPARATORS, is_header).is_some()
+            || !is_yaml && first.contains([',', ';', '\t']))
 }
 
 /// The rows that are not empty, with their lines and trimmed cells.
-fn records(text: &str, separator: u8) -> impl Iterator<Item = Result<(Position, Vec<String>), Problem>> {
+pub(super) fn records(
+    text: &str,
+    separator: u8,
+) -> impl Iterator<Item = Result<(Position, Vec<String>), Problem>> {
     let mut builder = csv::ReaderBuilder::new();
     let input = text.as_bytes().take(0);
     let mut reader = builder.has_headers(false).flexible(true).delimiter(separator).from_reader(input);
@@ -153,7 +159,7 @@ fn records(text: &str, separator: u8) -> impl Iterator<Item = Result<(Position, 
     rows.filter(|row| !row.as_ref().is_ok_and(|(_, cells)| cells.iter().all(String::is_empty)))
 }
 
-fn heading(cell: &str) -> String {
+pub(super) fn heading(cell: &str) -> String {
     cell.to_lowercase().replace([' ', '-'], "_")
 }
 
@@ -168,7 +174,21 @@ fn is_header(cells: &[String]) -> bool {
     COLUMNS[..REQUIRED].iter().filter(|name| cells.iter().any(|cell| column(cell) == Some(name))).count() >= 2
 }
 
-fn find_header(text: &str, separators: &[u8]) -> Option<(u8, Position, Vec<String>)> {
+/// The separator of a first line `sep=;`.
+pub(super) fn declared_separator(text: &str) -> Option<u8> {
+    match text.lines().next()?.trim_matches(['"', ' ']).as_bytes() {
+        [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator, ..] if separator.is_ascii() => {
+            Some(*separator)
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn find_header(
+    text: &str,
+    separators: &[u8],
+    is_header: impl Fn(&[String]) -> bool,
+) -> Option<(u8, Position, Vec<String>)> {
     let end = text.match_indices('\n').nth(TITLE_LINES).map_or(text.len(), |(end, _)| end);
     separators.iter().find_map(|&separator| {
         let (at, cells) =
@@ -194,14 +214,9 @@ impl Layout {
     }
 
     fn of(text: &str, notes: &mut Vec<Problem>) -> Result<Self, Problem> {
-        let declared = match text.lines().next().unwrap_or_default().trim_matches(['"', ' ']).as_bytes() {
-            [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator, ..] if separator.is_ascii() => {
-                Some(*separator)
-            }
-            _ => None,
-        };
+        let declared = declared_separator(text);
         let separators = if declared.is_some() { declared.as_slice() } else { &SEPARATORS };
-        if let Some((separator, at, cells)) = find_header(text, separators) {
+        if let Some((separator, at, cells)) = find_header(text, separators, is_header) {
             let columns = header(at, &cells, notes)?;
             return Ok(Self::new(separator, at.line, columns, true));
         }
@@ -328,6 +343,11 @@ impl Layout {
                     let amount = notation.amount(at, cell).map_err(|problem| problem.under(name))?;
                     row.policy.push((name, Node::from_text(at, &amount)));
                 }
+                ("caps", _) => {
+                    let caps = caps(at, if is_none { "" } else { cell }, notation)
+                        .map_err(|problem| problem.under(name))?;
+                    row.policy.push((name, Node { at, value: Value::List(caps.into()) }));
+                }
                 ("anchor", _) => {
                     let date = dates.iso(cell).map_err(|problem| at.problem(problem).under(name))?;
                     row.policy.push((name, Node::from_text(at, &date)));
@@ -340,6 +360,21 @@ impl Layout {
         }
         Ok(row)
     }
+}
+
+/// `20/day; 100/week`. A comma or a space separates caps only after a window, since amounts may have them too.
+fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<Node>, Problem> {
+    const BETWEEN: [char; 3] = [',', ';', ' '];
+    let mut caps = Vec::new();
+    while !cell.is_empty() {
+        let (amount, rest) = cell
+            .split_once('/')
+            .ok_or_else(|| at.problem(format!("\"{}\" is no cap like 20/day", excerpt(cell))))?;
+        let (window, rest) = rest.trim().split_once(BETWEEN).unwrap_or((rest.trim(), ""));
+        caps.push(Node::from_text(at, &format!("{}/{window}", notation.amount(at, amount.trim())?)));
+        cell = rest.trim_start_matches(BETWEEN);
+    }
+    Ok(caps)
 }
 
 /// The fields of `Autoscale` that a cell gives. Empty bounds turn it off.
@@ -376,7 +411,8 @@ fn header(
             }
             continue;
         }
-        let missing = COLUMNS.into_iter().filter(|name| !columns.contains(&Some(name)));
+        // Tables from before caps may have a column like `cap` or `maps`, which stays ignored.
+        let missing = COLUMNS.into_iter().filter(|name| *name != "caps" && !columns.contains(&Some(name)));
         if let Some(name) = closest(&heading(cell), missing) {
             return Err(at.problem(format!("is no known column; did you mean {name}?")).under(cell));
         }
@@ -399,16 +435,11 @@ fn header(
 }
 
 /// Whether a cell is the label of a row of sums: `Total`, `Grand total:`.
-fn is_total(cell: &str) -> bool {
+pub(super) fn is_total(cell: &str) -> bool {
     TOTALS.iter().any(|total| total.eq_ignore_ascii_case(cell.trim_end_matches(':')))
 }
 
-/// Hands out the rows of a table.
-pub(super) fn read(
-    text: &str,
-    notes: &mut Vec<Problem>,
-    mut take: impl FnMut(Row) -> Result<(), Problem>,
-) -> Result<(), Problem> {
+pub(super) fn check_text(text: &str) -> Result<(), Problem> {
     if text.trim().is_empty() {
         return Err(super::read::nothing_in_it());
     }
@@ -418,16 +449,31 @@ pub(super) fn read(
     if let Some(index) = text.lines().position(|line| line.len() > LINE_BYTES) {
         return Err(Position::new(index + 1, 0).problem(TOO_LONG));
     }
+    Ok(())
+}
+
+pub(super) fn check_closed(text: &str, at: Position, cells: &[String]) -> Result<(), Problem> {
+    // The parser lets an open quote swallow the rest of the file.
+    if cells.last().is_some_and(|cell| cell.contains('\n') && text.trim_end().ends_with(cell.as_str())) {
+        return Err(at.problem("the closing quote of a cell is missing"));
+    }
+    Ok(())
+}
+
+/// Hands out the rows of a table.
+pub(super) fn read(
+    text: &str,
+    notes: &mut Vec<Problem>,
+    mut take: impl FnMut(Row) -> Result<(), Problem>,
+) -> Result<(), Problem> {
+    check_text(text)?;
     let layout = Layout::of(text, notes)?;
     let separator = layout.separator;
     let ((notation, dates), mut sums) = (layout.notation(text), HashMap::<String, Decimal>::new());
     let (mut rows, mut header) = (0, None);
     for record in records(text, separator) {
         let (at, cells) = record?;
-        // The parser lets an open quote swallow the rest of the file.
-        if cells.last().is_some_and(|cell| cell.contains('\n') && text.trim_end().ends_with(cell.as_str())) {
-            return Err(at.problem("the closing quote of a cell is missing"));
-        }
+        check_closed(text, at, &cells)?;
         // Concatenated tables repeat the header.
         if at.line == layout.skipped_lines {
             header = Some(cells);

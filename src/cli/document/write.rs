@@ -3,6 +3,7 @@
 //! What has no such word (there are amounts that no command takes) is written as in the protocol, so
 //! that everything can be read back as what it was.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, Value};
@@ -120,6 +121,11 @@ impl Serialize for Said<'_> {
                 Some(word) => serializer.serialize_str(&word),
                 None => serializer.serialize_i32(*number),
             },
+            (Value::Map(pairs), _) => {
+                let sorted: BTreeMap<_, _> =
+                    pairs.iter().filter_map(|(key, value)| key.as_str().zip(value.as_str())).collect();
+                serializer.collect_map(sorted)
+            }
             (Value::List(items), _) => {
                 serializer.collect_seq(items.iter().map(|value| Said { field: self.field, value }))
             }

@@ -14,6 +14,8 @@ use super::{Caller, Failure, Service, page, size};
 struct Cursor {
     catalogue: usize,
     scope: String,
+    /// Not 0 if the next resource or scope is exported already, with so many of its prices.
+    prices: usize,
     /// The time of the first page, at which prices are read.
     time: Option<LogTime>,
 }
@@ -21,13 +23,19 @@ struct Cursor {
 fn parse_token(token: &str) -> Option<(Revision, Cursor)> {
     let (revision, rest) = token.split_once(':')?;
     let (catalogue, scope) = rest.split_once(':')?;
+    let (catalogue, prices) = catalogue.split_once('.').unwrap_or((catalogue, "0"));
     let (revision, time) = match revision.split_once('@') {
         Some((revision, time)) => (revision, Some(time.parse().ok()?)),
         None => (revision, None),
     };
     Some((
         revision.parse().ok()?,
-        Cursor { catalogue: catalogue.parse().ok()?, scope: scope.to_owned(), time },
+        Cursor {
+            catalogue: catalogue.parse().ok()?,
+            scope: scope.to_owned(),
+            prices: prices.parse().ok()?,
+            time,
+        },
     ))
 }
 
@@ -83,7 +91,8 @@ impl Service {
         let next_page_token = if is_last {
             String::new()
         } else {
-            format!("{revision}{time}:{}:{}", cursor.catalogue, cursor.scope)
+            let prices = if cursor.prices == 0 { String::new() } else { format!(".{}", cursor.prices) };
+            format!("{revision}{time}:{}{prices}:{}", cursor.catalogue, cursor.scope)
         };
         Ok(v1::ExportPlanResponse { plan: Some(page.plan), revision, next_page_token, compact })
     }
@@ -129,6 +138,29 @@ impl Page {
         self.plan.oversubscribed_quotas.extend(plan.oversubscribed_quotas);
     }
 
+    /// Adds a resource or a scope, whose prices may fill several pages. Returns whether none of them is left.
+    fn add_priced(
+        &mut self,
+        items: usize,
+        plan: v1::Plan,
+        mut supplement: Supplement,
+        done: &mut usize,
+    ) -> bool {
+        let prices = std::mem::take(&mut supplement.prices);
+        if *done == 0 {
+            self.add(items, plan, &supplement);
+        }
+        for price in prices.into_iter().skip(*done) {
+            if *done > 0 && self.is_full() {
+                return false;
+            }
+            self.add(0, v1::Plan::default(), &Supplement { prices: vec![price], ..Supplement::default() });
+            *done += 1;
+        }
+        *done = 0;
+        true
+    }
+
     /// Returns whether nothing is left, like [`Page::add_scopes`].
     fn add_catalogue(&mut self, state: &State, has_all_trees: bool, cursor: &mut Cursor) -> bool {
         let resources = state.catalogue().map(Ok);
@@ -146,7 +178,9 @@ impl Page {
                 }
                 Err(template) => one.templates.push(export::planned_template(state, template)),
             }
-            self.add(1, plan::encode(&one), &supplement);
+            if !self.add_priced(1, plan::encode(&one), supplement, &mut cursor.prices) {
+                return false;
+            }
             cursor.catalogue += 1;
         }
         true
@@ -167,7 +201,7 @@ impl Page {
                 return Ok(false);
             }
             looked_at += 1;
-            cursor.scope = scope.path.to_string();
+            let previous = std::mem::replace(&mut cursor.scope, scope.path.to_string());
             if level(scope) > lowest {
                 continue;
             }
@@ -195,7 +229,10 @@ impl Page {
             let mut supplement = export::supplement(state, scope, self.now);
             // The manager of a subtree may not set prices, and must be able to apply its export.
             supplement.prices.retain(|_| within.is_empty());
-            self.add(items + one.rules.len(), one, &supplement);
+            if !self.add_priced(items + one.rules.len(), one, supplement, &mut cursor.prices) {
+                cursor.scope = previous;
+                return Ok(false);
+            }
         }
         Ok(true)
     }

@@ -112,6 +112,168 @@ async fn a_report_sums_to_the_ledger_across_a_move_a_deletion_and_a_refund() {
     assert_eq!(bench.report("nobody", "").await.expect_err("unknown").code(), Code::NotFound);
 }
 
+fn invoice(group_by: &[&str], tz: &str) -> v1::GetCostReportRequest {
+    let group_by = group_by.iter().map(|group| (*group).to_owned()).collect();
+    v1::GetCostReportRequest { scope: "acme".into(), group_by, tz: tz.into(), ..Default::default() }
+}
+
+fn line_texts(report: &v1::GetCostReportResponse) -> Vec<String> {
+    let text = |line: &v1::CostLine| {
+        format!("{} {}x{}={}", line.groups.join(" "), line.quantity(), line.unit_price(), line.cost)
+    };
+    report.lines.iter().map(text).collect()
+}
+
+#[tokio::test]
+async fn the_pages_of_an_invoice_have_each_line_once() {
+    let mut bench = Bench::priced().await;
+    bench.spend("bob", lines("acme", "api_calls", "4")).await;
+    bench.spend("ann", lines("acme/ml", "api_calls", "8")).await;
+    bench.price("", "10", 0).await;
+    bench.spend("ann", lines("acme/ml", "api_calls", "1")).await;
+    bench.spend("ann", lines("acme", "cost_usd", "3")).await;
+    let mut request = v1::GetCostReportRequest { page_size: 1, ..invoice(&["consumer", "resource"], "") };
+    for (line, omitted) in [
+        ("ann api_calls 8x0.25=2", "14"),
+        ("ann api_calls 1x10=10", "6"),
+        ("ann cost_usd x=3", "13"),
+        ("bob api_calls 4x0.25=1", "15"),
+    ] {
+        let page = bench.query.get_cost_report(request.clone()).await.expect("a page").into_inner();
+        assert_eq!(line_texts(&page), [line]);
+        assert_eq!((page.total.as_str(), page.omitted_cost()), ("16", omitted));
+        request.page_token = page.next_page_token;
+    }
+    assert_eq!(request.page_token, "");
+    for bad in [
+        invoice(&["week"], ""),
+        invoice(&["day", "day"], ""),
+        invoice(&["day"], "Mars/Olympus"),
+        v1::GetCostReportRequest { by: "scope".into(), ..request.clone() },
+        v1::GetCostReportRequest { page_token: "1".into(), ..request.clone() },
+        v1::GetCostReportRequest { from_date: "2026-11-01T09:00".into(), ..request.clone() },
+        v1::GetCostReportRequest { to_date: "2026-11-01".into(), to_ms: 1, ..request },
+    ] {
+        assert_eq!(
+            bench.query.get_cost_report(bad).await.expect_err("malformed").code(),
+            Code::InvalidArgument
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_roll_up_keeps_local_months_exact_and_marks_local_days_as_approximate() {
+    let clock = Arc::new(SetClock(AtomicU64::new(0)));
+    let mut config = config(4 << 20);
+    config.max_clock_step_ms = 800 * DAY_MS;
+    let store = Box::new(SimulatedStore::new(Disk::new(1)));
+    let mut bench = Bench::of_config(config, Arc::clone(&clock) as Arc<dyn Clock>, store).await;
+    bench.plant().await;
+    let policy = v1::Policy { limit: limit("1000"), ..Default::default() };
+    let quota = v1::SetQuotaRequest { resource: "api_calls".into(), ..set_quota("acme", policy) };
+    bench.quotas.set_quota(quota).await.expect("a quota");
+    bench.price("", "2", 0).await;
+
+    let now = jiff::Timestamp::from_millisecond(SystemClock.now_ms().cast_signed()).expect("a time");
+    let year = jiff::tz::Offset::UTC.to_datetime(now).year() + 1;
+    let ms =
+        |time: &str| quorate_base::values::time::parse(&format!("{year}-{time}:00+05:30")).expect("a time");
+    let id_at = |time: &str| {
+        let time = ms(time);
+        clock.0.store(time - SystemClock.now_ms(), Ordering::Relaxed);
+        format!("{:08x}-{:04x}{}", time >> 16, time & 0xffff, &id()[13..])
+    };
+    for (time, calls) in
+        [("01-15T23:50", "1"), ("01-16T00:10", "2"), ("01-31T23:50", "4"), ("02-01T00:10", "8")]
+    {
+        let lines = lines("acme/ml", "api_calls", calls);
+        bench
+            .ledger
+            .consume(v1::ConsumeRequest { request_id: id_at(time), lines, ..Default::default() })
+            .await
+            .expect("room");
+    }
+    let query = bench.query.clone();
+    let read = async |request: v1::GetCostReportRequest| {
+        query.clone().get_cost_report(request).await.expect("a report").into_inner()
+    };
+    let dated = |lines: &[&str]| lines.iter().map(|line| format!("{year}-{line}")).collect::<Vec<_>>();
+    let shown = async |request| {
+        let report = read(request).await;
+        (line_texts(&report), report.approximate_until_ms)
+    };
+    let (days, months) = (invoice(&["day"], "Asia/Kolkata"), invoice(&["month", "resource"], "Asia/Kolkata"));
+    assert_eq!(shown(days.clone()).await, (dated(&["01-15 x=2", "01-16 x=4", "01-31 x=8", "02-01 x=16"]), 0));
+
+    let through_revision = bench.revision().await;
+    let compact =
+        v1::CompactEventsRequest { request_id: id_at("07-01T00:00"), through_revision, ..Default::default() };
+    bench.events.compact_events(compact).await.expect("compacted");
+    let deadline = Instant::now() + 3 * PATIENCE;
+    while shown(days.clone()).await.1 == 0 {
+        assert!(Instant::now() < deadline, "nothing is rolled up");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(shown(days).await, (dated(&["01-15 x=6", "01-31 x=8", "02-01 x=16"]), ms("01-16T00:00")));
+    assert_eq!(shown(invoice(&["day"], "")).await, (dated(&["01-15 x=6", "01-31 x=24"]), 0));
+    assert_eq!(shown(months.clone()).await, (dated(&["01 api_calls 7x2=14", "02 api_calls 8x2=16"]), 0));
+    let since =
+        |date: &str| v1::GetCostReportRequest { from_date: format!("{year}-{date}"), ..months.clone() };
+    assert_eq!(shown(since("02-01")).await, (dated(&["02 api_calls 8x2=16"]), 0));
+    assert_eq!(shown(since("01-16")).await.1, ms("01-16T00:00"));
+}
+
+#[tokio::test]
+async fn lists_and_exports_page_through_labelled_prices() {
+    let mut bench = Bench::priced().await;
+    for scope in ["", "acme"] {
+        for (model, amount) in [(Some("b"), "1"), (None, "required"), (Some("a"), "2")] {
+            let request = v1::SetPriceRequest {
+                request_id: id(),
+                resource: "api_calls".into(),
+                scope: scope.into(),
+                amount: amount.into(),
+                labels: model.map(|model| ("model".to_owned(), model.to_owned())).into_iter().collect(),
+                ..Default::default()
+            };
+            bench.quotas.set_price(request).await.expect("a price");
+        }
+    }
+    let mut request = v1::ListPricesRequest { page_size: 1, ..Default::default() };
+    for expected in [
+        ",,0.25,None",
+        ",b,1,None",
+        ",,,Some(true)",
+        ",a,2,None",
+        "acme,b,1,None",
+        "acme,,,Some(true)",
+        "acme,a,2,None",
+    ] {
+        let page = bench.quotas.list_prices(request.clone()).await.expect("prices").into_inner();
+        let price = &page.prices[0];
+        let model = price.labels.get("model").map_or("", String::as_str);
+        assert_eq!(format!("{},{model},{},{:?}", price.scope, price.amount(), price.required), expected);
+        request.page_token = page.next_page_token;
+    }
+    assert_eq!(request.page_token, "");
+
+    let whole =
+        bench.quotas.export_plan(v1::ExportPlanRequest::default()).await.expect("a plan").into_inner().plan;
+    let (mut request, mut joined) =
+        (v1::ExportPlanRequest { page_size: 2, ..Default::default() }, v1::Plan::default());
+    loop {
+        let page = bench.quotas.export_plan(request.clone()).await.expect("a page").into_inner();
+        let plan = page.plan.expect("a plan");
+        assert!(plan.prices.len() <= 2, "{plan:?}");
+        joined.merge(&plan.encode_to_vec()[..]).expect("a plan");
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() {
+            break;
+        }
+    }
+    assert_eq!((joined.prices.len(), Some(joined)), (7, whole));
+}
+
 #[tokio::test]
 async fn a_read_shows_the_period_and_the_bucket_of_its_own_time() {
     let clock = Arc::new(SetClock(AtomicU64::new(0)));

@@ -1,0 +1,225 @@
+//! Prices by label, their import, and invoices.
+
+use serde_json::json;
+
+use crate::command_line::Shell;
+use crate::files::{apply, policy, save};
+use crate::harness::Cluster;
+use crate::imports::single;
+
+async fn run_all(shell: &Shell, commands: &[&str]) {
+    for words in commands {
+        shell.answer(words).await;
+    }
+}
+
+async fn with_tokens() -> (Cluster, Shell) {
+    let (cluster, shell) = single().await;
+    run_all(&shell, &["scope create o", "scope create o/a", "scope create o/b"]).await;
+    for resource in ["input_tokens", "output_tokens"] {
+        shell.answer(&format!("resource register {resource} --unit tokens --kind budget")).await;
+        shell.answer(&format!("quota set o {resource} unlimited")).await;
+    }
+    (cluster, shell)
+}
+
+async fn csv(shell: &Shell, arguments: &str) -> Vec<String> {
+    let finished = shell.run(&format!("cost report {arguments} --csv")).await;
+    assert_eq!(finished.code, Some(0), "{finished:?}");
+    finished.stdout.lines().map(str::to_owned).collect()
+}
+
+/// The number of changes, and the notes.
+async fn import(shell: &Shell, text: &str, flags: &str) -> (u64, String) {
+    let file = save(shell, "prices", text);
+    let finished = shell.run(&format!("price import -f {file}{flags} --timeout 5m --output json")).await;
+    assert_eq!(finished.code, Some(0), "{finished:?}");
+    let answer: serde_json::Value = serde_json::from_str(&finished.stdout).expect("JSON");
+    (answer["changed"].as_u64().expect("a count"), finished.stderr.replace(&format!("note: {file}: "), ""))
+}
+
+async fn amounts(shell: &Shell, model: &str) -> serde_json::Value {
+    let list = shell.json(&format!("price list --label model={model}")).await;
+    list["prices"].as_array().expect("prices").iter().map(|price| price["amount"].clone()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invoice_has_quantities_prices_and_the_payments_of_credits() {
+    let (_cluster, shell) = with_tokens().await;
+    let commands = [
+        "price set input_tokens 2.50 --per million --label model=large",
+        "price set output_tokens 0.01 --per thousand --label model=large",
+        "quota set o/a cost_usd 14",
+        "credit add o/a cost_usd 4 --name first",
+        "consume o/a:input_tokens=2000000 o/a:output_tokens=1000000 o/b:input_tokens=400000 --label model=large",
+    ];
+    run_all(&shell, &commands).await;
+    assert_eq!(
+        csv(&shell, "o --by scope --by label:model --by resource").await,
+        [
+            "scope,label:model,resource,quantity,unit_price,cost_usd,credits_paid",
+            "o/a,large,input_tokens,2000000,0.0000025,5,0.333333333",
+            "o/a,large,output_tokens,1000000,0.00001,10,0.666666667",
+            "o/b,large,input_tokens,400000,0.0000025,1,0",
+        ]
+    );
+    let commands = [
+        "refund o/a:output_tokens=50000 --label model=large",
+        "consume o/a:cost_usd=5.5 --force",
+        "credit add o/a cost_usd 10 --name second",
+    ];
+    run_all(&shell, &commands).await;
+    assert_eq!(
+        csv(&shell, "o/a --by resource --itemize").await[1..],
+        [
+            "(none),,,0,2",
+            "cost_usd,,,5.5,3.5",
+            "input_tokens,2000000,0.0000025,5,0.333333333",
+            "output_tokens,950000,0.00001,9.5,0.166666667"
+        ]
+    );
+    let report = shell.json("cost report o/a --by month --tz Asia/Tokyo --from 2020-01-01").await;
+    let quota = &shell.json("quota get o/a cost_usd").await["quota"];
+    assert_eq!([&report["total"], &report["credits_paid"]], ["20", "6"]);
+    assert_eq!([&quota["counters"]["used"], &quota["credits"]["paid"]], ["20", "6"]);
+    assert_eq!(report["from_ms"], 1_577_804_400_000_u64);
+    assert_eq!(
+        csv(&shell, "o/a --by resource").await,
+        ["resource,cost_usd", "output_tokens,9.5", "cost_usd,5.5", "input_tokens,5"]
+    );
+
+    run_all(
+        &shell,
+        &["quota set o cost_usd 21", "credit add o cost_usd 9 --name pool", "consume o/b:cost_usd=3"],
+    )
+    .await;
+    assert_eq!(
+        csv(&shell, "o --itemize").await,
+        ["scope,cost_usd,credits_paid", "o,0,3", "o/a,20,6", "o/b,4,0"]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_required_price_rejects_an_unknown_model_until_it_is_turned_off() {
+    let (_cluster, shell) = with_tokens().await;
+    run_all(&shell, &["price require input_tokens --scope o/a", "consume o/b:input_tokens=1"]).await;
+    shell.failure("consume o/a:input_tokens=1 --label model=new", 4, &["requires a price"]).await;
+    assert_eq!(shell.json("price list").await["prices"][0]["required"], true);
+    run_all(&shell, &["price require input_tokens --scope o/a --off", "consume o/a:input_tokens=1"]).await;
+    assert!(
+        shell.answer("price set input_tokens 0.0375 --per million").await.contains("cost_usd --decimals 10")
+    );
+    assert!(!shell.answer("price set input_tokens 0.075 --per million").await.contains("warning"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_layout_of_a_table_gives_the_same_prices() {
+    let (_cluster, shell) = with_tokens().await;
+    let bare = "model,input,output\nlarge,2.50,10\n";
+    for (flags, changed) in [(" --per million --preview", 2), (" --per million", 2), (" --per million", 0)] {
+        assert_eq!(import(&shell, bare, flags).await, (changed, String::new()));
+    }
+    assert_eq!(amounts(&shell, "large").await, json!(["0.0000025", "0.00001"]));
+    for text in [
+        "resource,labels,price,per\ninput_tokens,model=large,2.5E-06,token\noutput_tokens,model=large,0.01,1K tokens",
+        "Prices\n\nModel;Input ($/1M tokens);Output price per 1K\nlarge;2,50;0,01",
+        "label:model\tPrompt\tCached input\nlarge\t$2.50 / MTok\t-",
+    ] {
+        assert_eq!(import(&shell, text, "").await, (0, String::new()), "{text}");
+    }
+    let notes = "ignored columns: Vendor\nskipped the rows without a price: line 3\n";
+    assert_eq!(
+        import(&shell, "model,input/1M,Vendor\nlarge,2,x\nnext,,x", " --scope o").await,
+        (1, notes.to_owned())
+    );
+    for (text, said) in [
+        (bare, ":2: input: the price has no unit"),
+        ("model,input/1M\na,1\na,2", ":3: the price of input_tokens conflicts with"),
+        ("model,input/1M\na,2,50", ":2: the row has more cells"),
+        ("model,input/1M\na,€2", "is no price"),
+        ("model,input/1M\na,-2", "is no price"),
+        ("model,input/1M,per\na,2,1K", "two different units"),
+        ("model,input,ouput\na,1,2", "did you mean output?"),
+        ("model,price\na,1", "expected a header"),
+        ("resource,price\nvcpus,1", "bad.csv:2"),
+    ] {
+        shell.failure(&format!("price import -f {}", save(&shell, "bad.csv", text)), 2, &[said]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn litellm_prices_are_exact_and_every_omission_is_named() {
+    let (_cluster, shell) = with_tokens().await;
+    let file = r#"{
+        "sample_spec": {"input_cost_per_token": 0.0},
+        "latest": {"alias_of": "fine"},
+        "fine": {"input_cost_per_token": 3.75e-08, "output_cost_per_token": 1e-5, "cache_read_input_token_cost": 1e-9},
+        "long": {"input_cost_per_token": 5.000000000000001e-05, "input_cost_per_token_above_200k_tokens": 1e-4},
+        "painter": {"output_cost_per_image": 0.04},
+        "router": {"input_cost_per_token": 1e-6, "output_cost_per_token": -1},
+        "tiered": {"tiered_pricing": [{"input_cost_per_token": 1e-6}]}
+    }"#;
+    let (changed, notes) = import(&shell, file, "").await;
+    assert_eq!(changed, 5);
+    let named: Vec<_> = notes.lines().filter_map(|line| line.rsplit(": ").next()).collect();
+    assert_eq!(
+        named,
+        [
+            "long",
+            "long",
+            "tiered",
+            "router",
+            "painter",
+            "cached_tokens",
+            "quorate resource update cost_usd --decimals 10"
+        ]
+    );
+    shell.answer("resource register cached_tokens --unit tokens --kind budget").await;
+    assert_eq!(import(&shell, file, "").await.0, 3);
+    assert_eq!(amounts(&shell, "latest").await, json!(["0.0000000375", "0.00001", "0.000000001"]));
+    assert_eq!(amounts(&shell, "long").await, json!(["0.00005", "0.00005"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_carries_thousands_of_prices_and_caps_to_another_cluster() {
+    let (first, original) = with_tokens().await;
+    let rows: String = (0..3_000).map(|model| format!("m{model},0.{model:04},{model}\n")).collect();
+    for changed in [6_000, 0] {
+        assert_eq!(
+            import(&original, &format!("model,input,output\n{rows}"), " --per million").await.0,
+            changed
+        );
+    }
+    let commands = [
+        "price require input_tokens",
+        "price set input_tokens 1",
+        "price set input_tokens 2 --scope o --label model=no --label tier=1e3",
+        "quota set o/a cost_usd 300 --period month --cap 20/day --rate 5/1m --rate-refund",
+    ];
+    run_all(&original, &commands).await;
+    let export = original.answer("export --timeout 5m").await;
+    assert_eq!(export.matches("into: cost_usd").count(), 6_003);
+    drop(first);
+    let (_second, copy) = single().await;
+    apply(&copy, &(save(&copy, "export.yaml", &export) + " --timeout 5m")).await;
+    assert_eq!(copy.answer("export --timeout 5m").await, export);
+    assert_eq!(amounts(&copy, "m2999").await, json!(["0.0000002999", "0.002999"]));
+    let policy = policy(&copy, "o/a cost_usd").await;
+    assert_eq!(json!([policy["caps"], policy["rate_refund"]]), json!([["20/day"], true]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_sets_keeps_and_clears_caps_and_the_rate_refund() {
+    let (_cluster, shell) = single().await;
+    let set = json!([["20.5/day", "100/week"], "Asia/Tokyo", true]);
+    for (cells, expected) in [
+        ("$20,5/day, 100/week;Asia/Tokyo;5/1m;yes", &set),
+        (";;;", &set),
+        ("none;;none;", &json!([[], "", false])),
+    ] {
+        let table = format!("scope;resource;limit;caps;tz;rate;rate_refund\no;cost_usd;300;{cells}");
+        apply(&shell, &save(&shell, "quotas.csv", table)).await;
+        let policy = policy(&shell, "o cost_usd").await;
+        assert_eq!(json!([policy["caps"], policy["tz"], policy["rate_refund"]]), *expected, "{cells}");
+    }
+}
