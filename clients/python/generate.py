@@ -55,6 +55,6 @@ class Generator(BuildHookInterface[Any]):
         package = root / "src/quorate"
         if (package / "v1").exists():
             shutil.rmtree(package / "v1")
-        files = compile_protos(root.parents[1] / "proto", package.parent)
+        files = compile_protos(root / "proto", package.parent)
         (package / "v1/__init__.py").write_text("\n".join(messages(files)) + "\n")
         (package / "rpc.py").write_text("\n".join(methods(files)) + "\n")
