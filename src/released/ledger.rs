@@ -45,12 +45,12 @@ pub mod calendar {
 }
 pub mod command {
     pub use quorate_ledger::command::{
-        AdjustQuota, ApplyAndPrune, ApplyTemplate, Batch, ByHoldKey, CancelSchedule, Command, Commit,
-        Consume, CountDenials, CreateBooking, CreateScope, DeleteQuota, DeleteScope, Forced, HoldAmount,
-        Keyed, Line, LockQuota, MAX_BATCH, MAX_COUNTED, MAX_LINES, MAX_REASON, Mode, MoveScope, NewLimit,
-        NewPolicy, OverrideQuota, Plan, PlannedQuota, PlannedScope, PutTemplate, Refund, Release, Renew,
-        Repeat, Reserve, ReserveBooked, ResetQuota, Resize, SetPrice, SetQuota, Subject, TemplateQuota,
-        TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
+        AddCredit, AdjustQuota, ApplyAndPrune, ApplyTemplate, Batch, ByHoldKey, CancelSchedule, Command,
+        Commit, CommitActual, Consume, CountDenials, CreateBooking, CreateScope, CreditName, DeleteQuota,
+        DeleteScope, Forced, HoldAmount, Keyed, Line, LockQuota, MAX_BATCH, MAX_COUNTED, MAX_LINES,
+        MAX_REASON, Mode, MoveScope, NewLimit, NewPolicy, OverrideQuota, Plan, PlannedQuota, PlannedScope,
+        PutTemplate, Refund, Release, Renew, Repeat, Reserve, ReserveBooked, ResetQuota, Resize, SetPrice,
+        SetQuota, Subject, TemplateQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
     };
 
     pub mod hold {

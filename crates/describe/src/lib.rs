@@ -61,9 +61,9 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
             "KEY_TABLE_FULL" => "no room for the key",
             "UNAUTHENTICATED" => "unauthenticated",
             "PERMISSION_DENIED" => "permission denied",
-            "API_KEY_EXISTS" => "exists already",
+            "API_KEY_EXISTS" | "CREDIT_EXISTS" => "exists already",
             "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY" | "UNKNOWN_ROLE" | "UNKNOWN_GRANT"
-            | "UNKNOWN_RULE" | "UNKNOWN_ALERT" => "not found",
+            | "UNKNOWN_RULE" | "UNKNOWN_ALERT" | "UNKNOWN_CREDIT" => "not found",
             _ => "precondition failed",
         },
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),
@@ -290,12 +290,15 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
 }
 
 fn numbers(blocking: &v1::Blocking) -> String {
-    let v1::Blocking { scope, resource, limit, used, held, requested, .. } = blocking;
+    let v1::Blocking { scope, resource, limit, used, held, requested, window, .. } = blocking;
     let rule = rule_text(blocking.rule());
     if blocking.rule() == v1::Rule::Hidden {
         return format!("{scope}  {resource}  {rule}, requested {requested}");
     }
-    format!("{scope}  {resource}  {rule} {limit}, used {used}, held {held}, requested {requested}")
+    let per = if window.is_empty() { "" } else { "/" };
+    format!(
+        "{scope}  {resource}  {rule} {limit}{per}{window}, used {used}, held {held}, requested {requested}"
+    )
 }
 
 fn holder_text(holder: &v1::Holder, now_ms: Option<u64>) -> String {
@@ -327,6 +330,7 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::BurstEnded => "limit after the end of its burst",
         v1::Rule::SoftLimit => "soft limit",
         v1::Rule::PeriodLimit => "period limit",
+        v1::Rule::Cap => "cap",
         v1::Rule::Rate => "rate burst",
         v1::Rule::Booked => "unbooked limit",
         v1::Rule::Hidden => "a limit above your scopes",

@@ -19,6 +19,8 @@ pub struct Budget {
     pub limit: f64,
     /// The most that a period leaves to the next.
     pub rollover: f64,
+    /// The part of `available` that is spent last, and outlasts the period.
+    pub credits: f64,
 }
 
 impl Budget {
@@ -45,6 +47,7 @@ impl Budget {
         period_end: &impl Fn(u64) -> u64,
     ) -> Option<u64> {
         let (mut left, mut turn) = (self.available, period_end(self.now_ms));
+        let mut credits = self.credits;
         for point in points {
             let (mut at, end) = (point.time_ms.max(self.now_ms), point.time_ms + HOUR_MS);
             for _ in 0..MOST_TURNS_PER_HOUR {
@@ -52,7 +55,9 @@ impl Budget {
                     break;
                 }
                 if at >= turn {
-                    (left, turn) = (self.limit + left.min(self.rollover), period_end(at));
+                    credits = credits.min(left);
+                    (left, turn) =
+                        (self.limit + (left - credits).min(self.rollover) + credits, period_end(at));
                 }
                 let span = turn.min(end).saturating_sub(at);
                 let spent = pace(point) * span as f64 / HOUR_MS as f64;
@@ -92,7 +97,7 @@ mod tests {
     fn hour([available, limit, rollover]: [f64; 3], period_ms: u64, past: &[f64], value: f64) -> Option<u64> {
         let point = |hour: u64| Point { time_ms: hour * HOUR_MS, value, low: value, high: value };
         let points: Vec<_> = (12..72).map(point).collect();
-        let budget = Budget { now_ms: 12 * HOUR_MS, available, limit, rollover };
+        let budget = Budget { now_ms: 12 * HOUR_MS, available, limit, rollover, credits: 0.0 };
         let [_, likely] = budget.runs_out(past, &points, |time| (time / period_ms + 1) * period_ms);
         likely.map(|time| time / HOUR_MS)
     }
@@ -105,6 +110,15 @@ mod tests {
         assert_eq!(hour([155.0, 205.0, 20.0], DAY_MS, &[], 10.0), Some(46));
         assert_eq!(hour([2.0, 2.0, 0.0], 1_000, &[], 3_600.0), None);
         assert_eq!(hour([2.0, 2.0, 0.0], 1_000, &[], 9_000.0), Some(12));
+    }
+
+    #[test]
+    fn credits_outlast_periods_and_are_spent_once() {
+        let point = |hour: u64| Point { time_ms: hour * HOUR_MS, value: 10.0, low: 10.0, high: 10.0 };
+        let points: Vec<_> = (0..72).map(point).collect();
+        let budget = Budget { now_ms: 0, available: 400.0, limit: 100.0, rollover: 0.0, credits: 300.0 };
+        let [_, likely] = budget.runs_out(&[], &points, |time| (time / DAY_MS + 1) * DAY_MS);
+        assert_eq!(likely, Some(60 * HOUR_MS));
     }
 
     #[test]

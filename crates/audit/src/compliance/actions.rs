@@ -48,17 +48,22 @@ fn forced(query: &Query, event: &v1::Event) -> Option<Finding> {
         _ => false,
     };
     let body = event.body.as_ref()?;
+    let by_force = overruns(event).iter().filter(|overrun| overrun.reason() == v1::OverrunReason::Forced);
+    let actual_of = event.itemization.as_ref().map_or(0, |itemization| itemization.hold_id);
     let (kind, what) = match body {
         Body::Reserved(reserved) if reserved.forced => ("reserved", format!("hold {}", reserved.hold_id)),
         Body::Committed(committed) if has_force => {
             ("committed", format!("the commit of hold {}", committed.hold_id))
+        }
+        // A gateway settles every call this way, so only those over a limit are findings.
+        Body::Consumed(_) if actual_of > 0 && by_force.clone().next().is_some() => {
+            ("actual_use", format!("the actual use of hold {actual_of}"))
         }
         Body::Consumed(_) if has_force => ("consumed", "a spend".to_owned()),
         Body::ScopeMoved(moved) if moved.forced => ("scope_moved", format!("the move from {}", moved.from)),
         _ if !event.broken_booking_ids.is_empty() => ("bookings_broken", "a change of a limit".to_owned()),
         _ => return None,
     };
-    let by_force = overruns(event).iter().filter(|overrun| overrun.reason() == v1::OverrunReason::Forced);
     let mut effects: Vec<_> =
         by_force.clone().filter_map(|overrun| overrun.blocking.as_ref()).map(overrun_text).collect();
     effects.extend(event.broken_booking_ids.iter().map(|id| format!("over booking {id}")));

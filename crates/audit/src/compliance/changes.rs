@@ -188,6 +188,11 @@ fn quota_change(body: &Body, scope: u32) -> Option<(&'static str, String)> {
         Body::QuotaLocked(_) => ("quota_locked", "locked".to_owned()),
         Body::QuotaUnlocked(_) => ("quota_unlocked", "unlocked".to_owned()),
         Body::QuotaReset(reset) => ("quota_reset", format!("reset, with {} used", reset.used)),
+        Body::CreditAdded(v1::CreditTerms { name, amount, from_ms, until_ms, .. }) => {
+            let until = if *until_ms == 0 { String::new() } else { format!(" until {}", utc(*until_ms)) };
+            ("credit_added", format!("credit {name} of {amount} from {}{until}", utc(*from_ms)))
+        }
+        Body::CreditVoided(credit) => ("credit_voided", format!("credit {} was voided", credit.name)),
         Body::QuotaScheduled(scheduled) => ("quota_scheduled", schedule_text(scheduled.item.as_ref()?)?),
         Body::ScheduleCancelled(item) => {
             ("schedule_cancelled", format!("schedule {} was cancelled", item.schedule_id))

@@ -101,6 +101,10 @@ macro_rules! command {
 macro_rules! command_or_question {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
         if $message.validate_only {
+            // Dry runs with the fields of version 13 were released without this check.
+            if let Some(what) = super::version::newer_field(&$message).filter(|(since, _)| *since > 13) {
+                Box::pin($client.check_is_supported(what)).await?;
+            }
             $message.request_id = String::new();
             call!($client, Repeat::Read, $stub.$method, $message)
         } else {

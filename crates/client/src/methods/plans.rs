@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use uuid::Uuid;
 
 use super::call;
-use super::version::{SUPPLEMENT, supplement_items};
+use super::version::{newer_field_in_plan, supplement_items};
 use crate::retry::{Repeat, words};
 use crate::v1::rejection::Reason;
 use crate::{Client, ClientError, Read, numbered_request_id, rejection_of, v1};
@@ -226,8 +226,9 @@ impl Client {
         diff: bool,
         parts: &mut VecDeque<v1::PlanPart>,
     ) -> Result<v1::PreparePlanResponse, ClientError> {
-        if supplement_items(plan) > 0 {
-            Box::pin(self.check_is_supported(SUPPLEMENT)).await?;
+        // Every node that has this call knows the fields of version 13.
+        if let Some(field) = newer_field_in_plan(plan).filter(|(since, _)| *since > 13) {
+            Box::pin(self.check_is_supported(field)).await?;
         }
         let pieces: Arc<[v1::Plan]> = pieces(plan).into();
         let upload = |channel, request: tonic::Request<Arc<[v1::Plan]>>| async move {

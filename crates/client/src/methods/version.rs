@@ -15,8 +15,9 @@ use crate::{Client, ClientError, v1};
 pub(super) type NewerField = (u32, &'static str);
 
 pub(super) const KEY: NewerField = (13, "an idempotency key");
-pub(super) const SUPPLEMENT: NewerField = (14, "a plan with prices, absent or oversubscribed quotas");
+const SUPPLEMENT: NewerField = (14, "a plan with prices, absent or oversubscribed quotas");
 const TIMING: NewerField = (13, "autoscaling, a period or a rate");
+const PACING: NewerField = (14, "a cap or a rate refund");
 
 pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
     plan.prices.len() + plan.absent_quotas.len() + plan.oversubscribed_quotas.len()
@@ -24,32 +25,32 @@ pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
 
 /// The newest such field that a request sets.
 pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
-    let plan = |plan: &Option<v1::Plan>| {
-        let plan = plan.as_ref()?;
-        if supplement_items(plan) > 0 {
-            return Some(SUPPLEMENT);
-        }
-        if !plan.grants.is_empty() {
-            return Some((13, "a plan with grants"));
-        }
-        if !plan.rules.is_empty() {
-            return Some((13, "a plan with rules"));
-        }
-        let of_templates = plan.templates.iter().flat_map(|template| &template.quotas);
-        let mut quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
-        quotas.any(|quota| has_timing(&quota.policy)).then_some(TIMING)
-    };
     // The `force` of a change of limits is not among them: it is for bookings, which an older cluster lacks.
     if let Some(reserve) = request.downcast_ref::<v1::ReserveRequest>() {
         (reserve.booking_id != 0).then_some((13, "drawing on a booking"))
     } else if let Some(commit) = request.downcast_ref::<v1::CommitRequest>() {
-        (commit.close || commit.force).then_some((13, "a commit that closes or forces"))
+        let actual = (commit.actual || !commit.labels.is_empty()).then_some((14, "committing actual use"));
+        actual.or((commit.close || commit.force).then_some((13, "a commit that closes or forces")))
     } else if let Some(set) = request.downcast_ref::<v1::SetQuotaRequest>() {
-        has_timing(&set.policy).then_some(TIMING)
+        newer_field_in_policy(&set.policy)
     } else if let Some(template) = request.downcast_ref::<v1::PutTemplateRequest>() {
-        template.quotas.iter().any(|quota| has_timing(&quota.policy)).then_some(TIMING)
+        template.quotas.iter().filter_map(|quota| newer_field_in_policy(&quota.policy)).max()
+    } else if let Some(price) = request.downcast_ref::<v1::SetPriceRequest>() {
+        let is_requirement =
+            ["required", "optional"].iter().any(|word| price.amount.eq_ignore_ascii_case(word));
+        (is_requirement || price.per_million || !price.labels.is_empty())
+            .then_some((14, "a required price, or one by label or per million"))
+    } else if let Some(report) = request.downcast_ref::<v1::GetCostReportRequest>() {
+        let has_calendar =
+            [&report.tz, &report.from_date, &report.to_date].iter().any(|text| !text.is_empty());
+        (has_calendar || !report.group_by.is_empty())
+            .then_some((14, "an invoice, or a cost report in a time zone"))
+    } else if let Some(put) = request.downcast_ref::<v1::PutAlertRequest>() {
+        (put.alert.as_ref()?.kind() == v1::AlertKind::Balance).then_some((14, "a balance alert"))
     } else if let Some(apply) = request.downcast_ref::<v1::ApplyTemplateRequest>() {
         apply.force.then_some((14, "forcing a template"))
+    } else if let Some(delete) = request.downcast_ref::<v1::DeleteScopeRequest>() {
+        delete.if_idle.then_some((14, "deleting a scope only if it is idle"))
     } else if let Some(revoke) = request.downcast_ref::<v1::RevokeApiKeyRequest>() {
         revoke.cascade.then_some((14, "a cascading revocation"))
     } else if let Some(update) = request.downcast_ref::<v1::UpdateClusterSettingsRequest>() {
@@ -60,9 +61,9 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
             .or(settings.booking_horizon_ms)
             .map(|_| (14, "this setting"))
     } else if let Some(apply) = request.downcast_ref::<v1::ApplyPlanRequest>() {
-        plan(&apply.plan)
+        newer_field_in_plan(apply.plan.as_ref()?)
     } else {
-        plan(&request.downcast_ref::<v1::ApplyAndPruneRequest>()?.plan)
+        newer_field_in_plan(request.downcast_ref::<v1::ApplyAndPruneRequest>()?.plan.as_ref()?)
     }
 }
 
@@ -74,6 +75,9 @@ pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<NewerField> 
         Command::Commit(request) => newer_field(request),
         Command::SetQuota(request) => newer_field(&**request),
         Command::PutTemplate(request) => newer_field(request),
+        Command::DeleteScope(request) => newer_field(request),
+        Command::SetPrice(request) => newer_field(request),
+        Command::PutAlert(request) => newer_field(&**request),
         Command::ApplyPlan(request) => newer_field(request),
         Command::ApplyAndPrune(request) => newer_field(request),
         Command::ApplyTemplate(request) => newer_field(request),
@@ -83,14 +87,28 @@ pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<NewerField> 
     key.max(field)
 }
 
-fn has_timing(policy: &Option<v1::Policy>) -> bool {
-    policy.as_ref().is_some_and(|policy| {
-        let v1::Policy { period, anchor, tz, rollover, rate, rate_burst, .. } = policy;
-        [period, anchor, tz, rollover, rate, rate_burst].iter().any(|text| !text.is_empty())
-            || policy.carry_overage
-            || policy.count_denials
-            || policy.autoscale.is_some()
-    })
+pub(super) fn newer_field_in_plan(plan: &v1::Plan) -> Option<NewerField> {
+    let of_templates = plan.templates.iter().flat_map(|template| &template.quotas);
+    let quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
+    match quotas.filter_map(|quota| newer_field_in_policy(&quota.policy)).max() {
+        _ if supplement_items(plan) > 0 => Some(SUPPLEMENT),
+        Some(PACING) => Some(PACING),
+        _ if !plan.grants.is_empty() => Some((13, "a plan with grants")),
+        _ if !plan.rules.is_empty() => Some((13, "a plan with rules")),
+        field => field,
+    }
+}
+
+fn newer_field_in_policy(policy: &Option<v1::Policy>) -> Option<NewerField> {
+    let policy @ v1::Policy { period, anchor, tz, rollover, rate, rate_burst, .. } = policy.as_ref()?;
+    if policy.rate_refund || !policy.caps.is_empty() {
+        return Some(PACING);
+    }
+    let has_timing = [period, anchor, tz, rollover, rate, rate_burst].iter().any(|text| !text.is_empty())
+        || policy.carry_overage
+        || policy.count_denials
+        || policy.autoscale.is_some();
+    has_timing.then_some(TIMING)
 }
 
 impl Client {
@@ -151,8 +169,11 @@ mod tests {
 
     #[test]
     fn a_rate_is_noticed_wherever_a_policy_stands() {
-        for (rate, expected) in [("", None), ("1/1s", Some(TIMING))] {
-            let policy = Some(v1::Policy { rate: rate.into(), soft: "1".into(), ..Default::default() });
+        for (rate, rate_refund, expected) in
+            [("", false, None), ("1/1s", false, Some(TIMING)), ("1/1s", true, Some(PACING))]
+        {
+            let policy =
+                Some(v1::Policy { rate: rate.into(), rate_refund, soft: "1".into(), ..Default::default() });
             let quotas = vec![v1::ResourcePolicy { policy: policy.clone(), ..Default::default() }];
             let scopes = vec![v1::PlannedScope { quotas: quotas.clone(), ..Default::default() }];
             let plan = Some(v1::Plan { scopes, ..Default::default() });

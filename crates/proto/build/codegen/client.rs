@@ -3,8 +3,8 @@
 use super::rpc::{Kind, Rpc};
 use super::{lines, snake_case};
 
-/// These have released methods with another name or other arguments, in the client's `methods`.
-const HAND_WRITTEN: [&str; 18] = [
+/// These have methods with another name, other arguments or a version check, in the client's `methods`.
+const HAND_WRITTEN: [&str; 19] = [
     "Renew",
     "Resize",
     "GetScope",
@@ -16,6 +16,7 @@ const HAND_WRITTEN: [&str; 18] = [
     "GetQuota",
     "ListQuotas",
     "GetHold",
+    "GetCostReport",
     "ListProjections",
     "GetCheckpoint",
     "GetProof",

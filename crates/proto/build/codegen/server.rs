@@ -121,6 +121,7 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
             Command::Access(_) | Command::Automation(_) => unreachable!(\"each has its RPC\"),
                 Command::CommitAndClose(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
                 Command::CommitActual(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
+                Command::DeleteIdleScope(path) => shape(&Command::DeleteScope(quorate_ledger::command::DeleteScope {{ path: path.clone(), recursive: false }})),
                 Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
                 Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
         }} }}\n"

@@ -72,12 +72,15 @@ impl Service {
         self.check_reservation(caller, reserve, request.read).await.map_err(namer)
     }
 
-    /// Whether a quota on the path of a line has a period or a rate.
+    /// Whether a quota on the path of a line has a period, a cap or a rate.
     fn any_is_metered(&self, lines: &[v1::Line]) -> bool {
         let state = self.node.state();
         let mut quotas = lines.iter().flat_map(|line| quotas_on(&state, &line.scope, &line.resource));
-        quotas
-            .any(|(_, quota)| quota.policy.timing().period.is_some() || quota.policy.timing().rate.is_some())
+        quotas.any(|(_, quota)| {
+            quota.policy.timing().period.is_some()
+                || quota.policy.timing().rate.is_some()
+                || !quota.cap_uses().is_empty()
+        })
     }
 
     async fn check_reservation(

@@ -22,7 +22,9 @@ use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::results::Results;
 use super::trace::info_if;
-use super::{Caller, DEFAULT_TIMEOUT, Failure, Service, command as single, identity, response, size};
+use super::{
+    Caller, DEFAULT_TIMEOUT, Failure, Service, charged, command as single, identity, response, size,
+};
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
 const MAX_REJECTIONS: usize = 2 << 20;
@@ -134,8 +136,16 @@ impl Service {
     /// The positions of the warnings are those of the requests.
     async fn decide_each(&self, caller: &Caller, requests: Vec<Prepared>) -> (Vec<Decided>, NameWarnings) {
         let mut names = self.new_names(requests.iter().map(|prepared| &prepared.request.command));
+        let has_charge: Vec<_> =
+            requests.iter().map(|prepared| charged::has_charge(&prepared.request.command)).collect();
         let mut decided = self.propose_all(requests, caller.deadline).await;
         self.metrics.note_commands(&decided);
+        let spends = decided.iter_mut().zip(has_charge).filter(|(_, has_charge)| *has_charge);
+        let replayed: Vec<_> =
+            spends.filter_map(|(outcome, _)| charged::replayed(outcome.as_mut().ok()?)).collect();
+        if !replayed.is_empty() {
+            Box::pin(self.restore_charges(replayed, caller.deadline)).await;
+        }
         if caller.sight.confined().is_some() {
             decided.iter_mut().flatten().for_each(|outcome| caller.sight.verdict(&mut outcome.verdict));
         }
@@ -530,6 +540,10 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
         // one for all, at which it was decided.
         let later = if is_preview { 0 } else { (parts.len() - 1 - position) as u64 };
         let mut done = CommandResult::new(part.clone(), revision - later, replayed);
+        if position + 1 == parts.len() {
+            // Rules react to the whole batch, which has no field for their notes.
+            done.grant = done.grant.with_notes([part.notes(), grant.notes()].concat());
+        }
         done.preview = is_preview.then(Box::default);
         done.name_warnings = name_warnings.take(position);
         response::done(asked.tag, response::shape(command), done, share(parts.len()))

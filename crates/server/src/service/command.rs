@@ -17,6 +17,7 @@ use quorate_ledger::{Command, Grant, Malformed, Outcome, Rejection, RequestId, R
 use quorate_proto::v1;
 
 use super::access::IssuedKey;
+use super::charged::has_charge;
 use super::failure::Explanation;
 use super::lookalike::NameWarnings;
 use super::{Caller, Failure, Service, identity};
@@ -122,13 +123,17 @@ impl Service {
         request: Prepared,
     ) -> Result<CommandResult, Failure> {
         let names = self.new_names([&request.request.command]);
+        let has_charge = has_charge(&request.request.command);
         let mut done = result(self.propose_for(caller, request).await?)?;
+        if done.replayed && has_charge {
+            Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller.deadline)).await;
+        }
         done.name_warnings = self.name_warnings(names, done.revision, caller.deadline).await;
         Ok(done)
     }
 
-    /// Adds to a denial what this node knows now: so many largest holders per blocking quota, the end of a period, and
-    /// the bookings in the way.
+    /// Adds to a denial what this node knows now: so many largest holders per blocking quota, the end of a period, the
+    /// window of a cap, and the bookings in the way.
     pub(super) fn explained(
         &self,
         caller: &Caller,
@@ -136,7 +141,8 @@ impl Service {
         holders: usize,
         extended: &Extended,
     ) -> Failure {
-        let is_timed = |blocking: &Blocking| matches!(blocking.rule, Rule::PeriodLimit | Rule::Booked);
+        let is_timed =
+            |blocking: &Blocking| matches!(blocking.rule, Rule::PeriodLimit | Rule::Cap | Rule::Booked);
         let Failure::Rejected { rejection, .. } = &failure else { return failure };
         if holders == 0
             && !matches!(&**rejection, Rejection::Denied(blocking) if blocking.iter().any(is_timed))
@@ -206,7 +212,11 @@ impl Service {
         if caller.counts_reads {
             self.metrics.note_read(false);
         }
-        self.node.preview_with(&request, caller.deadline, look).await?
+        let mut done = self.node.preview_with(&request, caller.deadline, look).await??;
+        if done.replayed && has_charge(&request.command) {
+            Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller.deadline)).await;
+        }
+        Ok(done)
     }
 }
 
@@ -367,6 +377,18 @@ fn explanation(
     }
     match blocking.rule {
         Rule::PeriodLimit => explanation.period_ends_at_ms = scope.quota(resource)?.period_at(now)?.end,
+        Rule::Cap => {
+            // A rejection has only the figures of a cap, and several caps may have the same amount.
+            let caps =
+                scope.quota(resource)?.caps_at(now).filter(|(cap, _)| cap.amount.number() == blocking.limit);
+            let closest = caps.min_by_key(|(_, current)| {
+                (blocking.fits_at != Some(current.window.end), current.used.number() != blocking.used)
+            });
+            if let Some((cap, current)) = closest {
+                explanation.window = cap.every.to_string();
+                explanation.period_ends_at_ms = blocking.fits_at.unwrap_or(current.window.end);
+            }
+        }
         Rule::Booked => {
             let units =
                 ledger::Amount::new(blocking.requested, state.resource(resource).decimals).ok()?.units();

@@ -5,7 +5,7 @@
 use quorate_base::panics::Panicked;
 use quorate_codec::rejection;
 use quorate_describe as describe;
-use quorate_ledger::{Malformed, Rejection, Revision, access, automation, booking, key};
+use quorate_ledger::{Malformed, Rejection, Revision, access, automation, booking, credit, key};
 use quorate_node as node;
 use quorate_node::ErrorKind;
 use quorate_node::watch::NoEvents;
@@ -43,6 +43,8 @@ pub(crate) enum Failure {
 pub(crate) struct Explanation {
     pub holders: Vec<v1::Holder>,
     pub period_ends_at_ms: u64,
+    /// Of a cap.
+    pub window: String,
     /// When bookings are in the way, and which.
     pub booked: (u64, Vec<u64>),
 }
@@ -135,6 +137,7 @@ impl Failure {
         if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
             for (blocking, holders) in denied.blocking.iter_mut().zip(holders) {
                 blocking.largest_holders.clone_from(&holders.holders);
+                blocking.window.clone_from(&holders.window);
                 blocking.period_ends_at_ms = holders.period_ends_at_ms;
                 (blocking.booked_at_ms, blocking.booking_ids) = holders.booked.clone();
             }
@@ -149,8 +152,13 @@ impl Failure {
                 let rejection = rejection::encode(&Rejection::Malformed(error.clone()));
                 (Code::InvalidArgument, MALFORMED, describe::sentence(&rejection))
             }
-            Self::Rejected { rejection, .. } => {
+            Self::Rejected { rejection, holders, .. } => {
                 let mut message = rejection::encode(rejection);
+                if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
+                    for (blocking, explanation) in denied.blocking.iter_mut().zip(holders) {
+                        blocking.window.clone_from(&explanation.window);
+                    }
+                }
                 // Text is longer than the message that it describes, so the rest would be cut anyway.
                 rejection::shorten(&mut message, characters);
                 (code(rejection), reason(rejection), describe::sentence(&message))
@@ -208,7 +216,9 @@ fn code(rejection: &Rejection) -> Code {
         Rejection::PreconditionFailed { reason, .. } if &**reason == access::PERMISSION_DENIED => {
             Code::PermissionDenied
         }
-        Rejection::PreconditionFailed { reason, .. } if &**reason == access::API_KEY_EXISTS => {
+        Rejection::PreconditionFailed { reason, .. }
+            if matches!(&**reason, access::API_KEY_EXISTS | credit::CREDIT_EXISTS) =>
+        {
             Code::AlreadyExists
         }
         Rejection::PreconditionFailed { reason, .. }
@@ -216,6 +226,7 @@ fn code(rejection: &Rejection) -> Code {
                 &**reason,
                 key::UNKNOWN_HOLD_KEY
                     | booking::UNKNOWN_BOOKING
+                    | credit::UNKNOWN_CREDIT
                     | access::UNKNOWN_API_KEY
                     | access::UNKNOWN_ROLE
                     | access::UNKNOWN_GRANT

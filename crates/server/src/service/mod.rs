@@ -13,10 +13,11 @@
 //! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
 //! | `command`, `response` | one ledger command, decided or as a dry run; its response |
 //! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
+//! | `charged` | the charge of a replayed answer |
 //! | `identity` | request ids for commands that come without one |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
-//! | `bookings`, `prices`, `rates`, `cost` | reads of bookings, prices and token buckets; the cost report |
+//! | `bookings`, `prices`, `credits`, `rates`, `cost` | reads of bookings, prices, credits and token buckets; the cost report |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
 //! | `cost_projection` | the projected cost, for the cost report and the analytics |
 //! | `placement/` | one reservation, judged at many scopes |
@@ -45,10 +46,12 @@ mod batch;
 mod bookings;
 mod caller;
 mod channels;
+mod charged;
 mod cluster;
 mod command;
 mod cost;
 mod cost_projection;
+mod credits;
 mod envoy;
 mod events;
 mod export;

@@ -84,6 +84,7 @@ impl From<CommandResult> for v1::ReserveResponse {
         let (warnings, warnings_omitted) = done.warnings();
         Self {
             hold_id,
+            notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
             outcome: outcome.into(),
@@ -100,6 +101,8 @@ impl From<CommandResult> for v1::CommitResponse {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
+            charged: done.grant.charged().map(number::write).unwrap_or_default(),
+            notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
             warnings,
@@ -170,7 +173,7 @@ impl From<CommandResult> for v1::ResizeResponse {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             notes: done.notes(),
-            // Of the outcomes of a resize, only that of an `Unchanged` event is a version.
+            // Of the outcomes of a resize or a credit, only that of an `Unchanged` event is a version.
             unchanged: matches!(done.grant.what, Granted::Version(_)),
             revision: done.revision,
             replayed: done.replayed,
@@ -228,8 +231,28 @@ impl From<CommandResult> for v1::ConsumeResponse {
             warnings_omitted,
             would_write,
             would_write_omitted,
+            charged,
+            notes,
         } = done.into();
-        Self { revision, replayed, would_write, would_write_omitted, warnings, warnings_omitted }
+        Self {
+            revision,
+            replayed,
+            would_write,
+            would_write_omitted,
+            warnings,
+            warnings_omitted,
+            charged,
+            notes,
+        }
+    }
+}
+
+impl From<CommandResult> for v1::CreditChangeResponse {
+    fn from(done: CommandResult) -> Self {
+        let v1::ResizeResponse {
+            revision, replayed, would_write, would_write_omitted, unchanged, notes, ..
+        } = done.into();
+        Self { revision, replayed, would_write, would_write_omitted, unchanged, notes }
     }
 }
 
@@ -258,6 +281,7 @@ impl From<CommandResult> for v1::TemplateChangeResponse {
         let (would_write, would_write_omitted) = done.would_write();
         Self {
             version: done.version(),
+            notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
             would_write,

@@ -75,6 +75,11 @@ fn make_brief(result: &mut v1::BatchResult) {
 fn notes_of(answer: &mut Answer) -> Option<&mut Vec<String>> {
     Some(match answer {
         Answer::Change(done) => &mut done.notes,
+        Answer::Reserve(done) => &mut done.notes,
+        Answer::Commit(done) => &mut done.notes,
+        Answer::Consume(done) => &mut done.notes,
+        Answer::Credit(done) => &mut done.notes,
+        Answer::Template(done) => &mut done.notes,
         Answer::Resize(done) => &mut done.notes,
         Answer::Quota(done) => &mut done.notes,
         Answer::Scope(done) => &mut done.notes,

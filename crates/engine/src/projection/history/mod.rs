@@ -238,7 +238,13 @@ impl Projection for History {
             self.quotas.note((touched.scope, touched.resource), revision, ());
         }
         match &event.happened {
-            Happened::Reserved(origin) | Happened::Spent(origin) => now.jobs.push(origin.job, revision),
+            Happened::Reserved(origin) => now.jobs.push(origin.job, revision),
+            Happened::Spent(origin) => {
+                if let Some(hold) = actual_of(event.bytes)? {
+                    now.holds.entry(hold).or_default().push(revision);
+                }
+                now.jobs.push(origin.job, revision);
+            }
             Happened::Changed(hold, origin) => {
                 now.holds.entry(*hold).or_default().push(revision);
                 now.jobs.push(origin.job, revision);
@@ -291,6 +297,23 @@ impl Projection for History {
     }
 }
 
+/// The hold whose actual use an event records: `itemization.hold_id`, without decoding the rest.
+fn actual_of(event: &[u8]) -> Result<Option<HoldId>, Corrupt> {
+    const ITEMIZATION: u32 = 63;
+    const HOLD_ID: u32 = 3;
+    fn seek(message: &[u8], wanted: u32) -> Result<Option<Fields<'_>>, Corrupt> {
+        let mut fields = Fields::new("an event", message);
+        while let Some(field) = fields.next()? {
+            if field == wanted {
+                return Ok(Some(fields));
+            }
+        }
+        Ok(None)
+    }
+    let Some(mut itemization) = seek(event, ITEMIZATION)? else { return Ok(None) };
+    seek(itemization.bytes()?, HOLD_ID)?.map(|mut hold| hold.number()).transpose()
+}
+
 /// The revisions of the events of a subject after one, ascending, or before one, descending: at most
 /// `limit`.
 pub fn revisions(
@@ -316,18 +339,17 @@ pub fn revisions_since(
     let prefix = subject.prefix();
     // Nothing happened before it was made, and nothing has happened yet after the last event.
     let (first, last) = (stretch(made.unwrap_or(0)), stretch(views.revision()?.unwrap_or(0)));
-    // Before the others: when it is written, all of them are.
+    // Before the others: when it is written, all earlier ones are.
     let end = subject
         .hold()
         .and_then(|hold| (first..=last).find_map(|number| ends::find(&views, number, hold).transpose()));
     let end = end.transpose()?;
-    let last = end.map_or(last, stretch);
     // Behind those that are in its runs.
     let mut latest = match subject {
         Subject::Quota(scope, resource) => {
             backlog::unsettled::<Runs>(&views, (scope.0, resource.0))?.revisions()
         }
-        Subject::Hold(_) | Subject::Job(_) => Vec::from_iter(end),
+        Subject::Hold(_) | Subject::Job(_) => Vec::new(),
     };
     let is_asked = |revision: &Revision| {
         from.is_none_or(|from| if newest_first { *revision < from } else { *revision > from })
@@ -339,6 +361,10 @@ pub fn revisions_since(
         if newest_first { (latest.into_iter().rev().collect(), made) } else { (made, latest) };
     search(&views, &prefix, first..=last, newest_first, from, limit, &mut found)?;
     found.extend(behind);
+    // Not always the last: actual use may follow an expiry.
+    if let Some(end) = end.filter(is_asked) {
+        found.insert(found.partition_point(|other| (*other > end) == newest_first), end);
+    }
     found.truncate(limit);
     Ok(found)
 }

@@ -62,6 +62,7 @@ impl Operation {
             | Self::GetDrift
             | Self::ExportPlan
             | Self::ListPrices
+            | Self::ListCredits
             | Self::GetCostReport => Need::Subtree(&[P::View]),
             Self::ListRules
             | Self::GetAssignment

@@ -1,7 +1,7 @@
 //! The reads of the service `Auth`.
 
 use quorate_codec::access;
-use quorate_ledger::access::{ANONYMOUS, Permission, Permissions, Principal, SHIPPED_ROLES, credential_of};
+use quorate_ledger::access::{ANONYMOUS, Permission, Permissions, Principal, credential_of};
 use quorate_ledger::{Path, State};
 use quorate_proto::v1;
 
@@ -106,7 +106,7 @@ impl Service {
             permissions: names(permissions),
             shipped,
         };
-        let shipped = SHIPPED_ROLES.into_iter().map(|(name, permissions)| role(name, permissions, true));
+        let shipped = state.shipped_roles().map(|(name, permissions)| role(name, permissions, true));
         let custom = state.custom_roles().map(|(name, permissions)| role(name.as_str(), permissions, false));
         Ok(v1::ListRolesResponse { roles: shipped.chain(custom).collect(), revision: state.revision() })
     }

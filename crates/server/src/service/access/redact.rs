@@ -80,6 +80,12 @@ impl Sight {
                 .iter_mut()
                 .for_each(|billing| billing.lines.retain(|line| seen.contains(&line.scope_id)));
         }
+        if let Some(itemization) = &mut event.itemization {
+            itemization.items.retain(|item| seen.contains(&item.scope_id));
+            itemization.payments.retain(|payment| seen.contains(&payment.scope_id));
+        }
+        // An empty one would show that credits above the subtree paid.
+        event.itemization.take_if(|itemization| *itemization == v1::Itemization::default());
         // What still names another's scope is left out whole.
         event.body.as_mut().is_none_or(|body| self.body(body, &seen))
             && !names_scope(event, |path| !self.knows(path))
@@ -147,8 +153,14 @@ impl Sight {
                 (applied.rule_scope, applied.rule) = Default::default();
             }
             Body::DenialsCounted(counted) => counted.counts.retain(|count| self.sees(&count.scope)),
-            Body::PriceSet(set) => set.zero_limits.retain(|quota| self.sees(&quota.scope)),
+            Body::PriceSet(set) | Body::PriceListed(set) => {
+                set.zero_limits.retain(|quota| self.sees(&quota.scope));
+            }
             Body::BudgetExhausted(v1::BudgetExhausted { scope_id, .. })
+            | Body::CreditAdded(v1::CreditTerms { scope_id, .. })
+            | Body::CreditActivated(v1::CreditTerms { scope_id, .. })
+            | Body::CreditLapsed(v1::CreditTerms { scope_id, .. })
+            | Body::CreditVoided(v1::CreditTerms { scope_id, .. })
             | Body::QuotaSet(v1::QuotaSet { scope_id, .. })
             | Body::QuotaDeleted(v1::QuotaDeleted { scope_id, .. })
             | Body::QuotaLocked(v1::QuotaLocked { scope_id, .. })

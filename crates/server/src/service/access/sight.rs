@@ -70,15 +70,16 @@ impl Sight {
                 .filter(|note| note.scope.as_ref().is_none_or(|scope| self.sees(scope.as_str())))
                 .cloned()
                 .collect();
-            *grant = Grant::new(grant.what, details).with_notes(notes);
+            *grant = Grant::new(grant.what, details).with_notes(notes).with_charged(grant.charged());
         }
     }
 
     fn blocking(&self, blocking: &mut Blocking) {
         if !self.sees_quota(&blocking.quota) {
             // Otherwise it is when somebody else's hold expires.
-            let fits_at =
-                blocking.fits_at.filter(|_| matches!(blocking.rule, Rule::Rate | Rule::PeriodLimit));
+            let fits_at = blocking
+                .fits_at
+                .filter(|_| matches!(blocking.rule, Rule::Rate | Rule::PeriodLimit | Rule::Cap));
             let waiting_can_help = blocking.waiting_can_help;
             *blocking =
                 Blocking { fits_at, waiting_can_help, ..hidden(blocking.quota.clone(), blocking.requested) };

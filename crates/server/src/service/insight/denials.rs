@@ -42,7 +42,7 @@ fn blocking<'a>(rejection: &'a v1::Rejection, subject: &Subject) -> Option<&'a v
         Reason::Denied(denied) => denied.blocking.iter().find(|it| {
             it.scope == subject.path.as_str()
                 && it.resource == subject.resource.name.as_str()
-                && it.rule() != v1::Rule::Rate
+                && !matches!(it.rule(), v1::Rule::Rate | v1::Rule::Cap)
         }),
         _ => None,
     }
@@ -66,7 +66,7 @@ impl Service {
         for (kind, count) in counts {
             let denied = all.entry((kind.scope, kind.resource)).or_default();
             denied.count += count.count;
-            if i32::from(kind.rule) != i32::from(v1::Rule::Rate) {
+            if ![v1::Rule::Rate, v1::Rule::Cap].map(i32::from).contains(&kind.rule.into()) {
                 denied.last = denied.last.max(Some(count.last));
             }
         }

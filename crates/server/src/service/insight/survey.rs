@@ -33,10 +33,12 @@ pub(super) struct Subject {
     pub standing: Standing,
     /// Taken in all periods together.
     pub lifetime: Amount,
+    pub credit_balance: Amount,
 }
 
 impl Subject {
     fn of(state: &State, scope: &Scope, account: &Account, now: LogTime) -> Self {
+        let credits = account.quota.as_ref().and_then(|quota| quota.credits_at(now)).unwrap_or_default();
         Self {
             account: (scope.id, account.resource),
             path: scope.path.clone(),
@@ -44,6 +46,7 @@ impl Subject {
             policy: account.quota.as_ref().map(|quota| quota.policy.clone()),
             standing: state.standing(scope.id, account, now),
             lifetime: account.taken(),
+            credit_balance: account.used.total(credits.balance),
         }
     }
 

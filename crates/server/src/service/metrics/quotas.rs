@@ -24,6 +24,10 @@ struct Sample {
     limit: Option<Amount>,
     tokens: Option<Amount>,
     period_end: Option<LogTime>,
+    /// Balance and debt.
+    credits: Option<[Amount; 2]>,
+    /// The room under the tightest cap.
+    cap_room: Option<Amount>,
 }
 
 /// What is exported, copied out of the state.
@@ -49,6 +53,12 @@ pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> 
             }
             let standing = state.standing(id, account, now);
             let tokens = account.quota.as_ref().and_then(|quota| quota.tokens_at(now));
+            let credits = account
+                .quota
+                .as_ref()
+                .and_then(|quota| quota.credits_at(now))
+                .filter(|meter| meter.is_funded);
+            let amount = |units| account.used.total(units);
             samples.push(Sample {
                 scope: scope.path.clone(),
                 resource: state.resource(account.resource).name.clone(),
@@ -57,6 +67,8 @@ pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> 
                 limit: standing.limit,
                 tokens: tokens.map(|tokens| tokens.available()),
                 period_end: standing.period.map(|period| period.end).filter(|end| *end < LogTime::MAX),
+                credits: credits.map(|meter| [meter.balance, meter.debt + meter.arrears].map(amount)),
+                cap_room: state.cap_rooms(id, account, now).map(|(.., room)| amount(room)).min(),
             });
         }
         complete += 1;
@@ -89,6 +101,10 @@ impl Selection {
         let buckets = gauges(registry, "quota_rate_tokens", "What the rate would admit now.", &LABELS);
         let help = "When the current period turns, in seconds since the Unix epoch.";
         let period_ends = gauges(registry, "quota_period_end_timestamp_seconds", help, &LABELS);
+        let caps = gauges(registry, "quota_cap_available", "The room under the tightest cap.", &LABELS);
+        let balances =
+            gauges(registry, "quota_credit_balance", "Unspent credits, pinned ones included.", &LABELS);
+        let debts = gauges(registry, "quota_credit_debt", "Overage that the next credit pays.", &LABELS);
         let (counts, omitted) = violations.keep_only(&self.samples);
         for (sample, count) in self.samples.iter().zip(counts) {
             let labels = [sample.scope.as_str(), sample.resource.as_str(), sample.kind.as_str()];
@@ -99,6 +115,13 @@ impl Selection {
             }
             if let Some(end) = sample.period_end {
                 period_ends.with_label_values(&labels).set(end as f64 / 1_000.0);
+            }
+            if let Some(room) = sample.cap_room {
+                caps.with_label_values(&labels).set(float(room));
+            }
+            if let Some([balance, debt]) = sample.credits {
+                balances.with_label_values(&labels).set(float(balance));
+                debts.with_label_values(&labels).set(float(debt));
             }
             let Some(limit) = sample.limit else { continue };
             limits.with_label_values(&labels).set(float(limit));
@@ -132,7 +155,9 @@ impl Violations {
 
     pub(super) fn note(&self, blocking: &[Blocking], settings: MetricsSettings) {
         let mut counts = self.lock();
-        for Blocking { quota, .. } in blocking {
+        // One request can exceed the limit, the caps and the rate of a quota.
+        for rules in blocking.chunk_by(|one, next| one.quota == next.quota) {
+            let quota = &rules[0].quota;
             let key = (quota.scope.clone(), quota.resource.clone());
             let has_room = counts.by_quota.len() < 2 * settings.max_quotas;
             if let Some(count) = counts.by_quota.get_mut(&key) {

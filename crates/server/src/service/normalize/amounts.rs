@@ -25,7 +25,7 @@ struct Spelled<'a> {
     /// None for a ratio.
     resource: Option<&'a str>,
     field: String,
-    /// How many bytes of the text are the amount: a rate has its duration behind.
+    /// How many bytes of the text are the amount: a rate or a cap has its duration behind.
     length: usize,
 }
 
@@ -241,7 +241,8 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
         Message::OverrideQuota(v1::OverrideQuotaRequest { resource, limit, .. }) => {
             found.limit(limit, resource, String::new);
         }
-        Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. }) => {
+        Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. })
+        | Message::AddCredit(v1::AddCreditRequest { resource, amount, .. }) => {
             found.amount(amount, Some(resource), || "amount".to_owned());
         }
         Message::SetPrice(v1::SetPriceRequest { amount, into, .. }) => found.price(amount, into, String::new),
@@ -285,7 +286,7 @@ impl<'a> Found<'a> {
     }
 
     fn price(&mut self, amount: &'a mut String, into: &'a str, prefix: impl Fn() -> String) {
-        if !amount.eq_ignore_ascii_case("inherit") {
+        if !["inherit", "required", "optional"].iter().any(|word| amount.eq_ignore_ascii_case(word)) {
             self.amount(amount, Some(if into.is_empty() { COST } else { into }), || {
                 format!("{}amount", prefix())
             });
@@ -300,7 +301,16 @@ impl<'a> Found<'a> {
 
     fn policy(&mut self, policy: &'a mut Option<v1::Policy>, resource: &'a str, prefix: impl Fn() -> String) {
         let Some(v1::Policy {
-            limit, soft, burst, overcommit, rollover, rate, rate_burst, autoscale, ..
+            limit,
+            soft,
+            burst,
+            overcommit,
+            rollover,
+            rate,
+            rate_burst,
+            autoscale,
+            caps,
+            ..
         }) = policy
         else {
             return;
@@ -316,6 +326,10 @@ impl<'a> Found<'a> {
         self.amount(rate_burst, Some(resource), || format!("{}policy.rate_burst", prefix()));
         let length = rate.rfind('/').unwrap_or(0);
         self.prefix(rate, length, Some(resource), || format!("{}policy.rate", prefix()));
+        for (at, cap) in caps.iter_mut().enumerate() {
+            let length = cap.rfind('/').unwrap_or(0);
+            self.prefix(cap, length, Some(resource), || format!("{}policy.caps[{at}]", prefix()));
+        }
         self.limit(limit, resource, || format!("{}policy.", prefix()));
         self.amount(soft, Some(resource), || format!("{}policy.soft", prefix()));
         self.amount(burst, Some(resource), || format!("{}policy.burst", prefix()));

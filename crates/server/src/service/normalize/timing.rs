@@ -1,4 +1,4 @@
-//! Periods, anchors, rates and time zones take the one form that the log has.
+//! Periods, caps, anchors, rates and time zones take the one form that the log has.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -49,22 +49,25 @@ fn policy(
     has_zone: bool,
     prefix: impl Fn() -> String,
 ) -> Result<(), Malformed> {
-    let Some(v1::Policy { period, anchor, tz, tz_rule, rate, .. }) = policy else { return Ok(()) };
+    let Some(v1::Policy { period, anchor, tz, tz_rule, rate, caps, .. }) = policy else { return Ok(()) };
     let malformed =
         |field: &str, problem: String| Malformed::new(format!("{}policy.{field}", prefix()), problem);
     zone(tz, tz_rule).map_err(|problem| malformed("tz", problem))?;
-    if period.trim_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ' ') == "M" {
-        let problem = format!("is {period:?}, and M may mean minutes or months; write min or mo");
-        return Err(malformed("period", problem));
-    }
-    // What is not understood here is left for the codec to refuse.
-    let lower = period.trim().to_ascii_lowercase();
-    if Every::parse(&lower).is_ok() {
-        *period = lower;
-    } else if let Some(every) = calendar_unit(&lower) {
-        *period = every.to_string();
-    } else if let Ok(ms) = duration::parse(period) {
-        *period = format!("{ms}ms");
+    *period = length(period).map_err(|problem| malformed("period", problem))?;
+    for (at, cap) in caps.iter_mut().enumerate() {
+        let Some((amount, window)) = cap.rsplit_once('/') else { continue };
+        // A unit alone, as in a rate. "m" is left out: it may mean a month.
+        let window = match &*window.trim().to_ascii_lowercase() {
+            "s" | "sec" | "second" => "1s",
+            "min" | "minute" => "1m",
+            "h" => "hour",
+            "d" => "day",
+            "w" => "week",
+            _ => window.trim(),
+        };
+        let window = length(window)
+            .map_err(|problem| malformed(&format!("caps[{at}]"), format!("has a window that {problem}")))?;
+        *cap = format!("{}/{window}", amount.trim());
     }
     if let Ok(instant) = anchor.parse::<Timestamp>() {
         if !has_zone {
@@ -81,6 +84,21 @@ fn policy(
         *rate = format!("{}/{ms}ms", amount.trim());
     }
     Ok(())
+}
+
+/// The length of a period or a window. A text that is not understood is left for the codec to refuse.
+fn length(text: &str) -> Result<String, String> {
+    if text.trim_matches(|c: char| c.is_ascii_digit() || c == '.' || c == ' ') == "M" {
+        return Err(format!("is {text:?}, and M may mean minutes or months; write min or mo"));
+    }
+    let lower = text.trim().to_ascii_lowercase();
+    Ok(if Every::parse(&lower).is_ok() {
+        lower
+    } else if let Some(every) = calendar_unit(&lower) {
+        every.to_string()
+    } else {
+        duration::parse(text).map_or_else(|_| text.to_owned(), |ms| format!("{ms}ms"))
+    })
 }
 
 /// The other spellings of a calendar period, in lower case: `monthly`, `per month`, `1mo`, `p1m`.

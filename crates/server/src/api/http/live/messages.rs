@@ -48,6 +48,10 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
         }
         Body::QuotaDeleted(_)
         | Body::QuotaReset(_)
+        | Body::CreditAdded(_)
+        | Body::CreditActivated(_)
+        | Body::CreditLapsed(_)
+        | Body::CreditVoided(_)
         | Body::QuotaLocked(_)
         | Body::QuotaUnlocked(_)
         | Body::QuotaScheduled(_)

@@ -50,6 +50,7 @@ pub(super) async fn create(call: Call) -> Answer {
         warnings: granted.warnings,
         replayed: granted.replayed,
         revision: granted.revision,
+        notes: granted.notes,
     };
     Ok(created(write::response(&allocation), format!("/api/v1/allocations/{}", allocation.id)))
 }
