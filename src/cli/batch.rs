@@ -20,6 +20,7 @@ use super::failure::{rejected_code, worst};
 use super::output::{name_warnings, notes, one_line, replayed};
 use super::preview::changes;
 use super::reserve::granted;
+use super::spend::charge;
 use super::{Context, Failure, document};
 
 /// How many commands of an independent batch are sent at once.
@@ -332,6 +333,10 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
                 Some(Answer::ApplyPlan(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
                 Some(Answer::Resource(done)) => name_warnings(&done.name_warnings),
                 Some(Answer::Change(done)) => notes(&done.notes),
+                Some(Answer::Commit(done)) => charge(&done.charged) + &notes(&done.notes),
+                Some(Answer::Consume(done)) => charge(&done.charged) + &notes(&done.notes),
+                Some(Answer::Credit(done)) => notes(&done.notes),
+                Some(Answer::Template(done)) => notes(&done.notes),
                 Some(Answer::Resize(done)) => notes(&done.notes),
                 Some(Answer::Quota(done)) => notes(&done.notes),
                 Some(Answer::ApplyTemplate(done)) => notes(&done.notes),

@@ -10,6 +10,7 @@ use super::backup::BackupCommand;
 use super::cluster::ClusterCommand;
 use super::credentials::CredentialArgs;
 use super::output::Output;
+use super::price::PriceCommand;
 use super::{Command, CompletionsArgs, Context, Failure, Format, Global, definition, hold, spelling};
 
 pub(super) async fn carry_out(
@@ -118,6 +119,7 @@ pub(super) async fn carry_out(
         Command::Run(arguments) => Box::pin(arguments.supervise(&mut context)).await,
         Command::Consume(arguments) => arguments.run(&mut context).await,
         Command::Refund(arguments) => arguments.run(&mut context).await,
+        Command::Credit(command) => command.run(&mut context).await,
         Command::Price(command) => command.run(&mut context).await,
         Command::Insight(command) => Box::pin(command.run(&mut context)).await,
         Command::Cost(command) => command.run(&mut context).await,
@@ -183,6 +185,7 @@ impl Command {
                 | Self::Report(_)
                 | Self::Batch(_)
                 | Self::Apply(_)
+                | Self::Price(PriceCommand::Import(_))
         )
     }
 
@@ -195,6 +198,7 @@ impl Command {
             | Self::Resize(hold::ResizeArgs { preview, .. }) => !preview.is_wanted(),
             Self::Consume(arguments) => !arguments.preview.is_wanted(),
             Self::Refund(arguments) => !arguments.preview.is_wanted(),
+            Self::Credit(command) => command.has_request_id(),
             Self::Price(command) => command.has_request_id(),
             Self::Booking(command) => command.has_request_id(),
             Self::Batch(arguments) => arguments.has_request_id(),
@@ -244,7 +248,7 @@ impl Command {
             Self::Events(_) | Self::Report(_) | Self::Backup(_) => timeout,
             // What is large may take long.
             Self::Apply(_) | Self::Diff(_) | Self::Export(_) | Self::Batch(_) => timeout,
-            Self::Reconcile(_) | Self::Insight(_) => timeout,
+            Self::Reconcile(_) | Self::Insight(_) | Self::Price(PriceCommand::Import(_)) => timeout,
             Self::Run(arguments) => arguments.try_timeout(),
             Self::Kube(_) => timeout.min(super::kube::CALL_TIMEOUT) / 2,
             _ => ClientOptions::default().try_timeout,

@@ -1,10 +1,11 @@
-//! How the events of spending, prices and bookings read in one line.
+//! How the events of spending, credits, prices and bookings read in one line.
 
 use quorate_client::v1;
 use quorate_client::v1::event::Body;
 
 use super::booking::{ids_text, window_text};
 use super::event_text::{changed, overruns, quota};
+use super::output::text_or_dash;
 use super::times::utc;
 
 pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
@@ -12,9 +13,13 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
     let held = |lines: &[v1::EventLine]| lines_text(lines, |line| &line.held);
     Some(match body {
         Body::Consumed(spent) => {
-            let how = match spent.hold_id {
-                0 => "consumed".to_owned(),
-                hold => format!("committed and closed {}:", changed(event, hold, &spent.origin)),
+            let how = match (spent.hold_id, event.itemization.as_ref().map_or(0, |it| it.hold_id)) {
+                (0, 0) => "consumed".to_owned(),
+                (hold, 0) => format!("committed and closed {}:", changed(event, hold, &spent.origin)),
+                (live, hold) => {
+                    let late = if live == 0 { "expired " } else { "" };
+                    format!("committed the actual use of {late}{}:", changed(event, hold, &spent.origin))
+                }
             };
             format!("{how} {}{}", used(&spent.lines), overruns(&spent.overruns))
         }
@@ -28,13 +33,20 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
                 counted.counts.iter().map(|it| format!("{} by {}:{}", it.count, it.scope, it.resource));
             format!("counted denials: {}", counts.collect::<Vec<_>>().join(", "))
         }
-        Body::PriceSet(set) => {
-            let v1::PriceSet { resource: priced, budget, scope, .. } = set;
-            let scope = if scope.is_empty() { "every tree" } else { scope };
-            let amount =
-                set.amount.as_ref().map_or("inherit".to_owned(), |amount| format!("{amount} {budget}"));
-            format!("set the price of {priced} to {amount} in {scope} from {}", utc(set.effective_at_ms))
+        Body::PriceSet(set) | Body::PriceListed(set) => price_text(set, matches!(body, Body::PriceListed(_))),
+        Body::CreditAdded(terms) => {
+            let until =
+                if terms.until_ms == 0 { String::new() } else { format!(" until {}", utc(terms.until_ms)) };
+            format!(
+                "added {}, priority {}, from {}{until}",
+                credit(event, terms),
+                terms.priority,
+                utc(terms.from_ms)
+            )
         }
+        Body::CreditActivated(terms) => format!("activated {}", credit(event, terms)),
+        Body::CreditLapsed(terms) => format!("{} lapsed", credit(event, terms)),
+        Body::CreditVoided(terms) => format!("voided {}", credit(event, terms)),
         Body::Accrued(accrued) => {
             format!(
                 "{} accrued until {}",
@@ -72,7 +84,24 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
     })
 }
 
-/// What any event may say besides: its booking, its charges and the bookings that it breaks.
+fn price_text(set: &v1::PriceSet, is_listed: bool) -> String {
+    let v1::PriceSet { resource: priced, budget, scope, amount, labels, .. } = set;
+    let change = if is_listed && labels.is_empty() {
+        format!("made a price of {priced} {}", if amount.is_some() { "required" } else { "optional" })
+    } else {
+        let labels: String = labels.iter().map(|(key, value)| format!(" {key}={value}")).collect();
+        let amount = amount.as_ref().map_or("inherit".to_owned(), |amount| format!("{amount} {budget}"));
+        format!("set the price of {priced}{labels} to {amount}")
+    };
+    let scope = if scope.is_empty() { "every tree" } else { scope };
+    format!("{change} in {scope} from {}", utc(set.effective_at_ms))
+}
+
+fn credit(event: &v1::Event, terms: &v1::CreditTerms) -> String {
+    format!("credit {} of {}={}", terms.name, quota(event, terms.scope_id, terms.resource_id), terms.amount)
+}
+
+/// What any event may say besides: its booking, its charges, the payments of credits and the bookings that it breaks.
 pub(super) fn besides(event: &v1::Event) -> String {
     let mut text = String::new();
     if event.booking_id > 0 {
@@ -80,6 +109,10 @@ pub(super) fn besides(event: &v1::Event) -> String {
     }
     for charge in event.cost.iter().flat_map(|cost| &cost.charges) {
         text.push_str(&format!("; charged {} {}", charge.amount, resource(event, charge.budget_id)));
+    }
+    for payment in event.itemization.iter().flat_map(|itemization| &itemization.payments) {
+        let payer = quota(event, payment.scope_id, payment.resource_id);
+        text.push_str(&format!("; credits of {payer} paid {}", payment.amount));
     }
     if !event.broken_booking_ids.is_empty() {
         text.push_str(&format!("; breaks bookings {}", ids_text(&event.broken_booking_ids)));
@@ -89,7 +122,7 @@ pub(super) fn besides(event: &v1::Event) -> String {
 
 fn lines_text(lines: &[v1::EventLine], amount: fn(&v1::EventLine) -> &String) -> String {
     let lines = lines.iter().map(|line| format!("{}:{}={}", line.scope, line.resource, amount(line)));
-    lines.collect::<Vec<_>>().join(" ")
+    text_or_dash(&lines.collect::<Vec<_>>().join(" "))
 }
 
 fn resource(event: &v1::Event, id: u32) -> String {

@@ -11,6 +11,7 @@ use super::pages::{Extent, Page};
 use super::preview::{Preview, Told};
 use super::read::ReadArgs;
 use super::reserve::warnings;
+use super::spend::charge;
 use super::times::{span, utc, utc_and_distance};
 use super::{Context, Failure, arguments};
 
@@ -50,6 +51,13 @@ pub struct CommitArgs {
     /// Record what it really cost, even over a limit or a rate, but not over a lock
     #[arg(long)]
     force: bool,
+    /// The lines are the actual use of the held call: record them whatever the limits, also after the hold has
+    /// expired, and close it
+    #[arg(long, requires = "lines", conflicts_with_all = ["keep_rest", "force"])]
+    actual: bool,
+    /// With --actual: replaces the hold's label with this key; may be given several times
+    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = arguments::label, requires = "actual")]
+    labels: Vec<(String, String)>,
     #[command(flatten)]
     pub(super) preview: Preview,
 }
@@ -125,7 +133,7 @@ pub struct ListHoldsArgs {
 
 impl CommitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, keep_rest, close, force, preview } = self;
+        let Self { name, lines, keep_rest, close, force, actual, labels, preview } = self;
         let (hold_id, hold_key, hold) = name.parts();
         let message = v1::CommitRequest {
             hold_id,
@@ -133,15 +141,17 @@ impl CommitArgs {
             lines,
             close,
             force,
+            actual,
+            labels: arguments::labels(labels).map_err(Failure::Usage)?,
             r#final: keep_rest.then_some(false),
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
-        let done = if close { "committed and closed" } else { "committed" };
+        let done = if close || actual { "committed and closed" } else { "committed" };
         let response = context.send(message, Client::commit).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
-            let over = warnings(&response.warnings, response.warnings_omitted);
+            let over = charge(&response.charged) + &warnings(&response.warnings, response.warnings_omitted);
             format!("{}{over}", preview.sentence(&format!("{done}: hold {hold}"), &told).trim_end())
         })?;
         Ok(())

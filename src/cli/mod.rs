@@ -17,6 +17,7 @@ mod cluster;
 mod contexts;
 mod cost;
 mod credentials;
+mod credit;
 mod dispatch;
 mod document;
 mod event_text;
@@ -207,6 +208,9 @@ pub enum Command {
     Consume(Box<spend::ConsumeArgs>),
     /// Take a spend back
     Refund(Box<spend::RefundArgs>),
+    /// Issue, show and void credits: prepaid amounts of a budget
+    #[command(subcommand)]
+    Credit(credit::CreditCommand),
     /// Set and show prices
     #[command(subcommand)]
     Price(price::PriceCommand),

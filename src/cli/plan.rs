@@ -98,22 +98,31 @@ pub struct ExportArgs {
 
 impl ApplyArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let LoadedPlan { plan, places, source } = Box::pin(self.files.load(&context.client)).await?;
-        let response =
-            Box::pin(apply(context, plan, source, self.prune)).await.map_err(|error| places.locate(error))?;
-        context.output.show(&response, |response| {
-            let v1::ApplyPlanResponse { changed, revision, replayed: again, parts, .. } = response;
-            let what = match (changed, parts) {
-                (0, _) => "nothing to change,".to_owned(),
-                (1, _) => "1 change".to_owned(),
-                (many, 0 | 1) => format!("{many} changes"),
-                (many, parts) => format!("{many} changes in {parts} parts, the last"),
-            };
-            let warnings = name_warnings(&response.name_warnings) + &notes(&response.notes);
-            format!("applied: {what} at revision {revision}{}{warnings}", replayed(*again))
-        })?;
-        Ok(())
+        let loaded = Box::pin(self.files.load(&context.client)).await?;
+        show_apply(context, loaded, self.prune).await
     }
+}
+
+pub(super) async fn show_apply(
+    context: &mut Context<'_>,
+    loaded: LoadedPlan,
+    prune: bool,
+) -> Result<(), Failure> {
+    let LoadedPlan { plan, places, source } = loaded;
+    let response =
+        Box::pin(apply(context, plan, source, prune)).await.map_err(|error| places.locate(error))?;
+    context.output.show(&response, |response| {
+        let v1::ApplyPlanResponse { changed, revision, replayed: again, parts, .. } = response;
+        let what = match (changed, parts) {
+            (0, _) => "nothing to change,".to_owned(),
+            (1, _) => "1 change".to_owned(),
+            (many, 0 | 1) => format!("{many} changes"),
+            (many, parts) => format!("{many} changes in {parts} parts, the last"),
+        };
+        let warnings = name_warnings(&response.name_warnings) + &notes(&response.notes);
+        format!("applied: {what} at revision {revision}{}{warnings}", replayed(*again))
+    })?;
+    Ok(())
 }
 
 /// `source` is the digest of the files, if the plan depends on the ledger as well.
@@ -187,19 +196,28 @@ async fn apply_at_once(
 
 impl DiffArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let LoadedPlan { plan, places, .. } = Box::pin(self.files.load(&context.client)).await?;
-        let mut response = Box::pin(context.client.diff_plan(&plan, self.prune))
-            .await
-            .map_err(|error| places.locate(error))?;
-        let differs = response.changed > 0;
-        if context.output.is_json() {
-            response.would_write.retain(|event| !is_bookkeeping(event));
-            rollout::write_json(context.output, response)?;
-        } else {
-            context.output.show(&response, difference)?;
-        }
-        if differs { Err(Failure::Answered(DIFFERS)) } else { Ok(()) }
+        let loaded = Box::pin(self.files.load(&context.client)).await?;
+        if show_diff(context, loaded, self.prune).await? { Err(Failure::Answered(DIFFERS)) } else { Ok(()) }
     }
+}
+
+/// Returns whether there is a difference.
+pub(super) async fn show_diff(
+    context: &mut Context<'_>,
+    loaded: LoadedPlan,
+    prune: bool,
+) -> Result<bool, Failure> {
+    let LoadedPlan { plan, places, .. } = loaded;
+    let mut response =
+        Box::pin(context.client.diff_plan(&plan, prune)).await.map_err(|error| places.locate(error))?;
+    let differs = response.changed > 0;
+    if context.output.is_json() {
+        response.would_write.retain(|event| !is_bookkeeping(event));
+        rollout::write_json(context.output, response)?;
+    } else {
+        context.output.show(&response, difference)?;
+    }
+    Ok(differs)
 }
 
 fn difference(response: &v1::ApplyPlanResponse) -> String {

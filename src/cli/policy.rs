@@ -8,7 +8,7 @@ use quorate_client::v1::limit::Limit;
 
 use super::arguments;
 use super::automation::text::autoscale_text;
-use super::policy_time::{TimeArgs, period_text, rate_text};
+use super::policy_time::{TimeArgs, caps_text, period_text, rate_text};
 use super::times::span_text;
 
 /// What a policy says besides its limit.
@@ -160,6 +160,7 @@ pub(super) fn policy_text(policy: &v1::Policy) -> String {
         words.push("transfers below allowed".to_owned());
     }
     words.extend(period_text(policy).map(|text| format!("period {text}")));
+    words.extend(caps_text(policy).map(|text| format!("caps {text}")));
     words.extend(rate_text(policy).map(|text| format!("rate {text}")));
     words.extend(policy.count_denials.then(|| "denials counted".to_owned()));
     words.extend(autoscale_text(policy).map(|text| format!("autoscale {text}")));
@@ -192,6 +193,8 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "rollover" => text(&policy.rollover),
             "rate" => text(&policy.rate),
             "rate_burst" => text(&policy.rate_burst),
+            "caps" => text(&policy.caps.join(" ")),
+            "rate_refund" => Some(policy.rate_refund.to_string()),
             "autoscale" => autoscale_text(policy),
             "carry_overage" => Some(policy.carry_overage.to_string()),
             "count_denials" => Some(policy.count_denials.to_string()),
@@ -286,7 +289,7 @@ pub(super) mod tests {
     fn the_names_in_the_mask_are_fields_of_the_policy() {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
                      --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
-                     --rate none --count-denials";
+                     --rate none --count-denials --cap none --rate-refund";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::cli::output::descriptor::<v1::Policy>().expect("described");

@@ -1,4 +1,4 @@
-//! Periods and rates of a policy: the options that say them, and how they read.
+//! Periods, caps and rates of a policy: the options that say them, and how they read.
 //!
 //! They are sent as typed: the node parses them.
 
@@ -19,7 +19,7 @@ pub(super) struct TimeArgs {
     /// When a period begins: 2026-01-31 or 2026-01-31T09:00 in --tz, or RFC 3339; or 'none'
     #[arg(long, value_name = "TIME", value_parser = text_or_none)]
     anchor: Option<String>,
-    /// The time zone of the period, such as Asia/Tokyo; or 'none' [default: UTC]
+    /// The time zone of the period and the caps, such as Asia/Tokyo; or 'none' [default: UTC]
     #[arg(long, value_name = "ZONE", value_parser = text_or_none)]
     tz: Option<String>,
     /// Add what a period leaves unused to the next one, up to this amount; or 'none'
@@ -29,12 +29,19 @@ pub(super) struct TimeArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
     carry_overage: Option<bool>,
+    /// A further window on a budget, such as 20/day; up to four, which replace all earlier ones; or 'none'
+    #[arg(long = "cap", value_name = "AMOUNT/WINDOW")]
+    caps: Vec<String>,
     /// A token bucket that refills by so much, such as 100/1s; or 'none'
     #[arg(long, value_name = "AMOUNT/DURATION", value_parser = text_or_none)]
     rate: Option<String>,
     /// The size of the bucket; or 'none' [default: the amount of --rate]
     #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount_or_none)]
     rate_burst: Option<String>,
+    /// Return the tokens that a hold of a budget did not use
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
+    rate_refund: Option<bool>,
     /// Count the denials of this quota instead of recording an event for each
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
@@ -51,6 +58,7 @@ impl TimeArgs {
         // What depends on a period or a rate goes with it.
         let no_period = self.period.as_deref() == Some("");
         let no_rate = self.rate.as_deref() == Some("");
+        let no_caps = matches!(&self.caps[..], [only] if only.eq_ignore_ascii_case("none"));
         let said = [
             ("period", self.period.is_some()),
             ("anchor", no_period || self.anchor.is_some()),
@@ -60,6 +68,9 @@ impl TimeArgs {
             ("rate", self.rate.is_some()),
             ("rate_burst", no_rate || self.rate_burst.is_some()),
             ("count_denials", self.count_denials.is_some()),
+            ("caps", !self.caps.is_empty()),
+            // The ledger clears it with the rate: naming it would need cluster version 14.
+            ("rate_refund", self.rate_refund.is_some()),
         ];
         fields.extend(said.iter().filter(|(_, said)| *said).map(|(name, _)| (*name).to_owned()));
         v1::Policy {
@@ -71,6 +82,8 @@ impl TimeArgs {
             rate: self.rate.unwrap_or_default(),
             rate_burst: self.rate_burst.unwrap_or_default(),
             count_denials: self.count_denials.unwrap_or_default(),
+            caps: if no_caps { Vec::new() } else { self.caps },
+            rate_refund: self.rate_refund.unwrap_or_default(),
             ..Default::default()
         }
     }
@@ -89,9 +102,21 @@ pub(super) fn period_text(policy: &v1::Policy) -> Option<String> {
 
 /// "100/1s (burst 200)"; none without a rate.
 pub(super) fn rate_text(policy: &v1::Policy) -> Option<String> {
+    let refund = if policy.rate_refund { " with refund" } else { "" };
     match (policy.rate.as_str(), policy.rate_burst.as_str()) {
         ("", _) => None,
-        (rate, "") => Some(rate.to_owned()),
-        (rate, burst) => Some(format!("{rate} (burst {burst})")),
+        (rate, "") => Some(format!("{rate}{refund}")),
+        (rate, burst) => Some(format!("{rate} (burst {burst}){refund}")),
     }
+}
+
+/// "5/hour 20/day", with the zone unless a period shows it; none without a cap.
+pub(super) fn caps_text(policy: &v1::Policy) -> Option<String> {
+    let v1::Policy { caps, period, tz, tz_rule, .. } = policy;
+    let zone = if period.is_empty() && !tz.is_empty() {
+        format!(" (tz {tz}, rule {tz_rule})")
+    } else {
+        String::new()
+    };
+    (!caps.is_empty()).then(|| caps.join(" ") + &zone)
 }

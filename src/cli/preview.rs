@@ -80,10 +80,11 @@ macro_rules! told {
 }
 
 told! {
-    CommitResponse ReleaseResponse RenewResponse RegisterResourceResponse TemplateChangeResponse
-    CompactEventsResponse ConsumeResponse SetPriceResponse CreateBookingResponse ApiKeyResponse
+    ReleaseResponse RenewResponse RegisterResourceResponse
+    CompactEventsResponse SetPriceResponse CreateBookingResponse ApiKeyResponse
     ChangeResponse.notes ResizeResponse.notes ScopeChangeResponse.notes QuotaChangeResponse.notes
-    ApplyTemplateResponse.notes
+    ApplyTemplateResponse.notes TemplateChangeResponse.notes CommitResponse.notes ConsumeResponse.notes
+    CreditChangeResponse.notes
 }
 
 /// Whether the event at a revision says that what was asked for was so already.

@@ -61,6 +61,7 @@ Examples:
   quorate quota set acme gpu 20
   quorate quota set acme gpu 20 --soft 16 --grace 4h --burst 30 --max-burst 1h
   quorate quota set acme api_calls 50000 --period day --tz Asia/Tokyo
+  quorate quota set acme cost_usd 300 --period month --cap 20/day
   quorate quota set acme api_calls unlimited --rate 100/1s --rate-burst 200
   quorate quota set acme gpu --autoscale 8..64 --autoscale-step 4
   quorate quota set acme gpu --patch --enforcement warn    # the rest stays as it is

@@ -11,7 +11,7 @@ use super::automation::text::autoscale_text;
 use super::output::{fields, or_dash, table};
 use super::pages::{Extent, Page};
 use super::policy::{change_text, limit_text};
-use super::policy_time::{period_text, rate_text};
+use super::policy_time::{caps_text, period_text, rate_text};
 use super::quota::QuotaName;
 use super::read::ReadArgs;
 use super::times::{distance, span_text, utc_and_distance};
@@ -110,6 +110,16 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
         said("turns", (period.end_ms > 0).then(|| utc_and_distance(period.end_ms, now_ms)));
         said("rolled over", (!policy.rollover.is_empty()).then(|| period.rolled_over.clone()));
         said("lifetime total", Some(period.lifetime_used.clone()));
+    }
+    said("caps", caps_text(policy));
+    for v1::CapWindow { window, used, available, end_ms, .. } in &quota.caps {
+        let end = utc_and_distance(*end_ms, now_ms);
+        said("window", Some(format!("{window}: used {used}, available {available}, ends {end}")));
+    }
+    if let Some(credits) = &quota.credits {
+        said("credit balance", Some(credits.balance.clone()));
+        said("paid by credits", Some(credits.paid.clone()));
+        said("debt", (credits.debt != "0").then(|| credits.debt.clone()));
     }
     said("rate", rate_text(policy));
     said(
@@ -277,6 +287,13 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     }
     let period = quota.period.as_ref().filter(|period| period.end_ms > 0);
     notes.extend(period.map(|period| format!("period turns {}", distance(period.end_ms, now_ms))));
+    notes.extend(
+        quota.caps.iter().map(|cap| format!("{} left of {}/{}", cap.available, cap.limit, cap.window)),
+    );
+    if let Some(credits) = &quota.credits {
+        notes.push(format!("credit balance {}", credits.balance));
+        notes.extend((credits.debt != "0").then(|| format!("debt {}", credits.debt)));
+    }
     notes.extend(quota.bucket.as_ref().map(|bucket| format!("{} tokens", bucket.tokens)));
     let accruing = quota.counters.as_ref().and_then(|counters| counters.accruing.as_ref());
     notes.extend(accruing.map(|amount| format!("accruing {amount}")));

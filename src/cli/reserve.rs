@@ -6,7 +6,7 @@ use clap::Args;
 use quorate_client::{Client, v1};
 use quorate_describe::over_text;
 
-use super::output::{one_line, replayed};
+use super::output::{notes, one_line, replayed};
 use super::times::{span, utc_and_distance};
 use super::{Context, Failure, arguments};
 
@@ -81,7 +81,7 @@ impl ReserveArgs {
             true => format!(
                 "it fits, as of revision {}{}",
                 response.revision,
-                warnings(&response.warnings, response.warnings_omitted)
+                warnings(&response.warnings, response.warnings_omitted) + &notes(&response.notes)
             ),
             false => granted(response, &lines, commit, now_ms),
         })?;
@@ -135,7 +135,7 @@ pub(super) fn granted(
         text.push_str(&format!("\n  {}:{}={got} of {}", line.scope, line.resource, line.amount));
     }
     text.push_str(&warnings(&response.warnings, response.warnings_omitted));
-    text
+    text + &notes(&response.notes)
 }
 
 /// Limits that were gone over, one line each, each begun by a line break.

@@ -82,6 +82,7 @@ pub(super) fn summary(events: &[v1::Event]) -> String {
             Some(Body::QuotaDeleted(_)) => ("quotas to delete", 1),
             Some(Body::TemplateApplied(_)) => ("scopes to apply a template to", 1),
             Some(Body::TransferReturned(_)) => ("loans to end", 1),
+            Some(Body::PriceSet(_) | Body::PriceListed(_)) => ("prices to set", 1),
             Some(Body::RulePut(_)) => ("rules to put", 1),
             Some(Body::RuleDeleted(_)) => ("rules to delete", 1),
             Some(Body::RuleApplied(_)) => ("scopes that rules reach", 1),

@@ -133,6 +133,9 @@ pub struct DeleteScopeArgs {
     /// Also the scopes below
     #[arg(long)]
     recursive: bool,
+    /// Only if auto-create would make it again with the same room
+    #[arg(long, conflicts_with = "recursive")]
+    if_idle: bool,
     #[command(flatten)]
     preview: Preview,
 }
@@ -278,11 +281,12 @@ impl MoveScopeArgs {
 
 impl DeleteScopeArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { path, recursive, preview } = self;
+        let Self { path, recursive, if_idle, preview } = self;
         let done = format!("deleted: scope {path}");
         let message = v1::DeleteScopeRequest {
             path,
             recursive,
+            if_idle,
             validate_only: preview.is_wanted(),
             ..Default::default()
         };

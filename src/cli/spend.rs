@@ -62,6 +62,11 @@ pub(super) fn lines_text(lines: &[v1::HoldAmount]) -> String {
     lines.iter().map(text).collect::<Vec<_>>().join(" ")
 }
 
+/// The charge of an answer on a line of its own, begun by a line break; nothing without one.
+pub(super) fn charge(charged: &str) -> String {
+    if charged.is_empty() { String::new() } else { format!("\n  charge: {charged} cost_usd") }
+}
+
 impl ConsumeArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { spend: Spend { lines, job, consumer, labels }, force, preview } = self;
@@ -72,7 +77,7 @@ impl ConsumeArgs {
             v1::ConsumeRequest { lines, job, consumer, labels, force, validate_only, ..Default::default() };
         let response = context.send(message, Client::consume).await?;
         context.output.show(&response, |response| {
-            let over = warnings(&response.warnings, response.warnings_omitted);
+            let over = charge(&response.charged) + &warnings(&response.warnings, response.warnings_omitted);
             format!("{}{over}", preview.sentence(&done, &Told::from(response)).trim_end())
         })?;
         Ok(())

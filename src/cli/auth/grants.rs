@@ -14,7 +14,7 @@ use crate::cli::{Context, arguments};
 pub struct GrantArgs {
     /// The name of an API key, oidc:SUBJECT, group:NAME, oidc/ISSUER:SUBJECT, group/ISSUER:NAME, cert:COMMON-NAME or anonymous
     principal: String,
-    /// consumer, viewer, auditor, manager, admin, or a custom one
+    /// consumer, viewer, auditor, manager, gateway, billing, admin, or a custom one
     role: String,
     /// The subtree, or / for everything
     scope: String,

@@ -38,7 +38,7 @@ pub(super) enum KeyCommand {
     Create {
         /// The principal; the keys of a tenant's administrator are named NAME@SCOPE
         name: String,
-        /// consumer, viewer, auditor, manager, admin, or a custom one
+        /// consumer, viewer, auditor, manager, gateway, billing, admin, or a custom one
         #[arg(long)]
         role: String,
         /// The subtree of the grant, or / for everything

@@ -14,6 +14,7 @@ Examples:
   quorate alert put full --scope acme --channel ops
   quorate alert put spend --scope acme --on cost --warning 50 --critical 90
   quorate alert put denied --scope acme/ml --on denials --count 10 --within 5m
+  quorate alert put low --scope acme --on balance --below 5
   quorate alert put soon --scope acme --on forecast --within 3d --severity critical
 
 A message may have {alert}, {state}, {severity}, {entity_id}, {entity_type}, {scope}, {resource},
@@ -54,6 +55,8 @@ enum Kind {
     Forecast,
     /// Usage had an anomaly
     Anomaly,
+    /// The credit balance of a quota is low
+    Balance,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -92,6 +95,9 @@ pub struct PutArgs {
     /// The number of denials that fires it [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     count: Option<u32>,
+    /// The credit balance under which it fires, in whole units [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    below: Option<u32>,
     /// Of the conditions without thresholds [default: warning]
     #[arg(long, value_enum)]
     severity: Option<Severity>,
@@ -134,6 +140,7 @@ impl From<Kind> for v1::AlertKind {
             Kind::Denials => Self::Denials,
             Kind::Forecast => Self::Forecast,
             Kind::Anomaly => Self::Anomaly,
+            Kind::Balance => Self::Balance,
         }
     }
 }
@@ -175,6 +182,12 @@ impl AlertCommand {
 
 impl PutArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let is_balance = self.kind == Kind::Balance;
+        if is_balance && self.count.is_some() || !is_balance && self.below.is_some() {
+            return Err(Failure::Usage(
+                "--below is for --on balance, and --count for --on denials".to_owned(),
+            ));
+        }
         let (done, preview) = (format!("put: alert {} of {}", self.name, self.scope), self.preview);
         let implied = if self.kind == Kind::Cost { "cost_usd" } else { "" };
         let alert = v1::Alert {
@@ -186,7 +199,7 @@ impl PutArgs {
             critical_percent: self.critical_percent.unwrap_or_default(),
             hysteresis_percent: self.hysteresis_percent,
             within_ms: self.within.unwrap_or_default(),
-            count: self.count.unwrap_or_default(),
+            count: self.count.or(self.below).unwrap_or_default(),
             severity: self.severity.map(v1::Severity::from).unwrap_or_default().into(),
             channels: self.channels,
             message: self.message.unwrap_or_default(),

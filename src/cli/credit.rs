@@ -1,0 +1,206 @@
+//! The verbs of credits.
+
+use clap::{Args, Subcommand};
+use quorate_client::{Client, v1};
+
+use super::output::{or_dash, table};
+use super::pages::{Extent, Page};
+use super::preview::{Preview, Told};
+use super::read::ReadArgs;
+use super::times::{Moment, utc};
+use super::{Context, Failure, arguments};
+
+#[derive(Debug, Subcommand)]
+pub enum CreditCommand {
+    /// Issue a credit, which pays for spends above the limit of a quota
+    Add(AddArgs),
+    /// Show the credits of a scope, ended ones too
+    List(ListArgs),
+    /// End a credit; live holds keep the part that they pin
+    Void(VoidArgs),
+}
+
+#[derive(Debug, Args)]
+struct CreditName {
+    /// Such as acme/ada
+    scope: String,
+    /// A budget, such as cost_usd
+    resource: String,
+    /// Unique at its quota, such as the id of a payment
+    #[arg(long)]
+    name: String,
+}
+
+const ADD_HELP: &str = "\
+Examples:
+  quorate credit add acme/ada cost_usd 25 --name payment-1042
+  quorate credit add acme/ada cost_usd 5 --name trial --priority 10 --until +30d
+
+A repeat with the same name and amount adds nothing. A limit of 0 with credits is a prepaid account.
+Exit codes: 0 issued, now or before; 4 the name has another amount, or the quota has no limit.";
+
+#[derive(Debug, Args)]
+#[command(after_help = ADD_HELP)]
+pub struct AddArgs {
+    #[command(flatten)]
+    credit: CreditName,
+    /// In the unit of the budget
+    #[arg(value_parser = arguments::amount, allow_negative_numbers = true)]
+    amount: String,
+    /// The lowest is spent first [default: 50]
+    #[arg(long, value_name = "N")]
+    priority: Option<u32>,
+    /// Its start: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: now]
+    #[arg(long, value_name = "TIME")]
+    from: Option<Moment>,
+    /// Its expiry [default: none]
+    #[arg(long, value_name = "TIME")]
+    until: Option<Moment>,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// Such as acme/ada
+    scope: String,
+    /// Only those of this budget
+    #[arg(value_parser = arguments::wanted)]
+    resource: Option<String>,
+    #[command(flatten)]
+    extent: Extent,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+#[derive(Debug, Args)]
+pub struct VoidArgs {
+    #[command(flatten)]
+    credit: CreditName,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+impl CreditCommand {
+    pub(super) fn has_request_id(&self) -> bool {
+        match self {
+            Self::Add(AddArgs { preview, .. }) | Self::Void(VoidArgs { preview, .. }) => !preview.is_wanted(),
+            Self::List(_) => false,
+        }
+    }
+
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        match self {
+            Self::Add(arguments) => arguments.run(context).await,
+            Self::List(arguments) => arguments.run(context).await,
+            Self::Void(arguments) => arguments.run(context).await,
+        }
+    }
+}
+
+impl AddArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { credit: CreditName { scope, resource, name }, amount, priority, from, until, preview } =
+            self;
+        let done = format!("added: credit {name} of {amount} to {scope} {resource}");
+        let message = v1::AddCreditRequest {
+            scope,
+            resource,
+            name,
+            amount,
+            priority,
+            from_ms: context.log_time_of(from).await?,
+            // 0 would mean no expiry.
+            until_ms: context.log_time_of(until).await?.max(until.is_some().into()),
+            start_from_now_ms: context.distance_of(from),
+            until_from_now_ms: context.distance_of(until),
+            validate_only: preview.is_wanted(),
+            ..Default::default()
+        };
+        let response = context.send(message, Client::add_credit).await?;
+        show(context, preview, &done, &response)
+    }
+}
+
+impl VoidArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { credit: CreditName { scope, resource, name }, preview } = self;
+        let done = format!("voided: credit {name} of {scope} {resource}");
+        let validate_only = preview.is_wanted();
+        let message = v1::VoidCreditRequest { scope, resource, name, validate_only, ..Default::default() };
+        let response = context.send(message, Client::void_credit).await?;
+        show(context, preview, &done, &response)
+    }
+}
+
+fn show(
+    context: &mut Context<'_>,
+    preview: Preview,
+    done: &str,
+    response: &v1::CreditChangeResponse,
+) -> Result<(), Failure> {
+    let told = Told { unchanged: response.unchanged, ..response.into() };
+    Ok(context.output.show(response, |_| preview.sentence(done, &told))?)
+}
+
+impl ListArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { scope, resource, extent, read } = self;
+        let filters =
+            &v1::ListCreditsRequest { scope, resource: resource.unwrap_or_default(), ..Default::default() };
+        let client = &read.client(context);
+        let page = |page_size, page_token: String| async move {
+            let page = client
+                .list_credits(v1::ListCreditsRequest { page_size, page_token, ..filters.clone() })
+                .await?;
+            Ok(Page { items: page.credits, next_token: page.next_page_token, revision: page.revision })
+        };
+        let listing = extent.collect(page).await?;
+        let cut = extent.cut(&listing);
+        let response = v1::ListCreditsResponse {
+            credits: listing.items,
+            next_page_token: listing.next_token,
+            revision: listing.revision,
+        };
+        context.output.show(&response, |response| {
+            read.told(&table(&HEADERS, response.credits.iter().cloned().map(row)), response.revision)
+        })?;
+        context.output.note_cut(cut);
+        Ok(())
+    }
+}
+
+const HEADERS: [&str; 12] = [
+    "resource",
+    "name",
+    "state",
+    "#priority",
+    "#issued",
+    "#spent",
+    "#pinned",
+    "#left",
+    "#lapsed",
+    "#voided",
+    "from",
+    "until",
+];
+
+fn row(credit: v1::Credit) -> Vec<String> {
+    let state = credit.state().as_str_name().trim_start_matches("CREDIT_STATE_").to_lowercase();
+    let (from, until) = (utc(credit.from_ms), or_dash((credit.until_ms > 0).then(|| utc(credit.until_ms))));
+    let v1::Credit { resource, name, priority, issued, spent, pinned, left, lapsed, voided, .. } = credit;
+    vec![
+        resource,
+        name,
+        state,
+        priority.to_string(),
+        issued,
+        spent,
+        pinned,
+        left,
+        lapsed,
+        voided,
+        from,
+        until,
+    ]
+}
