@@ -1,7 +1,7 @@
 //! The one way in: log entries become outcomes and events.
 
 use super::access::{Asker, IdSpaces, Remembered};
-use super::automation::{Reactor, auto_create};
+use super::automation::{Reactor, auto_create, auto_create_for_batch};
 use super::command::Command;
 use super::decide::{Context, Decision};
 use super::event::{Cause, Event, Part};
@@ -206,6 +206,12 @@ pub(super) fn carry_out(
     state.notes.clear();
     let before = state.revision();
     settle_first(state, now, &request.command, events);
+    if let Command::Batch(batch) = request.command.unkeyed()
+        && let Err(rejection) = auto_create_for_batch(state, now, batch, events)
+    {
+        return happened(state, now, cause, decide::rejected(request.command.verb(), rejection), events)
+            .verdict();
+    }
     let decision = match bulk::parts(state, now, request, &cause) {
         Some(Ok(parts)) => {
             let grants: Vec<Grant> = parts

@@ -183,6 +183,8 @@ impl Policy {
                 _ => timing.take(*field, new.timing()),
             }
         }
+        // An older client can clear the rate, and cannot name its refund.
+        pacing.rate_refund &= timing.rate.is_some() || fields.contains(&PolicyField::RateRefund);
         Self::with_pacing(limit, terms, timing, pacing)
     }
 

@@ -163,6 +163,7 @@ impl Command {
                 ("a period, a rate, counting denials or autoscaling".to_owned(), self.since())
             }
             Self::CommitAndClose(_) => ("closing a hold by a commit".to_owned(), self.since()),
+            Self::DeleteIdleScope(_) => ("deleting a scope if it is idle".to_owned(), self.since()),
             Self::ReserveBooked(_) => ("drawing on a booking".to_owned(), self.since()),
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),
             Self::Keyed(keyed) if keyed.command().since() > 13 => {

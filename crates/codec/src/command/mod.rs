@@ -259,6 +259,11 @@ pub fn encode(command: &Command) -> Message {
         Command::UpdateScope(command) => Message::UpdateScope(tree::encode_update_scope(command)),
         Command::MoveScope(command) => Message::MoveScope(tree::encode_move_scope(command)),
         Command::DeleteScope(command) => Message::DeleteScope(tree::encode_delete_scope(command)),
+        Command::DeleteIdleScope(path) => Message::DeleteScope(v1::DeleteScopeRequest {
+            path: path.to_string(),
+            if_idle: true,
+            ..Default::default()
+        }),
         Command::RegisterResource(resource) => {
             Message::RegisterResource(tree::encode_register_resource(resource))
         }

@@ -65,7 +65,11 @@ pub(super) fn encode_move_scope(command: &MoveScope) -> v1::MoveScopeRequest {
 
 pub(super) fn delete_scope(message: &v1::DeleteScopeRequest) -> Result<Command, Malformed> {
     let path = path("path", &message.path)?;
-    Ok(Command::DeleteScope(DeleteScope { path, recursive: message.recursive }))
+    match (message.if_idle, message.recursive) {
+        (true, true) => Err(Malformed::new("if_idle", "cannot be combined with recursive")),
+        (true, false) => Ok(Command::DeleteIdleScope(path)),
+        (false, recursive) => Ok(Command::DeleteScope(DeleteScope { path, recursive })),
+    }
 }
 
 pub(super) fn encode_delete_scope(command: &DeleteScope) -> v1::DeleteScopeRequest {

@@ -122,6 +122,12 @@ impl Directory {
         self.by_parent.range((id, 0)..=(id, PrincipalId::MAX)).map(|(_, child)| &self.principals[child])
     }
 
+    /// Whether a scope has a grant, or is the home of a key.
+    pub(crate) fn refers_to(&self, scope: ScopeId) -> bool {
+        let at = (Some(scope), 0)..=(Some(scope), PrincipalId::MAX);
+        self.by_grant.range(at.clone()).chain(self.by_home.range(at)).next().is_some()
+    }
+
     pub(crate) fn invalidate(&mut self) {
         self.generation += 1;
     }

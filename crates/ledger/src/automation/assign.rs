@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::react::Recorder;
 use super::rule::Candidate;
 use super::{AutomationEvent, Entry, Named, RuleApplied, refusal};
-use crate::command::{CreateScope, DeleteQuota};
+use crate::command::{Batch, CreateScope, DeleteQuota, MAX_LINES};
 use crate::decide::{Decision, automatic};
 use crate::rows::RowKey;
 use crate::{
@@ -55,6 +55,16 @@ impl State {
     /// Whether a quota is one that rules may change.
     pub fn is_assigned(&self, scope: ScopeId, resource: ResourceId) -> bool {
         self.assignment(scope).is_some_and(|assignment| assignment.owns(resource))
+    }
+
+    /// The parent of a path and its cap on children, if it auto-creates a scope there.
+    #[doc(hidden)]
+    pub fn auto_create_cap(&self, path: &Path) -> Option<(&Scope, u32)> {
+        let parent = self.scope_at(&path.parent()?)?;
+        let (kind, labels) = (&decide::tree::default_kind(self, parent.id, path)?, &Labels::default());
+        let rules = self.matching_rules(Candidate { parent: Some(parent.id), path, kind, labels });
+        let cap = rules.filter(|rule| rule.scope == parent.id).map(|rule| rule.value.auto_create).max()?;
+        (cap > 0).then_some((parent, cap))
     }
 
     pub(super) fn is_hindered(&self, scope: ScopeId) -> bool {
@@ -238,15 +248,32 @@ impl Recorder<'_> {
         };
         decide::tree::create(self.context(), &command).ok()
     }
+}
 
-    /// The parent of a missing scope and its cap on children, if it lets that scope be made.
-    fn cap_on(&self, path: &Path) -> Option<(&Scope, u32)> {
-        let parent = self.state.scope_at(&path.parent()?)?;
-        let Body::ScopeCreated { kind, labels, .. } = &self.creation(path)?.body else { return None };
-        let rules = self.state.matching_rules(Candidate { parent: Some(parent.id), path, kind, labels });
-        let cap = rules.filter(|rule| rule.scope == parent.id).map(|rule| rule.value.auto_create).max()?;
-        (cap > 0).then_some((parent, cap))
+/// Makes the missing scopes of a batch of spends and refunds, unless one spend could not name as many.
+pub(crate) fn auto_create_for_batch(
+    state: &mut State,
+    now: LogTime,
+    batch: &Batch,
+    events: &mut Vec<Event>,
+) -> Result<bool, Rejection> {
+    if !state.is_exact() || state.automation.rules.is_empty() {
+        return Ok(false);
     }
+    let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
+    for command in batch.commands() {
+        let lines = match command {
+            Command::Consume(consume) => &consume.lines,
+            Command::Refund(_) => continue,
+            _ => return Ok(false),
+        };
+        for line in lines.iter().filter(|line| state.scope_at(&line.scope).is_none()) {
+            missing.insert(&line.scope);
+            resources.insert(&line.resource);
+        }
+    }
+    Ok((1..=MAX_LINES).contains(&missing.len())
+        && create_all(Recorder::new(state, now, events), missing, resources)?)
 }
 
 /// Makes the `missing` scopes of a reserve, a spend or a credit with their quotas, all or none, and says whether it did.
@@ -265,9 +292,17 @@ pub(crate) fn auto_create(
         Command::AddCredit(add) => [&add.credit.resource].into(),
         _ => return Ok(false),
     };
-    let missing: BTreeSet<&Path> = missing.iter().collect();
-    let mut recorder = Recorder::new(state, now, events);
-    let Some(caps) = missing.iter().map(|path| recorder.cap_on(path)).collect::<Option<Vec<_>>>() else {
+    create_all(Recorder::new(state, now, events), missing.iter().collect(), resources)
+}
+
+fn create_all(
+    mut recorder: Recorder<'_>,
+    missing: BTreeSet<&Path>,
+    resources: BTreeSet<&Name>,
+) -> Result<bool, Rejection> {
+    let state = &*recorder.state;
+    let cap_on = |path: &&Path| state.auto_create_cap(path).filter(|_| state.scope_at(path).is_none());
+    let Some(caps) = missing.iter().map(cap_on).collect::<Option<Vec<_>>>() else {
         return Ok(false);
     };
     let unknown: Vec<Name> =

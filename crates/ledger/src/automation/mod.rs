@@ -11,6 +11,7 @@
 //! | `react` | the consequences of an entry, within its budgets |
 //! | `rule`, `selector` | which rule wins for a scope |
 //! | `assign` | a rule's template at one scope; auto-create |
+//! | `idle` | the scopes that can be deleted without resetting a limit |
 //! | `scan` | a changed rule or alert reaches its subtree in steps |
 //! | `autoscale`, `scaler` | the policy; its controller |
 //! | `alert`, `condition`, `notice` | the definition; its state on one quota; what is reported |
@@ -23,6 +24,7 @@ mod change;
 mod condition;
 mod event;
 mod fold;
+mod idle;
 mod notice;
 mod outbox;
 mod react;
@@ -33,13 +35,14 @@ mod selector;
 mod store;
 
 pub use self::alert::{Alert, AlertKind, Monitor, Severity};
-pub(super) use self::assign::auto_create;
 pub use self::assign::{Assignment, Source};
+pub(super) use self::assign::{auto_create, auto_create_for_batch};
 pub use self::autoscale::{Autoscale, Step};
 pub(super) use self::change::decide;
 pub use self::change::{AutomationChange, Named};
 pub use self::condition::{Condition, ConditionKey, DenialWindow};
 pub use self::event::{AutomationEvent, LimitScaled, RuleApplied, ScanAdvanced};
+pub(super) use self::idle::delete_idle;
 pub use self::notice::Notice;
 pub use self::outbox::{Cursor, MAX_BACKLOG, Notification};
 pub(super) use self::react::Reactor;

@@ -146,6 +146,15 @@ commands! {
         grows: Grows::Never,
         decide: decide::tree::delete,
     }
+    /// Removes a scope if auto-create would make it again with the same room.
+    DeleteIdleScope(path: Path) {
+        since: 14,
+        subject: Subject::Scope(path),
+        permit: |may| may.remove(path),
+        cost: Cost::Subtree(path),
+        grows: Grows::Never,
+        decide: automation::delete_idle,
+    }
     /// Adds to the catalogue.
     RegisterResource(command: Resource) {
         since: 12,

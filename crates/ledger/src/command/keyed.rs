@@ -124,6 +124,7 @@ impl Command {
             Self::Automation(change) => change.name(),
             Self::ApplyWithGrants(command) => command.plan().name(),
             Self::ReserveBooked(_) => "Reserve",
+            Self::DeleteIdleScope(_) => "DeleteScope",
             command => command.name(),
         }
     }

@@ -56,6 +56,11 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateScope) -> Decided {
     }))
 }
 
+/// The kind of a scope that is created without one, in the tree of `relative`.
+pub(crate) fn default_kind(state: &State, relative: ScopeId, path: &Path) -> Option<Name> {
+    fitting_kind(&state.rules(relative).schema, path, path.segments().count() - 1, None).ok()
+}
+
 /// The kind of a scope at a depth, if the schema has room for one of this kind.
 fn fitting_kind(schema: &Schema, path: &Path, depth: usize, kind: Option<&Name>) -> Result<Name, Rejection> {
     let conflict = |problem: String| Err(Rejection::SchemaConflict { path: path.clone(), problem });

@@ -54,7 +54,7 @@ macro_rules! kinds {
 kinds! {
     Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
-        ApplyAndPrune
+        ApplyAndPrune DeleteIdleScope
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced

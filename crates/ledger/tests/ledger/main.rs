@@ -20,7 +20,7 @@
 //! restore | recover                 an epoch begins
 //! upgrade VERSION [new]             every script begins at cluster version 12
 //!   [unused_from=DURATION unused_to=DURATION]   reopens the request ids made between so long ago
-//! delete_scope PATH [recursive]
+//! delete_scope PATH [recursive|if_idle]
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
@@ -269,6 +269,7 @@ scripts! {
     a_rule_is_clamped_or_blocked_by_other_limits: "rule_hindered",
     a_changed_rule_reaches_its_subtree_in_bounded_steps: "rule_scans",
     a_first_reserve_makes_its_scope: "auto_create",
+    deleting_an_idle_scope_resets_no_limit: "idle_scopes",
     plans_have_rules_and_pruning_keeps_their_quotas: "rule_plans",
     a_limit_follows_use_in_steps_within_its_bounds: "autoscale",
     autoscaling_respects_other_limits_use_and_bookings: "autoscale_limits",

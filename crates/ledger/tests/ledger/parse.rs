@@ -148,6 +148,7 @@ fn tree(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
             let force = arguments.has_word("force");
             command::MoveScope::new(arguments.path(0)?, arguments.path(1)?, force).map(Command::MoveScope)
         }
+        "delete_scope" if arguments.has_word("if_idle") => Ok(Command::DeleteIdleScope(arguments.path(0)?)),
         "delete_scope" => {
             arguments.check_keys(&[])?;
             let recursive = arguments.has_word("recursive");

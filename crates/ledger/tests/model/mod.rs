@@ -236,6 +236,7 @@ impl World {
             | Command::ReserveBooked(_)
             | Command::Access(_)
             | Command::Automation(_)
+            | Command::DeleteIdleScope(_)
             | Command::ApplyWithGrants(_)
             | Command::Forced(_) => unreachable!("the model has no rule for {}", command.name()),
             Command::UpdateClusterSettings(settings) => {
