@@ -17,6 +17,12 @@ NODES = (1, 2, 3)
 # `quorate cluster new` gives node N these ports plus N.
 GRPC, PEER, HTTP = 7100, 7200, 7300
 TIMEOUT_SECONDS = 30
+# Dollars per million tokens.
+PRICES = {
+    "input_tokens": {"large": "2.50", "small": "0.15"},
+    "output_tokens": {"large": "10", "small": "0.60"},
+    "cached_tokens": {"large": "1.25", "small": "0.075"},
+}
 
 
 class CommandError(Exception):
@@ -44,6 +50,7 @@ class Cluster:
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.scopes: set[str] = set()
+        self.has_prices = False
         stack.callback(self.kill, *NODES)
 
     def form(self) -> dict[str, object]:
@@ -106,6 +113,14 @@ class Cluster:
                     return int(status["leader_id"])
         raise CommandError("there is no leader")
 
+    def price_tokens(self) -> None:
+        for resource, prices in PRICES.items():
+            self.run("resource", "register", resource, "--kind", "budget", "--unit", "token")
+            self.run("price", "require", resource)
+            for model, price in prices.items():
+                self.run("price", "set", resource, price, "--per", "million", "--label", f"model={model}")
+        self.has_prices = True
+
     def execute(self, line: str) -> dict[str, object]:
         match line.split():
             case ["leader"]:
@@ -130,6 +145,13 @@ class Cluster:
                     self.run("scope", "create", scope)
                     self.scopes.add(scope)
                 self.run("quota", "set", scope, resource, limit)
+            case ["gateway", scope]:
+                if not self.has_prices:
+                    self.price_tokens()
+                for resource in PRICES:
+                    self.run("quota", "set", scope, resource, "unlimited")
+                key = self.run("auth", "key", "create", scope, "--role", "gateway", "--scope", scope)
+                return {"token": json.loads(key)["token"]}
             case _:
                 raise CommandError(f"unknown command: {line.strip()}")
         return {}

@@ -20,13 +20,16 @@ lint() {
     eslint --max-warnings=0 .
 }
 
-build_package() {
-    rm -rf dist build
-    mkdir build
-    tsc
-    cp "$QUORATE_ROOT/LICENSE" .
-    npm pack --loglevel=error --pack-destination build >/dev/null
+# From a copy of the sources alone, as a user without the checkout would.
+build_package() { # DIRECTORY
+    rm -rf build
+    mkdir build "$1"
+    tar -c --exclude=./{node_modules,dist,build,src/gen} . | tar -x -C "$1"
+    (cd "$1" && PATH=${PATH#*:} npm pack --prefer-offline --loglevel=error --pack-destination "$CLIENT/build" >/dev/null)
+    rm -rf "$1"
 }
+
+code_of() { awk '/^```/ { code = /^```ts$/; next } code' "$1"; }
 
 test_package() { # DIRECTORY
     # The lock file pins the indirect dependencies; npm drops the tools from it.
@@ -34,7 +37,8 @@ test_package() { # DIRECTORY
     cd "$1"
     echo '{"private": true, "type": "module"}' >package.json
     npm install --prefer-offline --ignore-scripts --loglevel=error "$CLIENT"/build/*.tgz >/dev/null
-    awk '/^```/ { code = /^```ts$/; next } code' "$QUORATE_ROOT/docs/typescript.md" >examples/guide.ts
+    code_of "$QUORATE_ROOT/docs/typescript.md" >examples/guide.ts
+    code_of node_modules/@quorate/client/README.md >examples/readme.ts
     tsc --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable examples/*.ts
     # In one process: loading the package takes longer than most tests.
     printf 'import "./%s";\n' test/*.test.js >tests.js
@@ -51,10 +55,11 @@ project=$(mktemp -d)
 trap 'wait; rm -rf "$project"' EXIT
 
 cd "$CLIENT"
+"$QUORATE_ROOT/scripts/clients/vendor.sh" --check
 install_tools
 buf generate
 lint &
 linter=$!
-build_package
+build_package "$project/source"
 test_package "$project"
 wait "$linter"

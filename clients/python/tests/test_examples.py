@@ -5,13 +5,17 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from quorate import Line
 
 ROOT = Path(__file__).parents[3]
 
 
-def test_the_guide_prints_what_it_says(cluster):
-    code = "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.DOTALL))
+@pytest.mark.parametrize("page", ["docs/python.md", "clients/python/README.md"])
+def test_the_guide_prints_what_it_says(cluster, page):
+    cluster.execute("quota demo cost_usd 10")
+    code = "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.DOTALL))
     output = subprocess.check_output([sys.executable, "-c", code], env=cluster.environment, text=True, timeout=60)
     assert output.splitlines() == re.findall(r"print\(.*\)  # (.*)", code) != []
 

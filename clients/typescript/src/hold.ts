@@ -42,6 +42,7 @@ export class GrantedHold implements AsyncDisposable {
   readonly signal: AbortSignal = this.#lost.signal;
   readonly #onClientClosed = () => this.#lose(this.clientClosed.reason);
   #active = true;
+  #hasActuals = false;
   #renewal?: NodeJS.Timeout;
   #expiry?: NodeJS.Timeout;
   #renewalError: unknown;
@@ -61,8 +62,12 @@ export class GrantedHold implements AsyncDisposable {
     if (clientClosed.aborted) this.#onClientClosed();
   }
 
-  /** Makes the hold final and ends its renewal. After an unknown outcome, calling it again repeats the same id. */
+  /**
+   * Makes the hold final and ends its renewal. After an unknown outcome, calling it again repeats the same id.
+   * With `actual`, the lines are the real use of the held call: they are charged above limits too, and after expiry.
+   */
   commit(request: HoldCommit = {}): Promise<CommitResponse> {
+    this.#hasActuals ||= request.actual === true;
     const result = this.#commits.then(() => this.#commit(request));
     this.#commits = Promise.allSettled([result]);
     return result;
@@ -71,6 +76,8 @@ export class GrantedHold implements AsyncDisposable {
   /** Releases the hold, unless it was or may have been committed. Throws HoldLostError if it was lost. */
   async close(): Promise<void> {
     await this.#commits;
+    // If its commit failed, actual use can still be charged to an expired hold, but not to a released one.
+    if (this.#hasActuals) return this.#stop();
     if (this.#unknownCommitId === undefined) this.signal.throwIfAborted();
     if (!this.#active) return;
     this.#stop();

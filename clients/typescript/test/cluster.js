@@ -24,6 +24,7 @@ export class Cluster {
     const answer = await this.#read();
     assert.ok(answer.ok, answer.error);
     this.leader = answer.leader ?? this.leader;
+    return answer;
   }
 
   /** Its first endpoint is the leader, and it is closed with the test. */

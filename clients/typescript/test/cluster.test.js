@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { execPath } from "node:process";
 import { after, before, describe, test } from "node:test";
@@ -23,12 +24,17 @@ describe("three real nodes", () => {
     return { client, usage, lines: [{ scope, resource: "cost_usd", amount: "1" }] };
   }
 
-  test("the guide prints what its comments say", async () => {
-    await cluster.command("quota acme cost_usd 10");
-    const env = { QUORATE_ENDPOINTS: cluster.grpc.join(), QUORATE_TOKEN: cluster.token, QUORATE_CA_CERT: cluster.ca };
-    const { stdout } = await promisify(execFile)(execPath, ["examples/guide.js"], { env, timeout: 60_000 });
-    assert.deepEqual(stdout.trim().split("\n"), readFileSync("examples/guide.ts", "utf8").match(/(?<=\); \/\/ ).*/g));
-  });
+  for (const [page, scope] of Object.entries({ guide: "acme", readme: "demo" })) {
+    test(`the ${page} prints what its comments say`, async () => {
+      await cluster.command(`quota ${scope} cost_usd 10`);
+      const env = { QUORATE_ENDPOINTS: cluster.grpc.join(), QUORATE_TOKEN: cluster.token, QUORATE_CA_CERT: cluster.ca };
+      const { stdout } = await promisify(execFile)(execPath, [`examples/${page}.js`], { env, timeout: 60_000 });
+      assert.deepEqual(
+        stdout.trim().split("\n"),
+        readFileSync(`examples/${page}.ts`, "utf8").match(/(?<=\); \/\/ ).*/g),
+      );
+    });
+  }
 
   test("a change has its notes", async (t) => {
     const { client } = await budget(t, "noted", "8");
@@ -38,25 +44,48 @@ describe("three real nodes", () => {
     assert.match((await set("")).notes[0], /lost these settings: soft/);
   });
 
-  test("the gateway holds the estimate and commits the real cost, even above the limit", async (t) => {
-    const { client, usage } = await budget(t, "gateway", "0.02");
-    const inputs = [2, 10_000];
+  async function gatewayBudget(t, scope, limit) {
+    const funded = await budget(t, scope, limit);
+    const { token } = await cluster.command(`gateway ${scope}`);
+    return { ...funded, client: cluster.client(t, { token }) };
+  }
+
+  test("the gateway holds the estimate and commits the real use, even above the limit", async (t) => {
+    const { client, usage } = await gatewayBudget(t, "gateway", "0.02");
+    const completions = [
+      { model: "small", inputTokens: 2, outputTokens: 10 },
+      { model: "large", inputTokens: 10_000, outputTokens: 0 },
+    ];
     const gateway = new Gateway(client, async () => {
-      assert.equal((await usage()).held, "0.015003");
-      return { text: "pong", inputTokens: inputs.shift(), outputTokens: 10 };
+      assert.equal((await usage()).held, "0.010005");
+      return { text: "pong", ...completions.shift() };
     });
-    const ask = () => gateway.complete("gateway", "ping", 1000);
-    assert.deepEqual(await ask(), { status: 200, text: "pong", costUsd: "0.000156", billed: true });
-    await ask();
-    assert.deepEqual(await usage(), { held: "0", used: "0.030306" });
+    const ask = () => gateway.complete("gateway", "large", "ping", 1000);
+    assert.deepEqual(await ask(), { status: 200, text: "pong", costUsd: "0.0000063", billed: true });
+    assert.equal((await ask()).costUsd, "0.025");
+    assert.deepEqual(await usage(), { held: "0", used: "0.0250063" });
     assert.match((await ask()).explanation, /short by/);
   });
 
   test("the gateway charges nothing when the model fails", async (t) => {
-    const { client, usage } = await budget(t, "failing", "1");
+    const { client, usage } = await gatewayBudget(t, "failing", "1");
     const gateway = new Gateway(client, () => Promise.reject(new Error("model down")));
-    await assert.rejects(gateway.complete("failing", "ping", 10), /model down/);
+    await assert.rejects(gateway.complete("failing", "large", "ping", 10), /model down/);
     assert.deepEqual(await usage(), { held: "0", used: "0" });
+  });
+
+  test("actual use is charged once after the hold has expired", async (t) => {
+    const { client, usage, lines } = await gatewayBudget(t, "expired", "1");
+    await client.withHold({ lines, ttlMs: 3000 }, async (hold) => {
+      const lost = once(hold.signal, "abort");
+      // Repeated, because the hold's own renewal may come in between.
+      while ((await usage()).held !== "0") await client.ledger.renew({ holdId: hold.id, ttlMs: 1n }).catch(() => {});
+      await lost;
+      const commit = () => hold.commit({ lines: [{ ...lines[0], amount: "3" }], actual: true });
+      assert.equal((await commit()).charged, "3");
+      await assert.rejects(commit(), { reason: "HOLD_CLOSED" });
+    });
+    assert.deepEqual(await usage(), { held: "0", used: "3" });
   });
 
   for (const skewDays of [-800, 1]) {

@@ -5,6 +5,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Metadata, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { Client } from "@quorate/client";
+import { Cluster } from "@quorate/client/v1/cluster";
 import { Events } from "@quorate/client/v1/events";
 import { Ledger } from "@quorate/client/v1/ledger";
 import { Query } from "@quorate/client/v1/query";
@@ -27,7 +28,7 @@ export function failure(code, reason, { rejection = false } = {}) {
 export async function fakeNode(t, script, options = {}) {
   const server = new Server();
   const requests = {};
-  for (const method of [Ledger, Query, Events].flatMap((service) => service.methods)) {
+  for (const method of [Cluster, Ledger, Query, Events].flatMap((service) => service.methods)) {
     const received = (requests[method.localName] = []);
     const handle = async (call, reply) => {
       const answers = script[method.localName] ?? [{}];

@@ -55,7 +55,7 @@ class Usage:
 
 @dataclass(frozen=True)
 class Shortage:
-    """A quota that blocks a request. Figures are None where they are hidden from a tenant."""
+    """A quota that blocks a request. Figures are None where they are hidden from a tenant. A cap has a `window`."""
 
     scope: str
     resource: str
@@ -64,6 +64,7 @@ class Shortage:
     shortfall: Decimal | None
     waiting_can_help: bool
     fits_at_ms: int | None
+    window: str | None = None
 
     @classmethod
     def decode(cls, blocking: v1.Blocking) -> Self:
@@ -75,4 +76,5 @@ class Shortage:
             _optional(blocking.shortfall),
             blocking.waiting_can_help,
             blocking.fits_at_ms or None,
+            blocking.window or None,
         )

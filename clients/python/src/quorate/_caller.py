@@ -16,21 +16,32 @@ from ._retry import retry
 from ._status import AttemptError, Kind
 from ._transport import Transport
 
+ACTUALS_VERSION = 14
+
 
 def uuid7(time_ms: int) -> str:
     return str(uuid.UUID(int=time_ms << 80 | 7 << 76 | secrets.randbits(12) << 64 | 2 << 62 | secrets.randbits(62)))
+
+
+def _has_actuals(request: object) -> bool:
+    if isinstance(request, v1.BatchRequest):
+        return any(_has_actuals(command.commit) for command in request.commands)
+    return isinstance(request, v1.CommitRequest) and (request.actual or bool(request.labels))
 
 
 class Caller:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._clock_offset_ms = 0
+        self._cluster_version = 0
 
     async def call(
         self, method: Method[Request, Response], request: Request, attempt_timeout: float = float("inf")
     ) -> Response:
         if not isinstance(request, method.request):
             raise TypeError(f"{method.path} takes a {method.request.__name__}")
+        if _has_actuals(request):
+            await self._require_actuals()
         # The caller's message gets no id, so that sending it again is a new command.
         message: Any = copy.deepcopy(request)
         if isinstance(message, v1.BatchRequest) and not message.atomic:
@@ -57,6 +68,13 @@ class Caller:
             return False
         command.request_id = uuid7(time.time_ns() // 1_000_000 + self._clock_offset_ms)
         return True
+
+    async def _require_actuals(self) -> None:
+        """An older node would ignore the fields, and make a plain commit."""
+        if self._cluster_version < ACTUALS_VERSION:
+            self._cluster_version = (await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())).cluster_version
+        if self._cluster_version < ACTUALS_VERSION:
+            raise Rejected(f"a commit of actual use needs cluster version {ACTUALS_VERSION}", "UPGRADE_REQUIRED")
 
     async def _synchronize_clock(self) -> None:
         answer = await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())

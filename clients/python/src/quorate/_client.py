@@ -66,11 +66,20 @@ class AsyncClient:
         return await self.call(rpc.Ledger.Reserve, request)
 
     async def commit(
-        self, hold_id: int, *lines: Line, close: bool = False, force: bool = False, **identity: Unpack[Identity]
+        self,
+        hold_id: int,
+        *lines: Line,
+        close: bool = False,
+        force: bool = False,
+        actual: bool = False,
+        labels: Mapping[str, str] | None = None,
+        **identity: Unpack[Identity],
     ) -> v1.CommitResponse:
-        """Commits `lines`, or everything, and gives back the rest."""
+        """Commits `lines`, or everything, and gives back the rest. `AsyncHold.commit` explains `actual`."""
         amounts = encode(v1.HoldAmount, lines)
-        request = v1.CommitRequest(hold_id=hold_id, lines=amounts, close=close, force=force, **identity)
+        request = v1.CommitRequest(
+            hold_id=hold_id, lines=amounts, close=close, force=force, actual=actual, labels=labels, **identity
+        )
         return await self.call(rpc.Ledger.Commit, request)
 
     async def release(self, hold_id: int, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:

@@ -1,6 +1,7 @@
 """A hold that renews itself. Only its reservation passes the circuit breaker: an open one must not cost a hold."""
 
 import asyncio
+from collections.abc import Mapping
 from typing import Self
 
 from . import rpc, v1
@@ -31,7 +32,7 @@ class AsyncHold:
         self._renewer: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
         self._is_entered = False
-        self._maybe_committed = False
+        self._skip_release = False
         # A renewal that raced with the commit would report a loss.
         self._lock = asyncio.Lock()
 
@@ -48,19 +49,34 @@ class AsyncHold:
             pass
         return self.lost is not None
 
-    async def commit(self, *lines: Line, close: bool = False, force: bool = False) -> v1.CommitResponse:
-        """Commits `lines`, or everything, and gives back the rest. What is committed outlives the block."""
+    async def commit(
+        self,
+        *lines: Line,
+        close: bool = False,
+        force: bool = False,
+        actual: bool = False,
+        labels: Mapping[str, str] | None = None,
+    ) -> v1.CommitResponse:
+        """Commits `lines`, or everything, and gives back the rest. What is committed outlives the block.
+
+        With `actual`, the lines and `labels` are the real use of the held call. They are charged above limits too, and
+        after the hold has expired.
+        """
         if not self.granted:
             raise Fault("the ledger has not granted this hold", "NOT_GRANTED") from self.outage
-        request = v1.CommitRequest(hold_id=self.id, lines=encode(v1.HoldAmount, lines), close=close, force=force)
+        request = v1.CommitRequest(
+            hold_id=self.id, lines=encode(v1.HoldAmount, lines), close=close, force=force, actual=actual, labels=labels
+        )
+        # If this commit fails, actual use can still be charged to an expired hold, but not to a released one.
+        self._skip_release |= actual
         async with self._lock:
             try:
                 response = await self._caller.call(rpc.Ledger.Commit, request)
             except (OutcomeUnknown, asyncio.CancelledError):
                 # A release could undo it. If it did not happen, the hold expires.
-                self._maybe_committed = True
+                self._skip_release = True
                 raise
-            self._maybe_committed = True
+            self._skip_release = True
             await self._stop_renewing()
         return response
 
@@ -81,7 +97,7 @@ class AsyncHold:
 
     async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
         await self._stop_renewing()
-        if not self.granted or self._maybe_committed:
+        if not self.granted or self._skip_release:
             return
         error = self.lost or await self._release()
         if error and raised is None:

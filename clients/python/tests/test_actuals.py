@@ -1,0 +1,43 @@
+from contextlib import suppress
+from decimal import Decimal
+
+import pytest
+from conftest import Cluster
+from scripted import GRANTED, ScriptedNode
+
+from quorate import Client, Line, Rejected, Usage, rpc, v1
+
+
+def test_actual_use_is_charged_once_after_the_hold_has_expired(cluster: Cluster) -> None:
+    scope = cluster.scope(cost_usd=1)
+    options = cluster.options | {"token": cluster.execute(f"gateway {scope}")["token"]}
+    used = [Line(scope, "input_tokens", 1_000_000), Line(scope, "output_tokens", 0)]
+    with Client(cluster.urls, **options) as client:
+        with client.hold(Line(scope, "output_tokens", 10), ttl=3, labels={"model": "small"}) as hold:
+            # Repeated, because the hold's own renewal may come in between.
+            while not hold.wait_lost(0.1):
+                with suppress(Rejected):
+                    client.renew(hold.id, 0.001)
+            assert hold.commit(*used, actual=True, labels={"model": "large"}).charged == "2.5"
+        with pytest.raises(Rejected) as repeat:
+            client.commit(hold.id, *used, actual=True)
+        assert repeat.value.reason == "HOLD_CLOSED"
+        assert client.usage(scope, "cost_usd") == Usage(used=Decimal("2.5"), held=0, limit=1, available=0)
+
+
+def test_actual_use_is_sent_only_at_version_14_and_its_hold_is_not_released_meanwhile(node: ScriptedNode) -> None:
+    times = [v1.GetTimeResponse(cluster_version=version) for version in (0, 13, 14)]
+    node.answers = {
+        "GetTime": times,
+        "Reserve": [GRANTED],
+        "Commit": [v1.CommitResponse()],
+        "Release": [v1.ReleaseResponse()],
+    }
+    line = Line("acme", "cost_usd", 1)
+    with pytest.raises(Rejected, match="version 14"), node.client.hold(line) as hold:
+        hold.commit(line, actual=True)
+    with pytest.raises(Rejected, match="version 14"):
+        node.client.call(rpc.Ledger.Batch, v1.BatchRequest(commands=[{"commit": {"actual": True}}]))
+    hold.commit(line, actual=True)
+    node.client.commit(8, line, actual=True)
+    assert {name: len(sent) for name, sent in node.requests.items()} == {"Reserve": 1, "GetTime": 3, "Commit": 2}
