@@ -130,7 +130,7 @@ step "suites" suites
 step "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "integrations" scripts/test-integrations.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
-step "Python client" scripts/clients/python.sh "$CARGO_TARGET_DIR/debug/quorate"
+step "Python client" scripts/clients/python.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
 step "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"
 if [[ -z $full ]]; then
     step "model, and simulation: 4 seeds, 2 of them twice" await_background

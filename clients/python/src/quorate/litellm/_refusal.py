@@ -1,0 +1,59 @@
+"""The answers to calls that are not admitted. They go to end users, so they name no scopes, figures or nodes."""
+
+import math
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from fastapi import HTTPException
+from litellm.router_utils.cooldown_handlers import mark_advisor_orchestration_failure
+
+from .. import Denied, QuorateError, Rejected
+from ._meter import logger
+from ._tokens import OUTPUT_LIMITS, PROMPT_FIELDS
+
+METERED_FIELDS = {"model", "n", "best_of", "stream", "stream_options", *OUTPUT_LIMITS, *PROMPT_FIELDS}
+
+
+class Refusal(HTTPException):
+    """Carries `answer` through the router as a 400, which it does not retry."""
+
+    def __init__(self, answer: HTTPException) -> None:
+        super().__init__(400, answer.detail)
+        self._answer = answer
+        # One user's empty budget must not cool a deployment down for all.
+        mark_advisor_orchestration_failure(self)
+
+    def reveal(self) -> None:
+        """In place, since some routes ignore the exception that a failure hook returns."""
+        self.status_code, self.headers = self._answer.status_code, self._answer.headers
+
+    def __str__(self) -> str:
+        return str(self.detail)
+
+
+def check_request(request: Mapping[str, Any]) -> None:
+    """Refuses the options with which a call would differ from the one that the hooks see."""
+    if "," in str(request.get("model")):
+        raise HTTPException(400, "several models in one request cannot be metered")
+    if isinstance(extra := request.get("extra_body"), dict) and (fields := METERED_FIELDS & extra.keys()):
+        raise HTTPException(400, f"extra_body must not set {', '.join(sorted(fields))}")
+
+
+def answer_to(error: QuorateError, model: str) -> HTTPException:
+    if isinstance(error, Denied):
+        return _too_many_requests(error)
+    if error.reason == "PRICE_REQUIRED":
+        return HTTPException(403, f"the model {model} has no price")
+    logger.warning("a call to %s was not admitted: %s", model, error)
+    if isinstance(error, Rejected):
+        return HTTPException(403, f"the quota ledger refused this call: {error.reason}")
+    return HTTPException(503, "the quota ledger is unavailable")
+
+
+def _too_many_requests(denial: Denied) -> HTTPException:
+    limits = {f"{quota.resource} per {quota.window}" if quota.window else quota.resource for quota in denial.blocking}
+    times = [quota.fits_at_ms or math.inf for quota in denial.blocking]
+    wait = max(times, default=math.inf) / 1000 - time.time()
+    headers = {"retry-after": str(max(math.ceil(wait), 1))} if wait < math.inf else None
+    return HTTPException(429, f"quota exceeded: {', '.join(sorted(limits))}", headers)

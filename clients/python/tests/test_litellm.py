@@ -1,0 +1,344 @@
+"""`quorate.litellm` in the real proxy, under a `gateway` key. The ledger must equal the model server's own count."""
+
+import json
+import os
+import subprocess
+import threading
+import uuid
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, replace
+from decimal import Decimal
+from http.client import HTTPConnection, HTTPResponse
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import pytest
+from conftest import Cluster
+from litellm_proxy import ENVIRONMENT, PATIENCE, START_PATIENCE, VENV, eventually, start_proxy
+from model_server import ModelServer
+
+from quorate import Client, Line, rpc, v1
+
+full = pytest.mark.full
+CHAT = "chat/completions"
+RESOURCES = ("input_tokens", "output_tokens", "cached_tokens")
+PER_MILLION = {"large": ("2.50", "10", "1.25"), "small": ("0.15", "0.60", "0.075")}
+# Of "user" and a prompt such as "mode wait", at four bytes a token.
+ESTIMATED_INPUT = 4
+
+
+@dataclass
+class User:
+    name: str
+    port: int
+    cluster: Cluster
+    admin: Client
+    models: ModelServer
+
+    @property
+    def scope(self) -> str:
+        return f"llm/{self.name}"
+
+    def create(self) -> None:
+        self.cluster.execute(f"quota {self.scope} cost_usd 1")
+        for resource in RESOURCES:
+            self.limit(resource, "1000000")
+
+    def limit(self, resource: str, amount: str, **policy: Any) -> None:
+        policy["limit"] = {"amount": amount}
+        self.admin.call(rpc.Quotas.SetQuota, v1.SetQuotaRequest(scope=self.scope, resource=resource, policy=policy))
+
+    @contextmanager
+    def send(self, mode: str = "plain", route: str = CHAT, **fields: Any) -> Iterator[HTTPConnection]:
+        prompt = f"mode {mode}"
+        body = {
+            "completions": {"prompt": prompt},
+            "images/generations": {"prompt": prompt},
+            "responses": {"input": prompt},
+            "embeddings": {"input": prompt},
+        }.get(route, {"messages": [{"role": "user", "content": prompt}], "max_tokens": 100})
+        headers = {"authorization": f"Bearer sk-{self.name}", "content-type": "application/json"}
+        # Callers choose this id, so all calls here share one.
+        headers["x-litellm-call-id"] = "same"
+        with closing(HTTPConnection("127.0.0.1", self.port, timeout=3 * PATIENCE)) as connection:
+            connection.request("POST", f"/v1/{route}", json.dumps({"model": "large", **body, **fields}), headers)
+            yield connection
+
+    def ask(self, *arguments: str, status: int = 200, **fields: Any) -> str:
+        with self.send(*arguments, **fields) as connection:
+            return read(connection.getresponse(), status)
+
+    def await_calls(self, count: int) -> None:
+        def check() -> None:
+            assert self.models.calls == count
+
+        eventually(check)
+
+    def assert_charged(self, tokens: Mapping[tuple[str, str], int] | None = None) -> None:
+        """Waits until nothing is held, and `tokens` are charged: by default those that the model server counted."""
+        expected = dict.fromkeys((*RESOURCES, "cost_usd"), Decimal(0))
+        for (model, resource), count in (self.models.tokens if tokens is None else tokens).items():
+            expected[resource] += count
+            expected["cost_usd"] += count * Decimal(PER_MILLION[model][RESOURCES.index(resource)]) / 10**6
+
+        def check() -> None:
+            usage = {resource: self.admin.usage(self.scope, resource) for resource in expected}
+            assert {resource: (u.used, u.held) for resource, u in usage.items()} == {
+                resource: (amount, 0) for resource, amount in expected.items()
+            }
+
+        eventually(check)
+
+
+def read(response: HTTPResponse, status: int = 200) -> str:
+    text = response.read().decode()
+    assert response.status == status, text
+    return text if status == 200 else json.loads(text)["error"]["message"]
+
+
+@pytest.fixture(scope="module")
+def models() -> Iterator[ModelServer]:
+    with ModelServer() as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def proxy(cluster: Cluster, models: ModelServer, tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+    cluster.execute("quota llm cost_usd 1000")
+    environment = cluster.environment | {"QUORATE_TOKEN": cluster.execute("gateway llm")["token"]}
+    with start_proxy(tmp_path_factory.mktemp("litellm"), models.url, environment) as port:
+        yield port
+
+
+@pytest.fixture
+def user(proxy: int, cluster: Cluster, client: Client, models: ModelServer) -> Iterator[User]:
+    """Has one dollar."""
+    models.reset()
+    user = User(uuid.uuid4().hex, proxy, cluster, client, models)
+    user.create()
+    yield user
+    models.proceed.set()
+
+
+def test_calls_streams_and_fallbacks_are_charged_and_failures_are_not(user: User) -> None:
+    user.ask("cached")
+    user.ask("empty")
+    user.ask("cached", stream=True, **{"no-log": True})
+    user.ask("fail", model="large-or-small")
+    user.ask("fail", status=500)
+    assert user.models.calls == 4
+    user.assert_charged()
+
+
+def test_a_call_without_room_or_price_never_reaches_the_model(user: User) -> None:
+    user.limit("cost_usd", "1", caps=["0.5/day"])
+    assert user.ask(max_tokens=25_000, n=2, status=429) == "quota exceeded: cost_usd per day"
+    assert user.ask(model="unpriced", status=403) == "the model unpriced has no price"
+    assert user.ask(max_tokens=-1, status=400) == "max_tokens must be a whole number above 0"
+    assert user.ask(model="small", extra_body={"model": "large"}, status=400) == "extra_body must not set model"
+    assert "several models" in user.ask(model="small,large", status=400)
+    assert "not metered" in user.ask("plain", "images/generations", status=403)
+    assert user.models.calls == 0
+    user.assert_charged()
+
+
+def test_a_caller_chooses_neither_the_scope_nor_the_hold(user: User) -> None:
+    other = replace(user, name=f"{user.name}-other")
+    other.create()
+    hold = user.admin.reserve(Line(other.scope, "cost_usd", 1)).hold_id
+    claims = {"user_api_key_user_id": other.name, "user_id": other.name, "scope": other.scope, "hold_id": hold}
+    for stream in (False, True):
+        user.ask(user=other.name, metadata=claims, litellm_metadata=claims, stream=stream)
+    user.ask("fail", fallbacks=[{"model": "small", "metadata": claims, "litellm_logging_obj": None}])
+    for name in ("", f"{other.name}/", ".."):
+        assert "no user_id" in replace(user, name=name).ask(user=other.name, status=403)
+    user.assert_charged()
+    user.admin.release(hold)
+    other.assert_charged({})
+
+
+@full
+@pytest.mark.parametrize("stream", [False, True])
+@pytest.mark.parametrize("model", ["large", "anthropic"])
+@pytest.mark.parametrize("route", [CHAT, "completions", "responses", "messages"])
+def test_each_api_is_metered_on_each_provider(user: User, route: str, model: str, stream: bool) -> None:
+    assert "three" in user.ask("cached", route, model=model, stream=stream)
+    user.assert_charged()
+    user.limit("cost_usd", "0")
+    assert "quota exceeded" in user.ask("plain", route, model=model, stream=stream, status=429)
+    assert user.models.calls == 1
+
+
+@full
+def test_an_embedding_holds_no_output(user: User) -> None:
+    user.limit("output_tokens", "0")
+    user.ask("empty", "embeddings")
+    user.assert_charged({("large", "input_tokens"): 9})
+
+
+@full
+@pytest.mark.parametrize("stream", [False, True])
+def test_an_answer_from_the_cache_of_the_proxy_costs_the_same(user: User, stream: bool) -> None:
+    asked = 0
+    while user.models.calls == asked < 20:
+        user.ask(user.name, cache={"use-cache": True}, stream=stream)
+        asked += 1
+    assert user.models.calls == asked - 1
+    user.assert_charged({("large", "input_tokens"): 9 * asked, ("large", "output_tokens"): 3 * asked})
+
+
+@full
+@pytest.mark.parametrize(
+    ("route", "model"), [*product([CHAT, "responses"], ["large", "anthropic"]), ("messages", "anthropic")]
+)
+def test_a_hang_up_pays_for_the_streamed_tokens(user: User, route: str, model: str) -> None:
+    with user.send("stall", route, model=model, stream=True) as connection:
+        assert any(b"three" in line for line in connection.getresponse())
+    if model == "large" and route != CHAT:
+        # LiteLLM reads a stream of the Responses API to its end.
+        user.models.proceed.set()
+    user.assert_charged()
+
+
+@full
+@pytest.mark.parametrize(("route", "estimate"), [("completions", (3, 4096)), ("messages", (ESTIMATED_INPUT, 100))])
+def test_an_unreported_hang_up_costs_the_estimate(user: User, route: str, estimate: tuple[int, int]) -> None:
+    def collected() -> None:
+        replace(user, name="").ask(status=403)
+        assert user.admin.usage(user.scope, "cost_usd").used
+
+    with user.send("stall", route, stream=True) as connection:
+        assert any(b"three" in line for line in connection.getresponse())
+    eventually(collected)
+    user.assert_charged({("large", "input_tokens"): estimate[0], ("large", "output_tokens"): estimate[1]})
+
+
+@full
+@pytest.mark.parametrize("stream", [False, True])
+def test_a_hang_up_before_the_answer_is_charged(user: User, stream: bool) -> None:
+    with user.send("wait", stream=stream):
+        user.await_calls(1)
+    user.models.proceed.set()
+    user.assert_charged()
+
+
+@full
+def test_a_broken_stream_pays_for_its_tokens_or_falls_back_before_the_first(user: User) -> None:
+    assert "broken" in user.ask("break", stream=True)
+    assert "three" in user.ask("abort", model="large-or-small", stream=True)
+    user.assert_charged()
+
+
+@full
+def test_unknown_use_costs_the_estimate_and_a_timeout_its_prompt(user: User) -> None:
+    user.ask("silent")
+    user.ask("wait", timeout=0.5, status=408)
+    user.assert_charged({("large", "input_tokens"): 2 * ESTIMATED_INPUT, ("large", "output_tokens"): 100})
+
+
+@full
+def test_a_fallback_needs_room_at_its_own_price(user: User) -> None:
+    user.ask("fail-small", model="small-or-large", max_tokens=100_000, status=500)
+    assert user.models.calls == 0
+    user.ask("fail-small", model="small-or-large", stream=True)
+    user.ask(model="large-or-small", max_tokens=100_000)
+    assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 3]
+    user.assert_charged()
+
+
+@full
+def test_a_rate_gets_unused_tokens_back_and_its_denials_cool_no_deployment_down(user: User) -> None:
+    user.limit("output_tokens", "1000", rate="106/720h", rate_refund=True)
+    for _ in range(3):
+        user.ask(model="small")
+        user.assert_charged()
+    for _ in range(20):
+        with user.send(model="small") as connection:
+            response = connection.getresponse()
+            assert read(response, 429) == "quota exceeded: output_tokens"
+            # Three tokens are missing.
+            assert int(response.headers["retry-after"]) // 3600 == 3 * 720 // 106
+    user.ask(model="small", max_tokens=97)
+
+
+@full
+def test_of_50_calls_that_race_for_the_last_dollar_only_those_with_room_pass(user: User) -> None:
+    def ask() -> int:
+        # Its estimate is $0.10.
+        with user.send("wait", max_tokens=9999) as connection:
+            return connection.getresponse().status
+
+    def all_are_decided() -> None:
+        assert sum(call.done() for call in calls) + user.models.calls == 50
+
+    with ThreadPoolExecutor(50) as pool:
+        calls = [pool.submit(ask) for _ in range(50)]
+        eventually(all_are_decided)
+        held = user.admin.usage(user.scope, "cost_usd").held
+        user.models.proceed.set()
+    assert (held, Counter(call.result() for call in calls)) == (1, {200: 10, 429: 40})
+    user.assert_charged()
+
+
+@full
+def test_no_charge_is_lost_when_the_leader_is_killed(user: User) -> None:
+    with ThreadPoolExecutor(20) as pool:
+        calls = [pool.submit(user.ask, "wait", stream=stream) for stream in [False, True] * 5]
+        user.await_calls(10)
+        user.cluster.execute("kill-leader")
+        user.models.proceed.set()
+        calls += [pool.submit(user.ask) for _ in range(10)]
+    user.cluster.execute("restart")
+    assert ["three" in call.result() for call in calls] == [True] * 20
+    user.assert_charged()
+
+
+@full
+def test_a_consumer_key_admits_nothing_and_a_call_may_outlive_its_hold(user: User, tmp_path: Path) -> None:
+    def quorate(*arguments: str) -> Any:
+        command = [os.environ["QUORATE_BIN"], "--output", "json", *arguments]
+        return json.loads(subprocess.check_output(command, env=user.cluster.environment))
+
+    token = quorate("auth", "key", "create", user.name, "--role", "consumer", "--scope", "llm")["token"]
+    environment = user.cluster.environment | {"QUORATE_TOKEN": token, "QUORATE_LITELLM_TTL_SECONDS": "1"}
+    with start_proxy(tmp_path, user.models.url, environment) as user.port:
+        assert user.ask(status=403) == "the quota ledger refused this call: PERMISSION_DENIED"
+        quorate("auth", "grant", user.name, "gateway", "llm")
+        with user.send("wait") as connection:
+            user.await_calls(1)
+            user.assert_charged({})
+            user.models.proceed.set()
+            read(connection.getresponse())
+        user.assert_charged()
+
+
+@full
+def test_an_outage_admits_nothing_and_delays_the_charge(user: User) -> None:
+    with user.send("wait") as connection:
+        user.await_calls(1)
+        user.cluster.execute("kill-all")
+        try:
+            user.models.proceed.set()
+            read(connection.getresponse())
+            assert user.ask(status=503) == "the quota ledger is unavailable"
+        finally:
+            user.cluster.execute("restart")
+    assert user.models.calls == 1
+    user.assert_charged()
+
+
+@full
+@pytest.mark.parametrize(
+    ("name", "value"), [("ENDPOINTS", ""), ("LITELLM_SCOPE", "llm/{end_user_id}"), ("LITELLM_TTL_SECONDS", "0")]
+)
+def test_a_bad_setting_is_named_at_the_start(cluster: Cluster, name: str, value: str) -> None:
+    command = [VENV / "bin/python", "-c", "import quorate.litellm"]
+    env = ENVIRONMENT | cluster.environment | {f"QUORATE_{name}": value}
+    result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=START_PATIENCE, check=False)
+    assert f"ValueError: QUORATE_{name} is " in result.stderr
