@@ -48,6 +48,9 @@ export const drift = (scope: string) => pager<api.Drift>("/drift", "drifts", { s
 
 export const prices = (scope: string) => pager<api.Price>("/prices", "prices", { scope });
 
+export const credits = ({ scope, resource }: api.QuotaName) =>
+  pager<api.Credit>(`/scopes/${encodeURIComponent(scope)}/credits`, "credits", { resource });
+
 export const bookings = (filter: { scope: string; resource: string; from: string; to: string }) =>
   pager<api.Booking>("/bookings", "bookings", filter);
 

@@ -17,7 +17,7 @@ export type Time = string;
 
 export type QuotaStatus = "active" | "locked" | "exceeded";
 export type Rule =
-  "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit" | "period_limit" | "rate" | "booked" | "hidden";
+  "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit" | "period_limit" | "rate" | "booked" | "hidden" | "cap";
 export type Enforcement = "enforce" | "warn" | "shadow" | "off";
 export type OnReduce = "refuse" | "freeze" | "drain";
 export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark" | "cost_alert";
@@ -87,9 +87,13 @@ export interface Quota {
   carry_overage: boolean;
   rate?: string;
   rate_burst?: Amount;
+  rate_refund: boolean;
+  caps: string[];
   autoscale?: Autoscale;
   current_period?: CurrentPeriod;
   bucket?: TokenBucket;
+  cap_windows: CapWindow[];
+  credits?: CreditBalance;
   accruing?: Amount;
   used: Amount;
   held: Amount;
@@ -126,6 +130,8 @@ export interface Policy {
   carry_overage: boolean;
   rate: string;
   rate_burst: Amount;
+  rate_refund: boolean;
+  caps: string[];
   autoscale?: Autoscale;
 }
 
@@ -141,10 +147,51 @@ export interface TokenBucket {
   full_at?: Time;
 }
 
+export interface CapWindow {
+  window: string;
+  limit: Amount;
+  used: Amount;
+  available: Amount;
+  end?: Time;
+}
+
+export interface CreditBalance {
+  balance: Amount;
+  paid: Amount;
+  debt: Amount;
+}
+
+export interface Credit {
+  name: string;
+  state?: "pending" | "active" | "expired" | "voided";
+  priority: number;
+  until?: Time;
+  issued: Amount;
+  spent: Amount;
+  pinned: Amount;
+  left: Amount;
+  lapsed: Amount;
+  voided: Amount;
+}
+
+export interface CreditTerms {
+  name: string;
+  amount: Amount;
+}
+
+export interface PriceSet {
+  resource: string;
+  scope: string;
+  budget: string;
+  amount?: Amount;
+  labels: Record<string, string>;
+}
+
 export interface GetCostReportResponse {
   rows: CostRow[];
   total: Amount;
   omitted_cost?: Amount;
+  credits_paid: Amount;
   period?: CostProjection;
 }
 
@@ -168,6 +215,8 @@ export interface Price {
   into: string;
   amount?: Amount;
   per_hour: boolean;
+  labels: Record<string, string>;
+  required?: boolean;
   effective_at?: Time;
   current: boolean;
 }
@@ -322,6 +371,7 @@ export interface Blocking {
   waiting_can_help: boolean;
   fits_at?: Time;
   booking_ids: number[];
+  window: string;
 }
 
 export interface Rejection {
@@ -375,6 +425,14 @@ export interface Event {
   quota_scheduled?: { item?: Scheduled };
   override_switched?: { active: boolean; limit?: string };
   clock_ended?: { clock?: "grace" | "burst" };
+  consumed?: { lines: HoldLine[]; origin?: HoldOrigin };
+  itemization?: { hold_id: number };
+  price_set?: PriceSet;
+  price_listed?: PriceSet;
+  credit_added?: CreditTerms;
+  credit_activated?: CreditTerms;
+  credit_lapsed?: CreditTerms;
+  credit_voided?: CreditTerms;
   quota_transferred?: { amount: Amount };
   template_put?: { name: string; version: number };
   template_applied?: { path: string; template: string; version: number };

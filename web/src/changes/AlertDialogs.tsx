@@ -17,6 +17,7 @@ const KINDS = Object.entries({
   denials: "Denials",
   forecast: "Forecast to run out",
   anomaly: "Anomaly",
+  balance: "Low credit balance",
 });
 const SEVERITIES = Object.keys(SEVERITY_TONES).map((name): [string, string] => [name, words(name)]);
 /** The kinds that have a window instead of percentages, with its default. */
@@ -41,11 +42,14 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
   const [chosen, setChosen] = useState(alert?.channels ?? []);
   const within = WINDOWS[text("kind")];
   const counts = text("kind") === "denials";
+  const isBalance = text("kind") === "balance";
+  const byPercent = !within && !isBalance;
   // The node refuses a field that the kind does not use.
   const change = putAlert({
     ...body("scope", "name", "kind", "resource", "message"),
-    ...(within ? body("within", "severity") : body("warning_percent", "critical_percent", "hysteresis_percent")),
-    ...(counts && body("count")),
+    ...(byPercent ? body("warning_percent", "critical_percent", "hysteresis_percent") : body("severity")),
+    ...(within && body("within")),
+    ...((counts || isBalance) && body("count")),
     channels: chosen,
   });
   return (
@@ -70,10 +74,10 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
         {select("kind", "Kind", KINDS)}
         {field("resource", "Resource", "all")}
       </div>
-      {within ? (
+      {!byPercent ? (
         <div class="fields">
           {counts && field("count", "Count", "1")}
-          {field("within", "Within", within)}
+          {within ? field("within", "Within", within) : field("count", "Below", "1")}
           {select("severity", "Severity", SEVERITIES)}
         </div>
       ) : (

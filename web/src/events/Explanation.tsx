@@ -12,6 +12,7 @@ const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
   burst_ended: ["limit", "Its burst time was used up."],
   soft_limit: ["soft limit", "Its grace period was over."],
   period_limit: ["period limit"],
+  cap: ["cap"],
   rate: ["rate's burst", "Used stands for the tokens that were missing from its bucket."],
   booked: ["limit", "Bookings need the room while the hold would live."],
 };
@@ -65,7 +66,8 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
       </span>
       <p class="muted">
         {amount(blocking.used)} used + {amount(blocking.held)} held + {amount(blocking.requested)} requested is over the{" "}
-        {rule} of {amount(blocking.limit)}. {why}{" "}
+        {rule} of {amount(blocking.limit)}
+        {blocking.window && `/${blocking.window}`}. {why}{" "}
         {blocking.booking_ids.length > 0 && `In the way: booking ${blocking.booking_ids.join(", ")}. `}
         <Outlook blocking={blocking} at={at} />
       </p>

@@ -1,7 +1,7 @@
 import { Fragment } from "preact";
-import type { Event, Scheduled } from "../api/types";
+import type { Event, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
-import { amount, count, dateTime } from "../lib/format";
+import { amount, count, dateTime, labelText } from "../lib/format";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
@@ -30,6 +30,15 @@ export function Summary({ event }: { event: Event }) {
           at {scopes}
           {forced && ", forced"}
         </span>
+      </>
+    );
+  }
+  if (event.consumed && event.itemization?.hold_id) {
+    const { lines, origin } = event.consumed;
+    return (
+      <>
+        <Owner id={event.itemization.hold_id} job={origin?.job} />: used{" "}
+        {lines.map(describeLine).join(", ") || "nothing"}
       </>
     );
   }
@@ -99,6 +108,8 @@ function describeReturn({ touched }: Event): string {
 
 function subjectOf(event: Event): string | undefined {
   if (event.access_changed) return describeAccess(event.access_changed);
+  const price = event.price_set ?? event.price_listed;
+  if (price) return `${describePrice(price, Boolean(event.price_listed))} in ${price.scope || "every tree"}`;
   if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
   if (event.resource_updated) return `${event.resource_updated.resource}: ${event.resource_updated.decimals} decimals`;
   if (event.operation_recorded) {
@@ -115,7 +126,15 @@ function subjectOf(event: Event): string | undefined {
   );
 }
 
+function describePrice({ resource, budget, amount: price, labels }: PriceSet, isListed: boolean): string {
+  const only = labelText(labels);
+  if (isListed && !only) return `${resource}: a price is ${price ? "required" : "optional"}`;
+  return `${resource}${only && ` (${only})`}: ${price ? `${amount(price)} ${budget}` : "inherit"}`;
+}
+
 function quotaDetail(event: Event): string | undefined {
+  const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
+  if (credit) return `${credit.name} of ${amount(credit.amount)}`;
   if (event.quota_set) return describePolicy(event.quota_set.policy, event.quota_set.previous);
   if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item);
   if (event.quota_transferred) return amount(event.quota_transferred.amount);

@@ -5,7 +5,16 @@ import { quotaId } from "../lib/encoding";
 import { amount, words } from "../lib/format";
 
 /** The fields of an event beside its body. Whatever else is there names its kind, also one that is newer than this list. */
-const ENVELOPE = new Set(["touched", "part", "command", "batch", "cost", "broken_booking_ids", "groups"]);
+const ENVELOPE = new Set([
+  "touched",
+  "part",
+  "command",
+  "batch",
+  "cost",
+  "itemization",
+  "broken_booking_ids",
+  "groups",
+]);
 
 export function kindOf(event: Event): string {
   return (
@@ -43,7 +52,7 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   const kind = kindOf(event);
   if (["quota_locked", "clock_ended", "schedule_failed", "time_refused", "budget_exhausted"].includes(kind))
     return [words(kind), "warning"];
-  return [words(kind), /^(quota|template|override|access|rule|limit|alert)_/.test(kind) ? "info" : "neutral"];
+  return [words(kind), /^(quota|template|override|access|rule|limit|alert|credit)_/.test(kind) ? "info" : "neutral"];
 }
 
 export function describeLine({ used, held, resource }: HoldLine): string {

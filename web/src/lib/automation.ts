@@ -33,6 +33,7 @@ export function describeCondition(alert: Alert): string {
     grace: `${severity} when a grace ends within ${within}`,
     denials: `${severity} at ${plural(alert.count, "denial")} in ${within}`,
     forecast: `${severity} when forecast to run out within ${within}`,
+    balance: `${severity} when a credit balance is below ${count(alert.count)}`,
     anomaly: `${severity} at an anomaly in the last ${within}`,
   }[alert.kind ?? "utilization"];
   return alert.resource ? `${alert.resource}: ${condition}` : condition;

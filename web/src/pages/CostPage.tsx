@@ -7,7 +7,7 @@ import { Empty, List, Loaded } from "../components/States";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
 import { now } from "../lib/clock";
-import { amount, cents, dateTime, words } from "../lib/format";
+import { amount, cents, dateTime, words, labelText } from "../lib/format";
 
 const GROUPS = ["scope", "resource", "consumer", "label"].map((name): [string, string] => [name, words(name)]);
 const SPANS: [string, string][] = [
@@ -50,10 +50,17 @@ function Report({ scope, by }: { scope: string; by: string }) {
   const report = useQuery([scope, group, days], (signal) => cost(scope, { by: group, from: from() }, signal));
   return (
     <Loaded query={report}>
-      {({ rows, total, omitted_cost, period }) => (
+      {({ rows, total, credits_paid, omitted_cost, period }) => (
         <>
           {period && <Projection period={period} />}
-          <Card title="Report" aside={<strong>Total {amount(total)} USD</strong>}>
+          <Card
+            title="Report"
+            aside={
+              <strong>
+                Total {amount(total)} USD{Number(credits_paid) > 0 && `; credits paid ${amount(credits_paid)}`}
+              </strong>
+            }
+          >
             {rows.length === 0 ? (
               <Empty>Nothing was charged in this time.</Empty>
             ) : (
@@ -132,10 +139,16 @@ function Prices({ scope }: { scope: string }) {
             {items.map((price, index) => (
               <tr key={index}>
                 <th scope="row">
-                  <code>{price.resource}</code>
+                  <code>{price.resource}</code> <span class="muted">{labelText(price.labels)}</span>
                 </th>
                 <td>{price.scope || "Everywhere"}</td>
-                <td class="number">{amount(price.amount ?? "inherit")}</td>
+                <td class="number">
+                  {price.required === undefined
+                    ? amount(price.amount ?? "inherit")
+                    : price.required
+                      ? "required"
+                      : "optional"}
+                </td>
                 <td>
                   <code>{price.into}</code> per unit{price.per_hour && " and hour"}
                 </td>

@@ -35,6 +35,7 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
       ],
     },
   ],
+  ["credits", { title: "Credits", kinds: ["credit_added", "credit_activated", "credit_lapsed", "credit_voided"] }],
   ["rules", { title: "Rules", kinds: ["rule_put", "rule_deleted", "rule_applied"] }],
   ["autoscaling", { title: "Autoscaling", kinds: ["limit_scaled"] }],
   [

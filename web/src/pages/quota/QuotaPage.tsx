@@ -13,7 +13,9 @@ import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { amount, obtainable, percent } from "../../lib/format";
 import { BurnDown } from "./BurnDown";
+import { Caps } from "./Caps";
 import { Clocks } from "./Clocks";
+import { Credits } from "./Credits";
 import { OverTime } from "./OverTime";
 import { History, Holders, Holds, LimitsAbove, PolicyCard, RecentDenials } from "./panels";
 import { UsageCard } from "./UsageCard";
@@ -105,12 +107,14 @@ function Details({ quota }: { quota: Quota }) {
         </div>
         <div class="stack">
           <OverTime quota={quota} />
+          <Caps windows={quota.cap_windows} />
           <Clocks quota={quota} />
           <Holders name={name} />
           <LimitsAbove name={name} />
           <PolicyCard quota={quota} />
         </div>
       </div>
+      {quota.credits && <Credits name={name} sum={quota.credits} />}
       <Holds name={name} />
       {hasEvents && <History name={name} />}
     </>
