@@ -42,6 +42,7 @@ mod hostile;
 mod http;
 mod insight;
 mod installs;
+mod invoices;
 mod keys;
 mod kills;
 mod load;

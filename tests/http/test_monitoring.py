@@ -32,7 +32,7 @@ QUOTAS = [
     ("acme/ml/training", "memory_gb", "inherit"),
     ("acme/ml/training/nightly", "memory_gb", "0"),
 ]
-TIMING = {"api_calls": {"period": "year", "rate": "5/1s"}}
+TIMING = {"api_calls": {"period": "year", "rate": "5/1s", "caps": ["9/day"]}}
 ROUNDS = 2
 
 # After all rounds, by scope, resource and kind.
@@ -81,6 +81,9 @@ def prometheus(tmp_path_factory, nodes):
 
         for scope, kind in SCOPES.items():
             nodes[0].call("POST", "/api/v1/scopes", {"path": scope, "kind": kind})
+        # A credit needs a limit, and outlasts it.
+        nodes[0].call("PUT", "/api/v1/scopes/acme/quotas/api_calls", {"policy": {"limit": "0"}})
+        nodes[0].call("POST", "/api/v1/scopes/acme/quotas/api_calls/credits", {"name": "trial", "amount": "7"})
         for scope, resource, limit in QUOTAS:
             path = f"/api/v1/scopes/{quote(scope, safe='')}/quotas/{resource}"
             nodes[0].call("PUT", path, {"policy": {"limit": limit} | TIMING.get(resource, {})})
@@ -222,6 +225,9 @@ def test_every_node_exports_the_same_quota_gauges_and_its_own_counters(nodes, pr
         "quota_limit": LIMITS,
         "quota_utilization": UTILIZATION,
         "quota_violations_total": denials,
+        "quota_cap_available": {"acme api_calls organization": 9},
+        "quota_credit_balance": {"acme api_calls organization": 7},
+        "quota_credit_debt": {"acme api_calls organization": 0},
         "quota_rate_tokens": {"acme api_calls organization": 5},
         "quota_period_end_timestamp_seconds": {"acme api_calls organization": POSITIVE},
     }
@@ -236,7 +242,7 @@ def test_every_node_exports_the_same_quota_gauges_and_its_own_counters(nodes, pr
         assert values("quota_check_duration_seconds_count") == {"": ROUNDS}
         assert values("quorate_info", "cluster_name", "node_id") == {f"monitored {node.id}": 1}
         commands = {outcome: count for outcome, count in values("quorate_commands_total", "outcome").items() if count}
-        created = len(SCOPES) + len(QUOTAS) if node is nodes[0] else 0
+        created = len(SCOPES) + len(QUOTAS) + 2 if node is nodes[0] else 0
         assert commands == {"applied": created + 3 * ROUNDS, "denied": 2 * ROUNDS, "rejected": ROUNDS}
         reads = values("quorate_reads_total", "source")
         assert reads["replica"] == 2 * ROUNDS

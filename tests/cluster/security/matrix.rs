@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use super::api::{Answer, RPCS, Way};
 use super::*;
 
-const ROLES: [&str; 5] = ["consumer", "viewer", "auditor", "manager", "admin"];
+const ROLES: [&str; 7] = ["consumer", "viewer", "auditor", "manager", "admin", "gateway", "billing"];
 
 const OWN: &str = "org/own";
 const OTHER: &str = "org/other";
@@ -79,6 +79,7 @@ impl Place {
             ("$GROUP", "group:old"),
             ("$RULE", "bots"),
             ("$ALERT", "full"),
+            ("$CREDIT", "trial"),
             ("$TENANT", self.tenant),
             ("$NUMBER", &self.number.to_string()),
             ("$HOLD", &self.hold.to_string()),
@@ -105,7 +106,7 @@ impl Place {
             {"set_quota": {"scope": "$TEAM", "resource": "api_calls", "policy": {"limit": "100"}}},
             {"consume": {"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "5"}]}}
         ]"#;
-        const EXTRAS: [(&str, &str, &str); 10] = [
+        const EXTRAS: [(&str, &str, &str); 11] = [
             ("$HOLD", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000}"#),
             ("$OWN_KEY", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000, "key": "$OWN_KEY"}"#),
             (
@@ -126,6 +127,11 @@ impl Place {
                 r#"{"rule": {"scope": "$TEAM", "name": "$RULE", "kind": "bot", "template": "small"}}"#,
             ),
             ("$ALERT", "PutAlert", r#"{"alert": {"scope": "$TEAM", "name": "$ALERT"}}"#),
+            (
+                "$CREDIT",
+                "AddCredit",
+                r#"{"scope": "$TEAM", "resource": "api_calls", "name": "$CREDIT", "amount": "5"}"#,
+            ),
             ("$ROLE", "PutRole", r#"{"name": "$ROLE", "permissions": ["view"]}"#),
             (
                 "$RESOURCE",

@@ -6,6 +6,7 @@
 //! | `matrix`, `matrix.txt` | every operation, by every kind of caller |
 //! | `tenants` | a tenant's answers do not depend on its neighbour |
 //! | `figures` | a figure is the same on every interface, and gives no hidden limit away |
+//! | `billing` | actual use, caps and credits under the roles `gateway` and `billing` |
 //! | `past` | what a tenant reads of the past |
 //! | `streams` | watches and streams of commands while identities change |
 //! | `limits` | limits per principal; failed sign-ins |
@@ -16,6 +17,7 @@
 
 pub mod api;
 mod audit;
+mod billing;
 mod figures;
 mod insight;
 mod keys;
