@@ -21,18 +21,25 @@ static_resources:
                       domains: ["*"]
                       routes:
                         - match: {prefix: /llm/}
-                          route: {cluster: backend}
+                          route: {cluster: backend, timeout: 600s}
                           typed_per_filter_config:
                             envoy.filters.http.ratelimit:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
                               rate_limits:
-                                # Before the request: is a token left?
-                                - actions: &tokens
+                                # Before the request: one call and an estimate of its tokens, both or neither.
+                                - actions:
+                                    - generic_key: {descriptor_key: meter, descriptor_value: calls}
+                                    - &tenant
+                                      request_headers: {header_name: x-tenant, descriptor_key: tenant, skip_if_absent: true}
+                                - actions:
+                                    - generic_key: {descriptor_key: meter, descriptor_value: estimate}
+                                    - *tenant
+                                  hits_addend: {number: &estimate "1000"}
+                                # After the response: the backend's count corrects the estimate, which stands without one.
+                                - actions:
                                     - generic_key: {descriptor_key: meter, descriptor_value: tokens}
-                                    - request_headers: {header_name: x-tenant, descriptor_key: tenant, skip_if_absent: true}
-                                  hits_addend: {number: 0}
-                                # After the response: the cost that the backend reports.
-                                - actions: *tokens
+                                    - *tenant
+                                    - generic_key: {descriptor_key: estimate, descriptor_value: *estimate}
                                   hits_addend: {format: "%RESP(x-tokens-used)%"}
                                   apply_on_stream_done: true
                         - match: {prefix: /}

@@ -3,7 +3,7 @@
 import itertools
 import json
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPResponse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -15,15 +15,25 @@ from harness import PATIENCE, ROOT, TOOLS, eventually, running
 from nodes import Nodes, free_address, listening
 
 RULES = (ROOT / "deploy/envoy/rules.toml").read_text()
-TOKENS_USED = 600
+ESTIMATE = 1000
 
 
 class Backend(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_GET(self) -> None:
+        """A path ends with the tokens to report, `stream` or `hang`."""
+        ending = self.path.rsplit("/", 1)[1]
+        if ending == "hang":
+            self.rfile.read()
+            return
         self.send_response(200)
-        self.send_header("x-tokens-used", str(TOKENS_USED))
+        if ending == "stream":
+            self.send_header("transfer-encoding", "chunked")
+            self.end_headers()
+            self.wfile.write(b"9\r\ndata: a\n\n\r\n0\r\n\r\n")
+            return
+        self.send_header("x-tokens-used", ending)
         self.send_header("content-length", "0")
         self.end_headers()
 
@@ -71,6 +81,9 @@ class Envoy:
 
     def get(self, tenant: str | bytes | None, path: str = "/", hits: int = 1) -> HTTPResponse:
         headers = {"x-hits": str(hits)} | ({} if tenant is None else {"x-tenant": tenant})
+        return self.send(path, headers)
+
+    def send(self, path: str, headers: Mapping[str, str | bytes]) -> HTTPResponse:
         with closing(HTTPConnection(self.address, timeout=PATIENCE)) as connection:
             connection.request("GET", path, headers=headers)
             response = connection.getresponse()
@@ -78,9 +91,12 @@ class Envoy:
             return response
 
     def ask(self, tenant: str | bytes | None, path: str = "/", hits: int = 1) -> int | str:
-        """The reason of a 429, or else the status."""
-        response = self.get(tenant, path, hits)
-        return response.headers["quorate-denial"] if response.status == 429 else response.status
+        return outcome(self.get(tenant, path, hits))
+
+
+def outcome(response: HTTPResponse) -> int | str:
+    """The reason of a 429, or else the status."""
+    return response.headers["quorate-denial"] if response.status == 429 else response.status
 
 
 @contextmanager

@@ -1,6 +1,7 @@
 """The rate limit service, through a real Envoy."""
 
 import base64
+import hashlib
 import json
 import re
 import shlex
@@ -8,16 +9,17 @@ import threading
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from datetime import UTC, datetime, timedelta
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
 import pytest
 import requests
 import yaml
-from envoy import RULES, TOKENS_USED, Envoy, start_envoy
-from guide import blocks, run_guide
+from envoy import ESTIMATE, RULES, Envoy, outcome, start_envoy
+from guide import blocks, run_guide, run_script
 from harness import PATIENCE, PROGRAM, ROOT, eventually
 from nodes import Nodes, execute, isolated_env, start_nodes
 
@@ -129,6 +131,19 @@ def test_headers_show_the_tightest_limit_and_its_reset(ledger: Nodes, envoy: Env
     assert envoy.get("vast").headers["x-ratelimit-remaining"] == str(2**32 - 1)
 
 
+def test_headers_show_a_cap(ledger: Nodes, envoy: Envoy) -> None:
+    budget(ledger, "api/capped", "50 --cap 2/year")
+    first, _, denied = (envoy.get("capped").headers for _ in range(3))
+    assert (first["x-ratelimit-limit"], first["x-ratelimit-remaining"]) == (f"2, 2;w={365 * 86_400}", "1")
+    assert (denied["quorate-denial"], denied["x-ratelimit-remaining"]) == ("DENIED", "0")
+    now = datetime.now(UTC)
+    reset = (datetime(now.year + 1, 1, 1, tzinfo=UTC) - now).total_seconds()
+    for seconds in [first["x-ratelimit-reset"], denied["x-ratelimit-reset"], denied["retry-after"]]:
+        assert int(seconds) == pytest.approx(reset, abs=600)
+    budget(ledger, "other/capped", "9")
+    assert call(ledger, entries("other", "capped"), entries("calls", "capped")) == ["OVER_LIMIT", "OK", "OVER_LIMIT"]
+
+
 def test_a_bad_value_is_denied_without_a_command(ledger: Nodes, envoy: Envoy) -> None:
     budget(ledger, "api/team", "9")
     budget(ledger, "api/team/ann", "9")
@@ -179,21 +194,6 @@ def test_hits_are_spent_checked_and_refunded(ledger: Nodes, envoy: Envoy) -> Non
     assert used(ledger, "api/hits") == 8
 
 
-def test_tokens_are_charged_after_the_response_even_above_the_limit(
-    ledger: Nodes, envoy: Envoy, tmp_path: Path
-) -> None:
-    def charged(calls: int) -> None:
-        assert used(ledger, "api/acme", "llm_tokens") == calls * TOKENS_USED
-
-    ledger.run("scope", "create", "api/acme")
-    run_guide(GUIDE, ledger.env, tmp_path, "tokens")
-    for calls in [1, 2]:
-        assert envoy.ask("acme", "/llm/chat") == 200
-        eventually(charged, calls)
-    assert envoy.ask("acme", "/llm/chat") == envoy.ask("acme", "//llm/chat") == "DENIED"
-    charged(2)
-
-
 def test_descriptors_are_charged_all_or_none(ledger: Nodes, envoy: Envoy) -> None:
     budget(ledger, "api/both", "9")
     budget(ledger, "other/both", "1")
@@ -221,34 +221,199 @@ def test_a_shadow_quota_is_charged_and_not_shown(ledger: Nodes, envoy: Envoy) ->
     assert used(ledger, "api/watched") == 5
 
 
-def test_a_closed_cluster_confines_envoy_to_its_grant(tmp_path: Path) -> None:
-    prod = tmp_path / "prod"
-    execute([PROGRAM, "cluster", "new", "--nodes", "127.0.0.1", "-o", prod], isolated_env(tmp_path))
+def token_in(text: str) -> str:
+    return re.findall(r"qrt_[0-9a-f]{64}", text)[0]
+
+
+def closed_node(directory: Path, config: str, stack: ExitStack) -> Nodes:
+    prod = directory / "prod"
+    execute([PROGRAM, "cluster", "new", "--nodes", "127.0.0.1", "-o", prod], isolated_env(directory))
     first = re.findall(r"(?m)^first_token_hash.*", (prod / "node1/quorate.toml").read_text())[0]
-    config = (
-        f'[auth]\n{first}\n[tls]\ncertificate = "prod/node1/node.pem"\nkey = "prod/node1/node.key"\npeers = "off"\n'
-    )
-    config += "[envoy]\nallow_unmatched = true\n"
-    create_key, metadata, tls = blocks(GUIDE, "closed")
+    tls = '[tls]\ncertificate = "prod/node1/node.pem"\nkey = "prod/node1/node.key"\npeers = "off"\n'
+    nodes = Nodes(directory, 1, f"[auth]\n{first}\n{tls}{config}", stack)
+    nodes.env |= {"QUORATE_TOKEN": token_in((prod / "admin.toml").read_text()), "QUORATE_CA_CERT": f"{prod}/ca.pem"}
+    nodes.start()
+    nodes.run("cluster", "init")
+    return nodes
 
-    def token_in(text: str) -> str:
-        return re.findall(r"qrt_[0-9a-f]{64}", text)[0]
 
+def closed_envoy(nodes: Nodes, token: str) -> Envoy:
     def close(envoy: Envoy) -> None:
+        _, metadata, tls = blocks(GUIDE, "closed")
         add_routes(envoy)
+        envoy.add_route("/clients", *yaml.safe_load(blocks(GUIDE, "clients")[2]))
         envoy.filter["rate_limit_service"]["grpc_service"] |= yaml.safe_load(metadata.replace("TOKEN", token))
-        envoy.cluster |= yaml.safe_load(tls.replace("prod", str(prod)))
+        envoy.cluster |= yaml.safe_load(tls.replace("prod", str(nodes.directory / "prod")))
+        llm = next(route for route in envoy.routes if route["match"] == {"prefix": "/llm/"})
+        hasty = {"match": {"prefix": "/llm/hasty/"}, "route": llm["route"] | {"timeout": "0.1s"}}
+        envoy.routes.insert(0, llm | hasty)
+
+    return nodes.stack.enter_context(start_envoy(nodes, close))
+
+
+def test_an_llm_call_pays_its_estimate_unless_the_backend_reports_a_count(tmp_path: Path) -> None:
+    def charged(tokens: int) -> None:
+        assert used(nodes, "api/acme", "llm_tokens") == tokens
 
     with ExitStack() as stack:
-        nodes = Nodes(tmp_path, 1, config + RULES + MORE_RULES, stack)
-        nodes.env |= {"QUORATE_TOKEN": token_in((prod / "admin.toml").read_text()), "QUORATE_CA_CERT": f"{prod}/ca.pem"}
-        nodes.start()
-        nodes.run("cluster", "init")
+        nodes = closed_node(tmp_path, RULES, stack)
+        nodes.run("scope", "create", "api")
+        budget(nodes, "api/acme", "8")
+        run_guide(GUIDE, nodes.env, tmp_path, "tokens")
+        envoy = closed_envoy(nodes, token_in(run_guide(GUIDE, nodes.env, tmp_path, "least")))
+        with closing(HTTPConnection(envoy.address, timeout=PATIENCE)) as impatient:
+            impatient.request("GET", "/llm/hang", headers={"x-tenant": "acme"})
+            eventually(charged, ESTIMATE)
+        assert [envoy.ask("acme", f"/llm/{ending}") for ending in ["hasty/hang", "stream", "many"]] == [504, 200, 200]
+        total = 4 * ESTIMATE
+        for tokens in [600, 0, ESTIMATE, 1700]:
+            assert envoy.ask("acme", f"/llm/{tokens}") == 200
+            total += tokens
+            eventually(charged, total)
+        assert envoy.ask("acme", "/llm/1") == "DENIED", "api_calls is exhausted"
+        nodes.run("quota", "set", "api/acme", "api_calls", "99")
+        nodes.run("quota", "set", "api/acme", "llm_tokens", str(total + 4 * ESTIMATE - 1), "--period", "month")
+        with ThreadPoolExecutor(10) as pool:
+            assert Counter(pool.map(envoy.ask, ["acme"] * 10, ["//llm/stream"] * 10)) == {200: 3, "DENIED": 7}
+        nodes.run("quota", "set", "api/acme", "llm_tokens", str(total + 4 * ESTIMATE), "--period", "month")
+        assert envoy.ask("acme", "/llm/5000") == 200
+        eventually(charged, total + 3 * ESTIMATE + 5000)
+        assert used(nodes, "api/acme") == 12
+
+
+AUTO_CREATE = 'auto_create = true\nnaming = "plain"\n'
+
+
+def spender(nodes: Nodes, scope: str = "/") -> Envoy:
+    nodes.run("auth", "role", "put", "spender", "reserve")
+    key = nodes.run("auth", "key", "create", "envoy", "--role", "spender", "--scope", scope)
+    return closed_envoy(nodes, token_in(key.stdout))
+
+
+def auto_create(nodes: Nodes, parent: str, cap: int, **policy: Any) -> None:
+    plan = {
+        "templates": [{"name": parent, "quotas": [{"resource": "api_calls", "policy": policy}]}],
+        "scopes": [{"path": parent}],
+        "rules": [{"scope": parent, "name": "default", "pattern": "*", "template": parent, "auto_create": cap}],
+    }
+    (path := nodes.directory / "plan.yaml").write_text(yaml.safe_dump(plan))
+    nodes.run("apply", "-f", path)
+
+
+def verified_events(nodes: Nodes) -> str:
+    nodes.run("events", "export", "-o", path := nodes.directory / "events.jsonl")
+    nodes.run("verify", path)
+    return path.read_text()
+
+
+def children(nodes: Nodes, parent: str) -> set[str]:
+    listing = nodes.run("--output", "json", "scope", "list", parent).stdout
+    return set(re.findall(rf'"path": ?"{parent}/([^"]+)"', listing))
+
+
+def test_each_address_and_each_key_gets_its_own_limit(tmp_path: Path) -> None:
+    def ask(address: str, key: str | None = None) -> int | str:
+        return outcome(envoy.send("/clients", {"x-forwarded-for": address} | ({"x-api-key": key} if key else {})))
+
+    rules, commands, _ = blocks(GUIDE, "clients")
+    with ExitStack() as stack:
+        nodes = closed_node(tmp_path, rules + rule("calls", "api/addresses", 'naming = "ip"'), stack)
+        run_script(commands, nodes.env, tmp_path)
+        plan = (ROOT / "deploy/envoy/clients.yaml").read_text()
+        (tmp_path / "small.yaml").write_text(re.sub(r"rate: \w+/\w+", "rate: 2/24h", plan))
+        nodes.run("apply", "-f", tmp_path / "small.yaml")
+        envoy = spender(nodes, "api")
+        assert list(map(ask, ["192.0.2.1", "::ffff:192.0.2.1", "192.0.2.1"])) == [200, 200, "DENIED"]
+        assert [ask(f"2001:db8:0:1::{host}") for host in "abc"] == [200, 200, "DENIED"]
+        keys = ["sk-secret/one", "sk-secret" + "x" * 4000]
+        addresses = ["192.0.2.2", "192.0.2.3", "2001:db8:0:2::"]
+        assert [ask(address, keys[0]) for address in addresses] == [200, 200, "DENIED"]
+        assert ask(addresses[2], keys[1]) == 200
+        assert used(nodes, f"api/addresses/{addresses[2]}") == 1
+        assert [envoy.ask("192.0.2.9"), envoy.ask("sk-secret")] == ["UNKNOWN_SCOPE", "MALFORMED"]
+        assert children(nodes, "api/addresses") == {"192.0.2.1", "2001:db8:0:1::", *addresses}
+        assert children(nodes, "api/keys") == {hashlib.sha256(key.encode()).hexdigest()[:32] for key in keys}
+        events = verified_events(nodes)
+        assert "api/keys/" in events
+        assert "sk-secret" not in events + (tmp_path / "node1.log").read_text()
+
+
+def test_racing_requests_create_scopes_in_two_trees_up_to_the_cap(tmp_path: Path) -> None:
+    rules = rule("calls", "api", AUTO_CREATE) + rule("other", "other", AUTO_CREATE)
+    with ExitStack() as stack, ThreadPoolExecutor(12) as pool:
+        nodes = closed_node(tmp_path, rules + rule("guests", "api", AUTO_CREATE + 'fallback_scope = "guests"'), stack)
+        budget(nodes, "guests", "1")
+        envoy = spender(nodes)
+        assert envoy.ask("ann") == "UNKNOWN_SCOPE"
+        auto_create(nodes, "api", 4, limit=5)
+        auto_create(nodes, "other", 99, limit=9)
+        assert (envoy.ask("ann", "/calls", 0), children(nodes, "api")) == (200, set())
+        paths = ["/calls-other"] * 12
+        assert Counter(pool.map(envoy.ask, ["ann"] * 12, paths)) == {200: 5, "DENIED": 7}
+        assert Counter(pool.map(envoy.ask, "abcdefghijkl", paths)) == {200: 3, "AUTO_CREATE_LIMIT": 9}
+        assert children(nodes, "api") == children(nodes, "other")
+        events = nodes.json_lines("events", "list", "--limit", "1000")
+        assert (envoy.ask("late"), nodes.json_lines("events", "list", "--limit", "1000")) == (
+            "AUTO_CREATE_LIMIT",
+            events,
+        )
+        assert [envoy.ask(name, "/guests") for name in ["late", "later"]] == [200, "DENIED"]
+        verified_events(nodes)
+
+
+def test_idle_scopes_are_deleted_and_no_limit_is_reset(tmp_path: Path) -> None:
+    def only_kept() -> None:
+        assert children(nodes, "api") == {*kept, "guests", "fixed"}
+
+    kept = {
+        "label": "scope update {} --label tier=pro",
+        "quota": "quota set {} api_calls 5",
+        "lock": "quota lock {} api_calls --reason abuse",
+        "hold": "reserve {}:api_calls=1",
+        "credit": "credit add {} api_calls 5 --name gift",
+        "price": "price set api_calls 1 --scope {}",
+        "grant": "auth key create owner --role viewer --scope {}",
+    }
+    rules = rule("calls", "api", AUTO_CREATE + 'fallback_scope = "api/guests"') + rule("other", "other", AUTO_CREATE)
+    rules += rule("trial", "api").replace("{tenant}", "fixed")
+    with ExitStack() as stack:
+        nodes = closed_node(tmp_path, "[envoy]\nidle_timeout_ms = 100\n" + rules, stack)
+        auto_create(nodes, "api", 0, limit=9)
+        for name in [*kept, "guests", "fixed"]:
+            nodes.run("scope", "create", f"api/{name}")
+        for name, command in kept.items():
+            nodes.run(*command.format(f"api/{name}").split())
+        auto_create(nodes, "api", 999, limit="unlimited", rate="100/1s")
+        auto_create(nodes, "other", 9, limit="unlimited", rate="1/24h")
+        envoy = spender(nodes)
+        assert envoy.ask("slow", "/calls-other") == 200
+        for _ in range(2):
+            assert {envoy.ask(f"visitor{number}") for number in range(70)} == {200}
+            eventually(only_kept)
+        assert envoy.ask("slow", "/calls-other") == "DENIED"
+        assert "token bucket" in nodes.run("scope", "delete", "other/slow", "--if-idle", code=None).stderr
+        nodes.run("quota", "set", "api", "api_calls", "unlimited")
+        assert used(nodes, "api") == 141
+        verified_events(nodes)
+
+
+def test_a_cap_keeps_a_scope_from_being_idle(ledger: Nodes) -> None:
+    auto_create(ledger, "capped", 9, limit="unlimited", caps=["5/year"])
+    ledger.run("consume", "capped/ann:api_calls=1")
+    assert "still counts" in ledger.run("scope", "delete", "capped/ann", "--if-idle", code=None).stderr
+    ledger.run("refund", "capped/ann:api_calls=1")
+    ledger.run("scope", "delete", "capped/ann", "--if-idle")
+
+
+def test_a_closed_cluster_confines_envoy_to_its_grant(tmp_path: Path) -> None:
+    create_key = blocks(GUIDE, "closed")[0]
+    with ExitStack() as stack:
+        nodes = closed_node(tmp_path, "[envoy]\nallow_unmatched = true\n" + RULES + MORE_RULES, stack)
         budget(nodes, "api", "unlimited --rate 2/1h")
         budget(nodes, "api/acme", "9")
         budget(nodes, "api/rival", "9")
         token = token_in(nodes.run(*shlex.split(create_key.replace("--scope api", "--scope api/acme"))[1:]).stdout)
-        envoy = stack.enter_context(start_envoy(nodes, close))
+        envoy = closed_envoy(nodes, token)
         assert envoy.get("acme").headers["x-ratelimit-remaining"] == "8", "the rate above the grant is hidden"
         assert [envoy.ask("acme"), envoy.ask("acme"), envoy.ask("acme", "/calls", 0)] == [200, "DENIED", "DENIED"]
         assert envoy.ask("rival") == envoy.ask("nobody") == "UNKNOWN_SCOPE"

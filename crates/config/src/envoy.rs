@@ -3,13 +3,30 @@
 use quorate_ledger::{Name, Path};
 use serde::Deserialize;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct EnvoySettings {
     /// Ignores a descriptor that no rule matches, instead of denying the request.
     pub allow_unmatched: bool,
     /// The first that matches applies.
     pub rules: Vec<DescriptorRule>,
+    /// The least time without a spend after which a scope of an `auto_create` rule is deleted; 0 for never.
+    pub idle_timeout_ms: u64,
+}
+
+impl Default for EnvoySettings {
+    fn default() -> Self {
+        Self { allow_unmatched: false, rules: Vec::new(), idle_timeout_ms: 600_000 }
+    }
+}
+
+/// How a value becomes the name of a scope.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Naming {
+    Plain,
+    Ip,
+    Sha256,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -29,15 +46,27 @@ pub struct DescriptorRule {
     /// Spends above the limit, for a cost that is known only afterwards.
     #[serde(default)]
     pub force: bool,
+    /// Leaves a missing scope to the ledger's auto-create, and deletes it when it is idle.
+    #[serde(default)]
+    pub auto_create: bool,
+    /// Of the last segment of `scope`. `auto_create` requires it, so that no secret is stored by default.
+    pub naming: Option<Naming>,
+    /// The entry whose value was spent in advance. Only the difference to it is spent or refunded.
+    pub estimate_key: Option<String>,
 }
 
 impl EnvoySettings {
     pub(super) fn problems(&self) -> Vec<(String, String)> {
         let mut problems = Vec::new();
+        if (1..100).contains(&self.idle_timeout_ms) {
+            let problem = format!("is {}; use at least 100, or 0 to keep idle scopes", self.idle_timeout_ms);
+            problems.push(("envoy.idle_timeout_ms".to_owned(), problem));
+        }
         for (index, rule) in self.rules.iter().enumerate() {
             let mut add =
                 |key: &str, problem| problems.push((format!("envoy.rules[{index}].{key}"), problem));
             rule.check(&mut add);
+            rule.check_options(&mut add);
             if let Some(earlier) = self.rules[..index].iter().position(|earlier| earlier.covers(rule)) {
                 add(
                     "descriptor",
@@ -70,6 +99,26 @@ impl DescriptorRule {
         self.domain == other.domain
             && self.descriptor.len() == other.descriptor.len()
             && self.entries().zip(other.entries()).all(|(own, other)| own == other || own == (other.0, None))
+    }
+
+    fn check_options(&self, add: &mut dyn FnMut(&str, String)) {
+        if self.auto_create && !self.scope.contains('/') {
+            add("auto_create", "cannot create a root; give scope a parent, as in clients/{KEY}".to_owned());
+        }
+        match (self.naming, self.scope.ends_with('}')) {
+            (None, true) if self.auto_create => add(
+                "naming",
+                r#"is required with auto_create: "sha256" for a secret, "ip" for an address, or "plain""#
+                    .to_owned(),
+            ),
+            (Some(_), false) => add("naming", "needs a scope whose last segment is {KEY}".to_owned()),
+            _ => {}
+        }
+        if let Some(name) = &self.estimate_key
+            && self.entries().filter(|(key, _)| key == name).count() != 1
+        {
+            add("estimate_key", format!("is {name:?}; name a key that descriptor has once"));
+        }
     }
 
     fn check(&self, add: &mut dyn FnMut(&str, String)) {
@@ -138,6 +187,10 @@ mod tests {
             ("api_calls", "api calls", "resource"),
             ("api_calls", "{tenant}", "resource"),
             ("guests", "..", "fallback_scope"),
+            ("'guests'", "'guests'\nauto_create = true", "naming"),
+            ("{tenant}'", "{tenant}/all'\nnaming = 'sha256'", "naming"),
+            ("/{tenant}'", "'\nauto_create = true", "auto_create"),
+            ("'guests'", "'guests'\nestimate_key = 'guess'", "estimate_key"),
         ] {
             assert_eq!(
                 faulty_keys(&RULE.replace(right, wrong)),

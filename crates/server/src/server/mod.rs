@@ -261,6 +261,7 @@ pub async fn run_with(
         tasks.spawn(service.clone().refresh_ahead());
     }
     tasks.spawn(crate::service::automation::watch_findings(service.clone()));
+    tasks.spawn(service.clone().delete_idle_scopes());
     let mut serving =
         tokio::spawn(serve_clients(&config, &protection, clients, web, service, health.clone(), finished));
     tasks.spawn(health.clone().probe(Arc::clone(&node)));

@@ -1,9 +1,11 @@
 //! The charges of a request as one ledger command, and the charges that a rejection is about.
 
+use quorate_config::envoy::DescriptorRule;
 use quorate_ledger::command::{Batch, Consume, HoldAmount, Refund};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::rejection::{Blocking, QuotaName};
 use quorate_ledger::{Command, LogTime, Malformed, Name, Path, Rejection};
+use quorate_proto::envoy::Descriptor;
 use rust_decimal::Decimal;
 
 use crate::service::Failure;
@@ -15,6 +17,33 @@ pub(super) enum Action {
     Spend,
     Force,
     Refund,
+}
+
+/// The action of a descriptor and its amount; `None` if there is nothing to do.
+pub(super) fn action(
+    rule: &DescriptorRule,
+    descriptor: &Descriptor,
+    request_hits: u32,
+) -> Result<Option<(Action, u64)>, &'static str> {
+    let own = descriptor.hits_addend.as_ref().map(|own| own.value);
+    let (hits, is_refund) = match &rule.estimate_key {
+        None => (own.unwrap_or(request_hits.max(1).into()), descriptor.is_negative_hits),
+        Some(key) => {
+            let entry = descriptor.entries.iter().find(|entry| entry.key == key.as_bytes());
+            let estimate = entry.and_then(|entry| str::from_utf8(&entry.value).ok()?.parse::<u64>().ok());
+            let estimate = estimate.filter(|_| !descriptor.is_negative_hits).ok_or("MALFORMED")?;
+            let actual = own.unwrap_or(estimate);
+            (actual.abs_diff(estimate), actual <= estimate)
+        }
+    };
+    let action = match (hits, is_refund) {
+        (0, true) => return Ok(None),
+        (0, false) => Action::Check,
+        (_, true) => Action::Refund,
+        _ if rule.force => Action::Force,
+        _ => Action::Spend,
+    };
+    Ok(Some((action, hits)))
 }
 
 /// A descriptor in the ledger's terms.

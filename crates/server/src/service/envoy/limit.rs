@@ -8,7 +8,7 @@ use quorate_proto::envoy::{Limit, Seconds, Status, Unit};
 use super::charge::Charge;
 use crate::service::access::Sight;
 
-/// A budget or a rate.
+/// A budget, a cap or a rate.
 pub(super) struct Bound {
     limit: Amount,
     left: Amount,
@@ -38,6 +38,14 @@ impl Bound {
                     left: ceiling.amount.saturating_sub(standing.taken()),
                     window,
                     resets_at: window.and(standing.period).map(|period| period.end),
+                });
+            }
+            for (cap, current, room) in state.cap_rooms(level.id, account, now) {
+                offer(Self {
+                    limit: cap.amount,
+                    left: cap.amount.total(room),
+                    window: Some(cap.every),
+                    resets_at: Some(current.window.end),
                 });
             }
             if let Some(tokens) = quota.tokens_at(now) {

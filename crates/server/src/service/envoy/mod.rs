@@ -6,8 +6,10 @@
 //! | `rules` | the rule and the scope of a descriptor |
 //! | `charge` | the command of a request, and its denial |
 //! | `limit` | the figures of a status |
+//! | `idle` | deleting idle scopes |
 
 mod charge;
+mod idle;
 mod limit;
 mod rules;
 
@@ -38,6 +40,7 @@ pub(super) enum Answer {
 pub(super) const ANSWERS: [&str; 5] = ["admitted", "shadow_denied", "denied", "rejected", "undecided"];
 
 const UNKNOWN_SCOPE: &str = "UNKNOWN_SCOPE";
+const AUTO_CREATE_LIMIT: &str = "AUTO_CREATE_LIMIT";
 
 /// The decision on a request so far.
 struct Decision {
@@ -56,7 +59,7 @@ impl Decision {
     }
 
     fn refuse(&mut self, position: usize, is_shadow: bool, reason: &str) {
-        self.lacks_scope |= reason == UNKNOWN_SCOPE;
+        self.lacks_scope |= matches!(reason, UNKNOWN_SCOPE | AUTO_CREATE_LIMIT);
         if is_shadow {
             self.statuses[position].shadow_over_limit = true;
         } else {
@@ -150,16 +153,13 @@ impl Service {
                 }
                 continue;
             };
-            let hits = descriptor
-                .hits_addend
-                .as_ref()
-                .map_or(u64::from(request.hits_addend.max(1)), |own| own.value);
-            let action = match (hits, descriptor.is_negative_hits) {
-                (0, true) => continue,
-                (0, false) => Action::Check,
-                (_, true) => Action::Refund,
-                _ if rule.force => Action::Force,
-                _ => Action::Spend,
+            let (action, hits) = match charge::action(rule, descriptor, request.hits_addend) {
+                Ok(Some(action)) => action,
+                Ok(None) => continue,
+                Err(reason) => {
+                    decision.refuse(position, rule.shadow, reason);
+                    continue;
+                }
             };
             match self.budget_of_entries(caller, rule, entries) {
                 Ok((scope, resource)) => {
@@ -178,13 +178,23 @@ impl Service {
         rule: &DescriptorRule,
         entries: &[Entry],
     ) -> Result<(Path, Name), &'static str> {
-        let exists =
-            |path: &Path| caller.sight.sees(path.as_str()) && self.node.state().scope_at(path).is_some();
-        let scope = match (rules::path(rule, entries), &rule.fallback_scope) {
-            (Some(path), _) if exists(&path) => path,
-            (_, Some(fallback)) => Path::parse(&nfc(fallback)).ok().filter(exists).ok_or(UNKNOWN_SCOPE)?,
-            (Some(_), None) => return Err(UNKNOWN_SCOPE),
-            (None, None) => return Err("MALFORMED"),
+        let state = self.node.state();
+        let find = |path: Path, may_create: bool| {
+            if !caller.sight.sees(path.as_str()) {
+                return Err(UNKNOWN_SCOPE);
+            }
+            if state.scope_at(&path).is_some() {
+                return Ok(path);
+            }
+            // The ledger checks the cap too, but records each rejection.
+            let (parent, cap) =
+                may_create.then(|| state.auto_create_cap(&path)).flatten().ok_or(UNKNOWN_SCOPE)?;
+            if parent.children.len() < cap as usize { Ok(path) } else { Err(AUTO_CREATE_LIMIT) }
+        };
+        let own = rules::path(rule, entries).ok_or("MALFORMED").and_then(|path| find(path, rule.auto_create));
+        let scope = match (own, &rule.fallback_scope) {
+            (Err(_), Some(fallback)) => find(Path::parse(&nfc(fallback)).map_err(|_| UNKNOWN_SCOPE)?, false)?,
+            (own, _) => own?,
         };
         Ok((scope, Name::parse(&nfc(&rule.resource)).map_err(|_| "UNKNOWN_RESOURCE")?))
     }

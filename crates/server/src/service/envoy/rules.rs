@@ -1,6 +1,10 @@
 //! From a descriptor to a rule and a path. The values of a descriptor are chosen by the proxy's clients.
 
-use quorate_config::envoy::DescriptorRule;
+use std::borrow::Cow;
+use std::net::{IpAddr, Ipv6Addr};
+
+use quorate_codec::sha256::sha256;
+use quorate_config::envoy::{DescriptorRule, Naming};
 use quorate_ledger::Path;
 use quorate_proto::envoy::Entry;
 
@@ -20,15 +24,52 @@ pub(super) fn matches(rule: &DescriptorRule, domain: &str, entries: &[Entry]) ->
 /// The scope of entries that match the rule; `None` unless each value in it is exactly one segment.
 pub(super) fn path(rule: &DescriptorRule, entries: &[Entry]) -> Option<Path> {
     let mut text = String::with_capacity(64);
-    for segment in rule.scope.split('/') {
-        text.push_str(match rule.placeholder(segment) {
-            Some(position) => one_segment(&entries[position].value)?,
-            None => segment,
-        });
+    let mut segments = rule.scope.split('/').peekable();
+    while let Some(segment) = segments.next() {
+        let naming = rule.naming.filter(|_| segments.peek().is_none()).unwrap_or(Naming::Plain);
+        match rule.placeholder(segment) {
+            Some(position) => text.push_str(&name(naming, &entries[position].value)?),
+            None => text.push_str(segment),
+        }
         text.push('/');
     }
     text.pop();
     Path::parse(&nfc(&text)).ok()
+}
+
+/// The path above the rule's first placeholder; empty for all trees.
+pub(super) fn fixed_prefix(rule: &DescriptorRule) -> String {
+    let fixed = rule.scope.split_once('{').map_or(rule.scope.as_str(), |(fixed, _)| fixed);
+    nfc(fixed.trim_end_matches('/')).into()
+}
+
+/// Whether some rule charges a scope, and each that does would create it again.
+pub(super) fn recreate(rules: &[DescriptorRule], path: &Path) -> bool {
+    let charges = |rule: &&DescriptorRule| {
+        let pattern = rule.scope.split('/');
+        pattern.clone().count() == path.segments().count()
+            && pattern.zip(path.segments()).all(|(own, name)| own.starts_with('{') || nfc(own) == name)
+    };
+    let mut charging = rules.iter().filter(charges).peekable();
+    let mut fallbacks = rules.iter().filter_map(|rule| rule.fallback_scope.as_deref());
+    charging.peek().is_some()
+        && charging.all(|rule| rule.auto_create)
+        && fallbacks.all(|fallback| nfc(fallback) != path.as_str())
+}
+
+fn name(naming: Naming, value: &[u8]) -> Option<Cow<'_, str>> {
+    Some(match naming {
+        Naming::Plain => one_segment(value)?.into(),
+        Naming::Ip => match one_segment(value)?.parse::<IpAddr>().ok()?.to_canonical() {
+            IpAddr::V4(address) => address.to_string().into(),
+            // A host can choose any address of its /64.
+            IpAddr::V6(address) => {
+                Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).to_string().into()
+            }
+        },
+        Naming::Sha256 if value.is_empty() => return None,
+        Naming::Sha256 => format!("{:032x}", u128::from_be_bytes(*sha256(&[value]).first_chunk()?)).into(),
+    })
 }
 
 fn one_segment(value: &[u8]) -> Option<&str> {
