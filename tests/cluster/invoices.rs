@@ -122,12 +122,12 @@ async fn every_layout_of_a_table_gives_the_same_prices() {
     assert_eq!(amounts(&shell, "large").await, json!(["0.0000025", "0.00001"]));
     for text in [
         "resource,labels,price,per\ninput_tokens,model=large,2.5E-06,token\noutput_tokens,model=large,0.01,1K tokens",
-        "Prices\n\nModel;Input ($/1M tokens);Output price per 1K\nlarge;2,50;0,01",
-        "label:model\tPrompt\tCached input\nlarge\t$2.50 / MTok\t-",
+        "Prices\n\nModel;Input ($/1M tokens);Output price per 1K\nlarge;2,500;0,01",
+        "label:model\tPrompt\nlarge\t$2.50 / MTok",
     ] {
         assert_eq!(import(&shell, text, "").await, (0, String::new()), "{text}");
     }
-    let notes = "ignored columns: Vendor\nskipped the rows without a price: line 3\n";
+    let notes = "ignored columns: Vendor\nskipped the cells without a price: input/1M in line 3\n";
     assert_eq!(
         import(&shell, "model,input/1M,Vendor\nlarge,2,x\nnext,,x", " --scope o").await,
         (1, notes.to_owned())
@@ -140,6 +140,9 @@ async fn every_layout_of_a_table_gives_the_same_prices() {
         ("model,input/1M\na,-2", "is no price"),
         ("model,input/1M,per\na,2,1K", "two different units"),
         ("model,input,ouput\na,1,2", "did you mean output?"),
+        ("model;input/1M\na;1,125", "ambiguous"),
+        ("model,input/1M\na,#DIV/0!", "is no price"),
+        ("resource,price\n,1", "names no resource"),
         ("model,price\na,1", "expected a header"),
         ("resource,price\nvcpus,1", "bad.csv:2"),
     ] {

@@ -43,6 +43,17 @@ impl Notation {
         }
     }
 
+    /// Prices often have three decimals, so `1.125` has them if the other prices show only that decimal mark.
+    pub(super) fn price(&self, cell: &str) -> Result<String, String> {
+        let ((number, unit), mark) = (split(cell), if self.has_decimal_comma { ',' } else { '.' });
+        match plain(number, mark) {
+            Some(plain) if self.has_decimal_comma != self.has_decimal_point && number.contains(mark) => {
+                Ok(plain + unit)
+            }
+            _ => self.amount(Position::default(), cell).map_err(|problem| problem.text),
+        }
+    }
+
     /// The amount as a plan has it. A currency becomes its unit, which the server checks against the resource.
     pub(super) fn amount(&self, at: Position, cell: &str) -> Result<String, Problem> {
         let (number, unit) = split(cell);

@@ -80,7 +80,7 @@ fn add_model(import: &mut Import, name: &str, entry: &Node, decimals: u32) -> Re
         (true, true) => return Err("skipped the models without a price per token"),
         (true, false) => return Err("skipped the models that have only tiered prices"),
         (false, false) => {
-            import.note("skipped the context-length tiers, and took the base price, of", excerpt(name))
+            import.note("skipped the context-length tiers, and took the base price, of", excerpt(name));
         }
         (false, true) => {}
     }

@@ -119,7 +119,12 @@ impl Table {
             let (cell, heading) = (cells.get(*index).map_or("", String::as_str), &self.header[*index]);
             let wrong = |problem: String| at.problem(problem).under(heading);
             match column {
-                Column::Price(..) if NO_PRICE.contains(&&*cell.to_lowercase()) => {}
+                Column::Price(..) if NO_PRICE.contains(&&*cell.to_lowercase()) => {
+                    import.note(
+                        "skipped the cells without a price",
+                        format!("{} in {}", excerpt(heading), line(at)),
+                    );
+                }
                 Column::Price(resource, per) => prices.push((heading, resource, *per, cell)),
                 _ if cell.is_empty() => lacks_label |= matches!(column, Column::Label(_)),
                 Column::Resource => cell.clone_into(&mut row.resource),
@@ -138,9 +143,7 @@ impl Table {
             }
         }
         row.labels = arguments::labels(labels).map_err(|problem| at.problem(problem))?;
-        if prices.is_empty() {
-            import.note("skipped the rows without a price", line(at));
-        } else if lacks_label {
+        if lacks_label && !prices.is_empty() {
             import.note("an empty label matches every request", line(at));
         }
         for (heading, resource, of_column, cell) in prices {
@@ -162,18 +165,21 @@ impl Table {
         cell: &str,
         units: [Option<Per>; 2],
     ) -> Result<(), String> {
+        if price.resource.is_empty() {
+            return Err("the row names no resource".to_owned());
+        }
         price.amount = cell.to_lowercase();
         if ["inherit", "required", "optional"].contains(&&*price.amount) {
             return Ok(());
         }
         let (number, own) = match cell.split_once('/').or_else(|| cell.split_once(" per ")) {
-            Some((number, unit)) => (number.trim(), Some(unit_of(unit.trim())?)),
+            Some((number, unit)) => (number.trim(), Some(unit.trim())),
             None => (if price.amount == "free" { "0" } else { cell }, None),
         };
-        let number = self.notation.amount(Position::default(), number).map_err(|problem| problem.text)?;
+        let number = self.notation.price(number)?;
         let amount = decimal(number.strip_suffix("USD").unwrap_or(&number))
             .ok_or_else(|| format!("\"{}\" is no price like 2.50 or $2.50", excerpt(cell)))?;
-        let mut named = units.into_iter().flatten().chain(own);
+        let mut named = units.into_iter().flatten().chain(own.map(unit_of).transpose()?);
         let per = match named.next().or(self.per) {
             // Tokens are quoted per million as often as not.
             None if price.resource.ends_with("tokens") && !amount.is_zero() => return Err(NO_UNIT.to_owned()),

@@ -76,7 +76,7 @@ impl Service {
         let by = grouping(&request.by).ok_or_else(|| {
             Malformed::new(
                 "by",
-                "must be scope, resource, consumer or label:KEY; group_by takes day and month too",
+                "must be scope, resource, consumer or label:KEY, or in an invoice (group_by) day or month",
             )
         })?;
         let calendar = LocalCalendar::of(&request.tz)?;
