@@ -372,6 +372,7 @@ def test_idle_scopes_are_deleted_and_no_limit_is_reset(tmp_path: Path) -> None:
         "hold": "reserve {}:api_calls=1",
         "credit": "credit add {} api_calls 5 --name gift",
         "price": "price set api_calls 1 --scope {}",
+        "billed": "consume {}:cost_usd=1",
         "grant": "auth key create owner --role viewer --scope {}",
     }
     rules = rule("calls", "api", AUTO_CREATE + 'fallback_scope = "api/guests"') + rule("other", "other", AUTO_CREATE)
@@ -379,6 +380,7 @@ def test_idle_scopes_are_deleted_and_no_limit_is_reset(tmp_path: Path) -> None:
     with ExitStack() as stack:
         nodes = closed_node(tmp_path, "[envoy]\nidle_timeout_ms = 100\n" + rules, stack)
         auto_create(nodes, "api", 0, limit=9)
+        nodes.run("quota", "set", "api", "cost_usd", "unlimited")
         for name in [*kept, "guests", "fixed"]:
             nodes.run("scope", "create", f"api/{name}")
         for name, command in kept.items():

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_base::long_work::aside;
 use quorate_base::panics::isolate;
+use quorate_ledger::price::COST;
 use quorate_ledger::{Command, Path, ScopeId};
 use tokio::time::sleep;
 
@@ -61,7 +62,11 @@ impl Service {
         let mut idle = Vec::new();
         for scope in page::scopes_after(&state, subtree, after.take()).ok()?.take(CHUNK) {
             *after = Some(scope.path.clone());
-            if rules::recreate(&self.envoy.rules, &scope.path) {
+            // Cost reports give a deleted scope's cost to its parent, which would spoil an invoice.
+            let is_billed = scope.accounts().iter().any(|account| {
+                !account.used.is_zero() && state.resource(account.resource).name.as_str() == COST
+            });
+            if !is_billed && rules::recreate(&self.envoy.rules, &scope.path) {
                 let activity: u128 =
                     scope.accounts().iter().map(|account| u128::from(account.sequence)).sum();
                 current.insert(scope.id, activity);
