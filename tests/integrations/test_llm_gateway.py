@@ -17,4 +17,7 @@ def undated(invoice: str) -> str:
 def test_the_guide_leads_from_the_first_call_to_the_invoice(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
     node = closed("")
     output = run_guide(GUIDE, node.env, tmp_path)
-    assert undated(output).endswith(undated(blocks(GUIDE, "output")[0])), output
+    assert undated(blocks(GUIDE, "output")[0]) + "total: 1.0438\ncredits paid: 1.04\n" in undated(output), output
+    assert re.findall(r"charge: (\S+) cost_usd", output) == ["0.0035", "0.0003", "1.04"]
+    assert re.findall(r"(?m)^  llm/\w+  \w+  (.+?),", output) == ["cap 20/day", "rate burst 10000", "hard limit 0"]
+    assert node.json("quota", "get", "llm/bob", "cost_usd")["quota"]["credits"]["balance"] == "23.96"

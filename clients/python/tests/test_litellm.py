@@ -247,8 +247,8 @@ def test_a_fallback_needs_room_at_its_own_price(user: User) -> None:
     user.ask("fail-small", model="small-or-large", max_tokens=100_000, status=500)
     assert user.models.calls == 0
     user.ask("fail-small", model="small-or-large", stream=True)
-    user.ask(model="large-or-small", max_tokens=100_000)
-    assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 3]
+    user.ask(model="large-or-small", max_tokens=100_000, status=429)
+    assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 0]
     user.assert_charged()
 
 
