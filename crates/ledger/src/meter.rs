@@ -411,8 +411,10 @@ pub struct Standing {
     pub period: Option<PeriodUse>,
     /// The limit without credits.
     pub(crate) allowance: Option<Amount>,
-    /// The units that credits have paid or can pay.
-    credited: i128,
+    /// The units of `used` that credits paid.
+    paid: i128,
+    /// The unspent units of credits.
+    balance: i128,
     width: Width,
 }
 
@@ -433,10 +435,13 @@ impl Standing {
         Some(self.taken().saturating_sub(self.limit?))
     }
 
-    /// What a limit of the policy has to cover: what is taken beyond rollover and credits.
+    /// What a limit of the policy has to cover: what is taken beyond rollover, and that credits neither paid nor pin.
     pub(super) fn load(&self) -> Amount {
         let rolled_over = self.period.map_or(0, |period| period.rolled_over.units());
-        self.used.total(self.taken().units() - rolled_over - self.credited)
+        let unpaid = self.taken().units() - self.paid;
+        let above = self.allowance.map_or(0, |allowance| unpaid - allowance.units());
+        let pinned = above.min(self.held.units() + self.accruing.units()).clamp(0, self.balance);
+        self.used.total(unpaid - pinned - rolled_over)
     }
 }
 
@@ -459,7 +464,8 @@ impl State {
             accruing: width.total(account.used, self.accruing(scope, account.resource, now)),
             limit: allowance.map(|limit| limit.total(limit.units() + credits.raise())),
             allowance,
-            credited: credits.paid + credits.balance,
+            paid: credits.paid,
+            balance: credits.balance,
             period,
             width,
         }

@@ -118,11 +118,13 @@ impl State {
             let AutomationEvent::RuleApplied(RuleApplied { scope, quotas, .. }) = &**automation else {
                 continue;
             };
-            let clamps = quotas.iter().filter(|(_, source)| *source == Source::Clamped).filter_map(|(name, _)| {
-let limit = self.scope_at(scope)?.quota(self.resource_id(name)?)?.policy.effective()?;
-let text = format!("{scope} {name} was clamped to {limit}: its template's limit does not fit under the one above");
-Some(Note { scope: Some(scope.clone()), text })
-});
+            let clamped = quotas.iter().filter(|(_, source)| *source == Source::Clamped);
+            let clamps = clamped.filter_map(|(name, _)| {
+                let limit = self.scope_at(scope)?.quota(self.resource_id(name)?)?.policy.effective()?;
+                let reason = "its template's limit does not fit under the one above";
+                let text = format!("{scope} {name} was clamped to {limit}: {reason}");
+                Some(Note { scope: Some(scope.clone()), text })
+            });
             notes.extend(clamps.take(MAX_NOTES.saturating_sub(notes.len())));
         }
         *grant = grant.clone().with_notes(notes);

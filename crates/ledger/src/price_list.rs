@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use crate::price::{PriceKey, PriceStep, step_at, with_step};
+use crate::billing::CostKey;
+use crate::price::{PriceKey, PriceStep, Tariff, step_at, with_step};
 use crate::rows::RowKey;
 use crate::{Labels, LogTime, Name, Path, ResourceId, ScopeId, State};
 
@@ -145,6 +146,12 @@ impl State {
     pub(crate) fn has_price_list(&self, resource: ResourceId) -> bool {
         let first = PriceKey { resource, scope: None, budget: ResourceId(0) };
         self.price_lists.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
+    }
+
+    /// Whether labels give a line another price than it has without them.
+    pub(crate) fn is_priced_by_label(&self, key: CostKey, labels: &Labels, time: LogTime) -> bool {
+        let price = |tariff: Tariff<'_>| tariff.price(key.scope, key.priced, key.budget, time);
+        self.has_price_list(key.priced) && price(self.tariff_for(labels)) != price(self.tariff())
     }
 
     /// Whether a price is required for a line, and none applies.

@@ -541,11 +541,7 @@ impl Quota {
                 Limit::Unlimited | Limit::Inherit => None,
             };
         }
-        let mut ceiling = self.ceiling_by_terms(now)?;
-        // Credits pay only above the hard limit, so they give no room above a soft one.
-        if let Some(credits) = self.credits_at(now).filter(|_| ceiling.rule != Rule::SoftLimit) {
-            ceiling.amount = ceiling.amount.total(ceiling.amount.units() + credits.raise());
-        }
+        let ceiling = self.ceiling_by_terms(now)?;
         let Some(period) = self.period_at(now) else { return Some(ceiling) };
         let turns = ceiling.rule == Rule::HardLimit && self.policy.timing().period.is_some();
         let rule = if turns { Rule::PeriodLimit } else { ceiling.rule };
@@ -571,7 +567,11 @@ impl Quota {
     #[inline]
     fn ceiling_by_terms(&self, now: LogTime) -> Option<Ceiling> {
         use super::rejection::Rule;
-        let hard = self.effective().map(|amount| Ceiling { amount, rule: Rule::HardLimit });
+        // Credits raise neither a burst nor a soft limit.
+        let raise = self.credits_at(now).map_or(0, |credits| credits.raise());
+        let hard = self
+            .effective()
+            .map(|limit| Ceiling { amount: limit.total(limit.units() + raise), rule: Rule::HardLimit });
         if self.active_override().is_some() {
             // It says what holds meanwhile, whatever the policy says of bursts and soft limits.
             return hard;

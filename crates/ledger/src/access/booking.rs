@@ -123,7 +123,8 @@ impl<'a> Permit<'a> {
             .map_or(0, |it| it.taken().units() - it.period.map_or(0, |period| period.rolled_over.units()));
         let is_over = |(start, end): (LogTime, LogTime)| {
             let Some(window) = overlapping(windows, start, end).last() else { return false };
-            // A later period may get no rollover.
+            let taken = taken - state.raise_until((scope, budget), quota, now, window.end.min(end));
+            // A later period may get no rollover, and find the credits spent.
             let room = limit_at(quota, window.end.min(end) - 1)
                 .map(|limit| limit.units() - if start == now { taken } else { 0 });
             quota.lock.is_some()

@@ -95,7 +95,7 @@ impl Alert {
             (
                 "count",
                 self.count != 0 && !matches!(self.kind, AlertKind::Denials | AlertKind::Balance),
-                "denials",
+                "denials or a balance",
             ),
         ];
         if let Some((field, _, kinds)) = misplaced.into_iter().find(|(_, is_misplaced, _)| *is_misplaced) {

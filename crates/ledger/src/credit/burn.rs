@@ -125,7 +125,14 @@ impl State {
 
         let mut burn = Burn { state: self, place, position, paid: 0 };
         if spent < 0 {
-            burn.refill(-spent, if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at });
+            let cancelled = position.meter.debt.min(-spent);
+            burn.position.meter.debt -= cancelled;
+            burn.refill(
+                -spent - cancelled,
+                if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at },
+            );
+            // A credit that started after the spend has paid it as debt.
+            burn.refill(burn.position.meter.paid - position.used, at);
         }
         burn.position.meter.paid = burn.position.meter.paid.min(position.used);
         // Holds that move away may be the old ones.
@@ -156,12 +163,13 @@ impl Burn<'_> {
         wallet.open.iter().copied().filter(|number| wanted(wallet.credits[*number as usize].phase)).collect()
     }
 
-    /// Cancels debt, then refills in reverse burn order. An ended credit forfeits its refill.
+    /// Refills in reverse burn order. An ended credit forfeits its refill.
     fn refill(&mut self, refunded: i128, spent_at: LogTime) {
         let Position { meter, period, .. } = self.position;
-        let cancelled = refunded.min(meter.debt);
-        self.position.meter.debt -= cancelled;
-        let mut left = (refunded - cancelled).min(meter.paid);
+        let mut left = refunded.min(meter.paid);
+        if left <= 0 {
+            return;
+        }
 
         let (count, credits) =
             (self.state.credit_count(self.place), &self.state.wallets[&self.place].credits);

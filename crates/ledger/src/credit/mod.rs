@@ -171,6 +171,15 @@ impl State {
         wallet.flat_map(|wallet| wallet.open.iter().map(|number| &wallet.credits[*number as usize]))
     }
 
+    /// The units by which credits raise a limit in the current period, without those that end before a time.
+    pub(crate) fn raise_until(&self, place: Place, quota: &Quota, now: LogTime, end: LogTime) -> i128 {
+        let lasts = |credit: &&Credit| {
+            credit.phase == Phase::Active && credit.terms.until.is_none_or(|until| until >= end)
+        };
+        let balance = self.open_credits(place).filter(lasts).map(Credit::unspent).sum();
+        quota.credits_at(now).map_or(0, |meter| CreditMeter { balance, ..meter }.raise())
+    }
+
     /// The quotas of a scope that ever had a credit.
     #[doc(hidden)]
     pub fn wallets_at(&self, scope: ScopeId) -> impl Iterator<Item = (ScopeId, ResourceId)> {

@@ -103,7 +103,10 @@ fn through(
         let ahead =
             if item.ahead > 0 { divide_up(item.ahead.saturating_add(item.remainder), HOUR) } else { 0 };
         let room = rooms.entry(key.budget).or_insert_with(|| Countable::of(state, key, step.after));
-        let wanted = [item.accrued + item.spent, item.held + ahead];
+        // Setting a price by label checks no hold, so only a step that can be refused raises such an estimate.
+        let is_kept = !admission.is_checked && item.held > 0 && state.is_priced_by_label(key, &labels, time);
+        let most_held = if is_kept { item.held_before.max(ahead) } else { i128::MAX };
+        let wanted = [item.accrued + item.spent, most_held.min(item.held + ahead)];
         let [used, held] = room.take(wanted, item.held_before);
         if !may_cap
             && ([used, held] != wanted

@@ -6,6 +6,7 @@ use super::charge::{Admission, Charge};
 use super::{Context, State, quota_name};
 use crate::amount::Amount;
 use crate::bounds::Width;
+use crate::credit::Credit;
 use crate::hold::{HoldId, HoldLine};
 use crate::meter::Metering;
 use crate::quota::{Limit, Planned, Quota, Scheduled};
@@ -78,6 +79,15 @@ pub(super) fn with_times(
             // Clocks stop when so little is taken.
             let mut free = Coming::of(cx.state, quota);
             free.go_on(cx.now, 0, charge.counters(cx.state).0.total(for_good));
+            if let Some(mut credits) = free.quota.credit_meter() {
+                // Pending credits will start, and spent ones do not return with the period.
+                credits.balance =
+                    cx.state.open_credits((charge.scope.id, charge.resource)).map(Credit::unspent).sum();
+                if quota.policy.timing().period.is_some() {
+                    (credits.paid, credits.excess) = (0, 0);
+                }
+                free.quota.set_credit_meter(credits);
+            }
             free.most(cx.now)
         });
         let has_room = most.is_none_or(|most| for_good + asked <= most);

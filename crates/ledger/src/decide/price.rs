@@ -65,6 +65,7 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
         scope
             .quota(budget)
             .is_some_and(|quota| quota.is_enforced() && quota.effective().is_some_and(Amount::is_zero))
+            && state.open_credits((scope.id, budget)).next().is_none()
     };
     let scopes = above.chain(tops.into_iter().flat_map(|top| state.subtree(top.id))).filter(admits_nothing);
     let most = if command.amount.is_some_and(|amount| !amount.is_zero()) { MOST_NAMED } else { 0 };
@@ -103,11 +104,14 @@ pub(super) fn check_priced(cx: Context<'_>, step: &Step<'_>) -> Result<(), Rejec
     let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
         change.growth() > 0 && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
     });
-    let violations: Vec<_> = unpriced.map(|(scope, resource, _)| {
-let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
-let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
-format!("{name} requires a price, and has none at {path} for {request}; see: quorate price list {name}")
-}).collect();
+    let mut violations = Vec::new();
+    for (scope, resource, _) in unpriced {
+        let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
+        let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
+        violations.push(format!(
+            "{name} requires a price, and has none at {path} for {request}; see: quorate price list {name}"
+        ));
+    }
     if violations.is_empty() { Ok(()) } else { Err(precondition_failed("PRICE_REQUIRED", violations)) }
 }
 

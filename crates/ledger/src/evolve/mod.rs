@@ -261,7 +261,7 @@ impl State {
                 }
                 self.note_arrival(*scope);
                 self.renumber_subtree(*scope, parent);
-                self.count_overruns(overruns);
+                self.count_would_deny(overruns);
             }
             Body::ScopeDeleted { scope, below, .. } => {
                 for id in below.iter().rev().chain([scope]) {

@@ -150,11 +150,16 @@ impl State {
     }
 
     pub(crate) fn count_overruns(&mut self, overruns: &[Overrun]) {
+        overruns
+            .iter()
+            .filter(|overrun| overrun.reason == OverrunReason::Forced)
+            .for_each(|overrun| self.note_overage(overrun));
+        self.count_would_deny(overruns);
+    }
+
+    pub(super) fn count_would_deny(&mut self, overruns: &[Overrun]) {
         let mut last = None;
         for overrun in overruns {
-            if overrun.reason == OverrunReason::Forced {
-                self.note_overage(overrun);
-            }
             // A request over both the limit and the rate of a quota counts once.
             let place = (overrun.scope, overrun.resource);
             if matches!(overrun.reason, OverrunReason::Warn | OverrunReason::Shadow)

@@ -109,7 +109,7 @@ impl State {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
                 let items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
                 let items = items.filter(|item| {
-                    item.key == CostKey { scope, priced, budget } && item.cost.is_sign_positive()
+                    item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
                 });
                 Some(Paid {
                     budget,
@@ -119,7 +119,10 @@ impl State {
                 })
             });
             let meters = self.enter_meters(place, time);
-            let is_plain = meters.is_empty() && charges.is_empty() && !self.lots.contains_key(&place);
+            let is_plain = meters.is_empty()
+                && charges.is_empty()
+                && !self.lots.contains_key(&place)
+                && !self.has_price_list(priced);
             if !is_plain {
                 let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
                 self.add_lot(

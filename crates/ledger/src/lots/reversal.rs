@@ -105,14 +105,15 @@ impl Reversing<'_> {
         if let Some((earlier, later)) = lots[..end].last().zip(lots.get(end)) {
             end += usize::from(later.times.0 - time < time.saturating_sub(earlier.times.1));
         }
-        if self.state.has_price_list(place.1) {
+        if let Some(&cost) = self.state.resource_ids.get(COST).filter(|_| self.state.has_price_list(place.1))
+        {
             let tariff = self.state.tariff_for(labels);
             let has_price = |index: &usize| {
                 let Lot { paid, times, .. } = &lots[*index];
-                paid.is_some_and(|paid| {
-                    tariff.price(place.0, place.1, paid.budget, time.max(times.0).min(times.1))
-                        == Some(paid.price)
-                })
+                let price = tariff.price(place.0, place.1, cost, time.max(times.0).min(times.1));
+                // The refund of a free model must not return the cost of another.
+                (price.is_some() || !labels.is_empty())
+                    && price.filter(|price| !price.is_zero()) == paid.map(|paid| paid.price)
             };
             (0..end)
                 .rev()

@@ -7,6 +7,9 @@
 //!
 //! That order is always legal, but leaves scopes without the old limits or the new ones for a while. So the caller first
 //! tries [`Removal::Last`], which is legal unless a limit that goes is in the way of another.
+//!
+//! Only like periods nest, so a limit that takes the period of the one above counts as raised, and any other new period
+//! as lowered. Two limits that swap their periods may have no legal order: the caller's dry run then rejects the plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +18,7 @@ use crate::bulk::as_said;
 use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate};
 use crate::event::{Body, Event};
 use crate::name::{MAX_DEPTH, Name, Path};
+use crate::promise::limit_of;
 use crate::quota::{Limit, Policy};
 use crate::resource::{Resource, ResourceId};
 use crate::scope::ScopeId;
@@ -99,6 +103,7 @@ pub(super) fn steps(
 ) -> Steps {
     let mut scopes: BTreeMap<ScopeId, Changes> = BTreeMap::new();
     let mut templates: BTreeSet<&Name> = BTreeSet::new();
+    let mut new_periods = BTreeSet::new();
     for event in events {
         match &event.body {
             Body::ScopeCreated { scope, .. } | Body::ScopeUpdated { scope, .. } => {
@@ -107,10 +112,26 @@ pub(super) fn steps(
             Body::TemplateApplied { scope, .. } => scopes.entry(*scope).or_default().gets_template = true,
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 scopes.entry(*scope).or_default().quotas.insert(*resource, phase(previous.as_ref(), policy));
+                let old = previous.as_ref().filter(|old| old.effective().and(policy.effective()).is_some());
+                if old.is_some_and(|old| !after.compares(old.period_length(), policy.period_length())) {
+                    new_periods.insert((*scope, *resource));
+                }
             }
             Body::TemplatePut { template } => drop(templates.insert(&template.name)),
             _ => {}
         }
+    }
+    for &(scope, resource) in &new_periods {
+        let above = after.path_up(scope).skip(1).find(|above| limit_of(above.account(resource)).is_some());
+        let joins = above.is_some_and(|above| {
+            !new_periods.contains(&(above.id, resource))
+                && after.period_length(above.id, resource) == after.period_length(scope, resource)
+        });
+        scopes
+            .entry(scope)
+            .or_default()
+            .quotas
+            .insert(resource, if joins { Phase::Raise } else { Phase::Lower });
     }
     let mut ordered = Vec::new();
     for planned in &plan.scopes {
