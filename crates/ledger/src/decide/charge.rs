@@ -391,7 +391,9 @@ fn over_caps(
             limit: limit.number(),
             used: current.used.number(),
             held: charge.taken(cx).1.number(),
-            requested: limit.total(asked).number(),
+            requested: limit
+                .total(if charge.change.accrues() { charge.change.growth() } else { asked })
+                .number(),
             shortfall: limit.total(asked - room).number(),
             waiting_can_help: asked <= limit.units(),
             fits_at: (held.units() + asked <= limit.units()).then_some(current.window.end),

@@ -70,12 +70,13 @@ pub(super) fn admit(
         booking::check_left(cx, booking, &step)?;
     }
     let is_refusable = admission.is_checked && !step.is_actual;
+    let bill = bill::of(cx, &step, admission)?;
     if is_refusable && !state.price_lists.is_empty() {
-        super::price::check_priced(cx, &step)?;
+        super::price::check_priced(cx, &step, bill.as_ref().map(|bill| &bill.costing.0))?;
     }
     let intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
     let mut cost = None;
-    if let Some(bill) = bill::of(cx, &step, admission)? {
+    if let Some(bill) = bill {
         if is_refusable {
             charge::check_locks(state, &charge::charges(state, bill.changes.iter().copied()))?;
         }

@@ -99,10 +99,18 @@ fn check_entry(
 }
 
 /// Rejects the growing lines that lack a required price.
-pub(super) fn check_priced(cx: Context<'_>, step: &Step<'_>) -> Result<(), Rejection> {
+pub(super) fn check_priced(
+    cx: Context<'_>,
+    step: &Step<'_>,
+    cost: Option<&Costing>,
+) -> Result<(), Rejection> {
+    // A charge saves the second lookup of a price, unless it may be the accrual of a hold at an old one.
+    let charges = cost.filter(|_| step.before.is_none()).map_or(&[][..], |cost| &cost.charges);
     let labels = Costing::labels_of(step.tags);
     let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
-        change.growth() > 0 && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
+        change.growth() > 0
+            && !charges.iter().any(|charge| (charge.key.scope, charge.key.priced) == (*scope, *resource))
+            && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
     });
     let mut violations = Vec::new();
     for (scope, resource, _) in unpriced {

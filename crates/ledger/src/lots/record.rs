@@ -204,17 +204,16 @@ impl State {
     fn add_lot(&mut self, place @ (scope, budget): Place, mut new: Lot, is_claimed: bool) {
         self.mark(RowKey::Lots(scope, budget));
         let mut lots = std::mem::take(self.lots.entry(place).or_default());
-        let terms = |lot: &Lot| {
-            lot.paid.map(|paid| {
-                (paid.budget, paid.price, spanning(self.lots_at((scope, paid.budget)), lot.revision))
-            })
-        };
+        let terms = |lot: &Lot| lot.paid.map(|paid| (paid.budget, paid.price));
+        let cost_lot = |lot: &Lot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
         for lot in &mut lots {
             lot.meters
                 .retain(|meter| self.still_counts((*meter, budget), lot.revision, new.times.0).is_some());
         }
         let merge = |later: &mut Lot, earlier: &mut Lot| {
-            let are_alike = later.meters == earlier.meters && terms(later) == terms(earlier);
+            let are_alike = terms(later) == terms(earlier)
+                && later.meters == earlier.meters
+                && cost_lot(later) == cost_lot(earlier);
             if are_alike {
                 if let Some((earlier, later)) = earlier.paid.as_mut().zip(later.paid) {
                     earlier.baseline = earlier.baseline.max(later.baseline - earlier.units);
