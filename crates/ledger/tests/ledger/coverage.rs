@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use quorate_ledger::automation::{AlertKind, AutomationChange, AutomationEvent, Source};
 use quorate_ledger::booking::BookingEnd;
 use quorate_ledger::command::Mode;
+use quorate_ledger::credit::CreditChange;
 use quorate_ledger::event::{OverrunReason, Reserved};
 use quorate_ledger::quota::{ClockKind, Enforcement, OnReduce, Planned};
 use quorate_ledger::rejection::Rule;
@@ -58,7 +59,7 @@ kinds! {
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants Automation;
+        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -70,18 +71,19 @@ kinds! {
         VersionMismatch TemplateVersionMismatch SequenceMismatch SchemaConflict ScheduleConflict
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
         RequestIdExpired PreconditionFailed Unbookable PartFailed;
-    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden;
+    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden Cap;
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
-        BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded;
+        BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed;
+    CreditChange: Added Started Expired Voided;
     AutomationChange: PutRule DeleteRule PutAlert DeleteAlert SilenceAlert TestAlert AdvanceChannel ReportFinding;
     AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
         AlertFired AlertResolved AlertChecked ChannelAdvanced;
     Source: Rule Clamped Blocked Manual;
-    AlertKind: Utilization Budget Grace Denials Forecast Anomaly;
+    AlertKind: Utilization Budget Grace Denials Forecast Anomaly Balance;
     BookingEnd: Elapsed Lapsed Cancelled;
     ClockKind: Grace Burst;
     Planned: Change Override;
@@ -157,6 +159,8 @@ impl Seen {
             }
             Body::QuotaScheduled { item, .. } => self.note(&item.plan),
             Body::Annotated(annotated) => self.event(&annotated.body),
+            Body::Itemized(itemized) => self.event(&itemized.0),
+            Body::Credit(credit) => self.note(&credit.change),
             Body::AccessChanged(change) => self.0.extend([("AccessChange", change.name())]),
             Body::Automation(event) => self.automation(event),
             Body::BookingEnded { cause, .. } => self.note(cause),

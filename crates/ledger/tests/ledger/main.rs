@@ -40,6 +40,7 @@
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //!   [booking=BOOKING]
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
+//! commit HOLD PATH@RESOURCE=AMOUNT … actual [label.KEY=VALUE …]
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
 //! renew HOLD DURATION
 //! resize HOLD PATH@RESOURCE=AMOUNT …
@@ -49,6 +50,8 @@
 //! record backup|remove NODE         an operation for the audit trail
 //! count_denials                     what the leader sends of the denials that have no events
 //! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
+//!   [per_million] [label.KEY=VALUE …]; price RESOURCE required|optional [scope=PATH]
+//! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]; void PATH RESOURCE NAME
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
 //!   [repeat=daily|weekly count=N [tz=ZONE]]
 //! cancel_booking BOOKING
@@ -71,6 +74,7 @@
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
+//! caps="AMOUNT/WINDOW,…" rate_refund=true|false
 //! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
@@ -94,8 +98,9 @@
 //! refused DURATION_ago|_ahead node=N   the same, and a clock that far off was not believed
 //! sign_in PRINCIPAL [token=TEXT] [groups=NAME/NAME…]   signs the requests that follow, as a node does
 //! sign_out
+//! itemize                           from here on, events show their invoice data instead of their counters
 //! restart                           the state is loaded from its rows
-//! show PATH RESOURCE                counters, policy, clocks and schedule
+//! show PATH RESOURCE                counters, policy, clocks, schedule and credits
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
 //! show bookings; show principals; show rules; show explain PATH; show incidents; show outbox
 //! show drift PATH                   where quotas are not what the template of the scope says
@@ -118,6 +123,7 @@ mod parse;
 mod parse_access;
 mod parse_automation;
 mod parse_time;
+mod planning;
 mod precedence;
 mod print;
 #[path = "../requests/mod.rs"]
@@ -284,6 +290,18 @@ scripts! {
     a_period_counts_what_happened_in_it: "period_edges",
     cuts_and_bookings_hold_unless_they_are_forced: "promises",
     a_command_needs_the_permissions_of_its_side_effects: "auth_side_effects",
+    actual_use_is_charged_once_whatever_stands_against_it: "actual_use",
+    a_line_of_zero_can_be_committed: "zero_lines",
+    the_unused_part_of_a_hold_returns_its_tokens: "rate_refunds",
+    a_cap_is_a_further_window: "caps",
+    nesting_compares_only_like_periods: "period_nesting",
+    credits_are_spent_once_after_the_allowance: "credits",
+    holds_pin_credits_and_overage_is_debt: "credit_pins",
+    credits_raise_the_hard_limit_alone: "credit_limits",
+    a_low_balance_alerts: "alert_balance",
+    the_nearest_price_with_the_most_labels_wins: "prices_by_label",
+    actual_use_and_credits_are_permissions_of_their_own: "auth_gateway",
+    actual_use_caps_credits_and_prices_by_label_need_version_14: "credits_need_14",
 }
 
 /// Cluster version 13 is released, so its decisions stay as they are. A script of changed rules shows its upgrade.

@@ -19,7 +19,7 @@ use super::{Result, parse_access, parse_automation, parse_time};
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 19] = [
+const TERMS: [(&str, PolicyField); 21] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -39,6 +39,8 @@ const TERMS: [(&str, PolicyField); 19] = [
     ("rate_burst", PolicyField::RateBurst),
     ("count_denials", PolicyField::CountDenials),
     ("autoscale", PolicyField::Autoscale),
+    ("caps", PolicyField::Caps),
+    ("rate_refund", PolicyField::RateRefund),
 ];
 
 /// What a client would send.
@@ -60,6 +62,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "rule" | "delete_rule" | "alert" | "delete_alert" | "silence" | "test_alert" | "advance"
         | "finding" => Ok(parse_automation::change(name, arguments)?.map(Box::new).map(Command::Automation)),
         "price" => parse_time::price(arguments, now),
+        "credit" | "void" => parse_time::credit(name, arguments, now),
         "book" => parse_time::booking(arguments, now),
         "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
@@ -269,6 +272,7 @@ fn terms(arguments: &Arguments) -> Result<NewPolicy> {
         max_ttl_ms: time("max_ttl")?,
         allow_transfer: said("allow_transfer") == Some("true"),
         timing: parse_time::timing(arguments)?,
+        pacing: parse_time::pacing(arguments)?,
     })
 }
 
@@ -370,10 +374,15 @@ fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
     if name == "reserve" {
         return reserve(arguments);
     }
-    arguments.check_keys(&["@"])?;
+    arguments.check_keys(if arguments.has_word("actual") { &["@", "label."] } else { &["@"] })?;
     let hold: HoldId = arguments.word(0)?.parse()?;
     let lines = arguments.hold_amounts()?;
     Ok(match name {
+        "commit" if arguments.has_word("actual") => {
+            command::CommitActual::new(hold, lines, Labels::new("labels", arguments.labels())?)
+                .map(Box::new)
+                .map(Command::CommitActual)
+        }
         "commit" => command::Commit::new(hold, lines, !arguments.has_word("keep"))
             .map(if arguments.has_word("close") { Command::CommitAndClose } else { Command::Commit })
             .and_then(|command| forced(command, arguments)),

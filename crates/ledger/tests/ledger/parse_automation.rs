@@ -83,6 +83,7 @@ fn alert(arguments: &Arguments) -> Result<Alert> {
             "grace" => AlertKind::Grace,
             "denials" => AlertKind::Denials,
             "forecast" => AlertKind::Forecast,
+            "balance" => AlertKind::Balance,
             "anomaly" => AlertKind::Anomaly,
             other => return Err(format!("no alert on {other:?}").into()),
         },

@@ -1,6 +1,7 @@
-//! What scripts say of periods, rates, spends, prices and bookings.
+//! What scripts say of periods, rates, caps, spends, credits, prices and bookings.
 
 use quorate_ledger::calendar::{Anchor, Every, Zone};
+use quorate_ledger::pacing::{Cap, Pacing};
 use quorate_ledger::timing::{Rate, Timing};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
@@ -41,6 +42,34 @@ pub fn timing(arguments: &Arguments) -> Result<Timing<Decimal>> {
     })
 }
 
+pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
+    let cap = |text: &str| {
+        let (amount, every) = text.split_once('/').ok_or("a cap is like 20/day")?;
+        Ok(Cap { amount: decimal(amount)?, every: Every::parse(every)? })
+    };
+    let caps = arguments.key("caps").filter(|caps| *caps != "none").unwrap_or("").split_terminator(',');
+    Ok(Pacing {
+        caps: caps.map(cap).collect::<Result<_>>()?,
+        rate_refund: arguments.key("rate_refund") == Some("true"),
+    })
+}
+
+pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    arguments.check_keys(&["priority", "from_in", "until_in"])?;
+    let credit = command::CreditName::new(arguments.path(0)?, arguments.name(1)?, arguments.word(2)?)?;
+    if name == "void" {
+        return Ok(Ok(Command::VoidCredit(credit.into())));
+    }
+    let add = command::AddCredit {
+        credit,
+        amount: decimal(arguments.word(3)?)?,
+        priority: arguments.key("priority").map_or(Ok(command::AddCredit::DEFAULT_PRIORITY), str::parse)?,
+        from: arguments.time_in("from_in", now)?,
+        until: arguments.time_in("until_in", now)?,
+    };
+    Ok(add.checked().map(Box::new).map(Command::AddCredit))
+}
+
 pub fn spend(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
     arguments.check_keys(&["@", "label.", "job", "consumer", "spent"])?;
     let lines = arguments.hold_amounts()?;
@@ -52,16 +81,27 @@ pub fn spend(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Com
 }
 
 pub fn price(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
-    arguments.check_keys(&["scope", "into", "at"])?;
+    arguments.check_keys(&["scope", "into", "at", "label."])?;
+    let labels = Labels::new("labels", arguments.labels())?;
+    let (amount, is_requirement) = match arguments.word(1)? {
+        "inherit" => (None, false),
+        "optional" => (None, true),
+        "required" => (Some(Decimal::ZERO), true),
+        amount => (Some(decimal(amount)?), false),
+    };
     let price = command::SetPrice::new(
         arguments.name(0)?,
         arguments.key("scope").map(Path::parse).transpose()?,
         arguments.key("into").map(name_of).transpose()?,
-        Some(arguments.word(1)?).filter(|amount| *amount != "inherit").map(decimal).transpose()?,
+        amount,
         arguments.has_word("per_hour"),
         arguments.key("at").map(|text| off(text, now)).transpose()?,
     );
-    Ok(price.map(Box::new).map(Command::SetPrice))
+    Ok(price.map(|mut price| {
+        price.per_million = arguments.has_word("per_million");
+        price.entry = (is_requirement || !labels.is_empty()).then_some(labels);
+        Command::SetPrice(price.into())
+    }))
 }
 
 pub fn booking(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {

@@ -33,6 +33,8 @@ pub struct Script {
     rules: Vec<(Named, AssignmentRule)>,
     /// An empty actor, signed by who is signed in.
     signature: Arc<str>,
+    /// Whether events are shown with their invoice data instead of their counters.
+    is_itemized: bool,
     /// What the last command was answered.
     pub last: Option<Outcome>,
     /// What has occurred so far.
@@ -63,6 +65,7 @@ impl Default for Script {
             grants: Vec::new(),
             rules: Vec::new(),
             signature: "".into(),
+            is_itemized: false,
             last: None,
             seen: Seen::default(),
         }
@@ -111,6 +114,10 @@ impl goldenscript::Runner for Script {
             "sign_out" => {
                 self.signature = "".into();
                 Ok("without credentials:\n".into())
+            }
+            "itemize" => {
+                self.is_itemized = true;
+                Ok(String::new())
             }
             "tick" => self.enter(self.time.into(), &[]),
             "refused" => {
@@ -187,12 +194,17 @@ impl Script {
         let mut output = String::new();
         let of_time = applied.events.iter().take_while(|event| event.cause == Cause::Time).count();
         let (by_time, by_requests) = applied.events.split_at(of_time);
-        self.replica.follow(by_time, |state, event| print::event(&mut output, state, event))?;
+        let print = if self.is_itemized { print::itemized } else { print::event };
+        self.replica.follow(by_time, |state, event| print(&mut output, state, event))?;
         if requests.is_empty() && by_time.is_empty() {
             output.push_str("nothing was due\n");
         }
         print::outcomes(&mut output, &applied.outcomes)?;
-        self.replica.follow(by_requests, |state, event| print::event(&mut output, state, event))?;
+        let charges = applied.outcomes.iter().filter_map(|outcome| outcome.verdict.as_ref().ok()?.charged());
+        for charged in charges.filter(|_| self.is_itemized) {
+            writeln!(output, "    charged {charged}")?;
+        }
+        self.replica.follow(by_requests, |state, event| print(&mut output, state, event))?;
         self.replica.check(&mut self.state);
         Ok(print::shortened(output))
     }

@@ -227,6 +227,9 @@ impl World {
             Command::Consume(command) => self.consume(command),
             Command::Refund(command) => self.refund(command),
             Command::CommitAndClose(_)
+            | Command::CommitActual(_)
+            | Command::AddCredit(_)
+            | Command::VoidCredit(_)
             | Command::ResetQuota(_)
             | Command::CountDenials(_)
             | Command::RecordOperation(_)

@@ -81,8 +81,18 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
                 let retired = Touches { sequence: history.sequence, version: history.version };
                 world.retired_below.insert(at.map(|scope| scope.0), retired);
             }
-            Row::PathHistory(..) | Row::Request(..) | Row::Key(..) | Row::HoldKey(..) => {}
-            Row::Price(..) | Row::Billing(..) | Row::Booking(_) | Row::Lots(..) | Row::Receipt(..) => {
+            Row::PathHistory(..)
+            | Row::Request(..)
+            | Row::Key(..)
+            | Row::HoldKey(..)
+            | Row::Unsettled(..) => {}
+            Row::Price(..)
+            | Row::Billing(..)
+            | Row::Booking(_)
+            | Row::Lots(..)
+            | Row::Receipt(..)
+            | Row::PriceEntry(..)
+            | Row::Credit(..) => {
                 panic!("nothing was priced or booked: {row:?}")
             }
             Row::Automation(_) => panic!("there is no rule, autoscaling or alert: {row:?}"),

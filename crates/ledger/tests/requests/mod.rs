@@ -17,7 +17,8 @@ pub fn request_id(time_ms: u64, number: u64) -> RequestId {
 pub fn request(id: RequestId, actor: &str, command: Command) -> Request {
     // A policy without a period or a rate keeps the fingerprint that pinned digests were made with.
     let no_timing = format!(", timing: {:?}", NewPolicy::default().timing);
-    let digest = Sha256::digest(format!("{command:?}").replace(&no_timing, ""));
+    let no_pacing = format!(", pacing: {:?}", NewPolicy::default().pacing);
+    let digest = Sha256::digest(format!("{command:?}").replace(&no_timing, "").replace(&no_pacing, ""));
     let fingerprint = digest[..16].try_into().expect("16 bytes");
     Request { id, fingerprint, actor: actor.into(), reason: "".into(), command }
 }

@@ -47,6 +47,27 @@ pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
     Ok(())
 }
 
+/// An event with its invoice data in place of its counters. A rejection is in the outcome already.
+pub fn itemized(output: &mut String, state: &State, event: &Event) -> Result<()> {
+    if !matches!(event.body, Body::Rejected { .. }) {
+        writeln!(output, "event {}: {}", event.revision, body(state, event).trim_end())?;
+    }
+    let Some(itemization) = event.body.itemization() else { return Ok(()) };
+    for item in &itemization.items {
+        let name = &state.resource(item.key.priced).name;
+        writeln!(output, "    {} {name} × {} = {}", item.quantity, item.unit_price, item.cost)?;
+    }
+    for payment in &itemization.payments {
+        writeln!(
+            output,
+            "    credits of {} paid {}",
+            place(state, payment.scope, payment.resource),
+            payment.amount
+        )?;
+    }
+    Ok(())
+}
+
 /// What the event says is what the state has now.
 fn check_touched(touched: &Touched, account: &Account) {
     let clocks = account.quota.as_ref().map(Quota::clocks).unwrap_or_default();

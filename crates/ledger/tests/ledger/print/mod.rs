@@ -20,7 +20,7 @@ mod show;
 
 use std::fmt::Write;
 
-pub use event::event;
+pub use event::{event, itemized};
 pub use outcome::outcomes;
 use quorate_ledger::hold::Tags;
 use quorate_ledger::quota::{Clock, ClockKind, Enforcement, OnReduce, Planned, PolicyField, Scheduled};
@@ -207,6 +207,8 @@ fn policy_text(policy: &Policy) -> String {
     });
     said.extend(terms.allow_transfer.then(|| "children may transfer".into()));
     said.extend(over_time::timing(policy.timing()));
+    said.extend(policy.pacing().caps.iter().map(|cap| format!("cap {}/{}", cap.amount, cap.every)));
+    said.extend(policy.pacing().rate_refund.then(|| "refunds tokens".into()));
     said.extend(policy.autoscale().map(automation::autoscale));
     match said.is_empty() {
         true => limit(policy.limit),
@@ -215,7 +217,7 @@ fn policy_text(policy: &Policy) -> String {
 }
 
 fn field_names(fields: &[PolicyField]) -> String {
-    let named = PolicyField::WITH_TIMING.into_iter().filter(|(field, _)| fields.contains(field));
+    let named = PolicyField::named().filter(|(field, _)| fields.contains(field));
     named.map(|(_, name)| name).collect::<Vec<_>>().join(", ")
 }
 

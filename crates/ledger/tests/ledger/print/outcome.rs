@@ -171,6 +171,7 @@ pub fn blocked(line: &Blocking) -> String {
         Rule::BurstEnded => format!("limit {} (burst ended)", line.limit),
         Rule::PeriodLimit => format!("period limit {}", line.limit),
         Rule::Rate => format!("rate with a burst of {}", line.limit),
+        Rule::Cap => format!("cap {}", line.limit),
         Rule::Booked => format!("limit {} beside bookings", line.limit),
         Rule::SoftLimit => format!("soft limit {}", line.limit),
         Rule::Hidden => unreachable!("the ledger hides no figures"),

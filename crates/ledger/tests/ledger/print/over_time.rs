@@ -54,6 +54,9 @@ pub fn meter(quota: &Quota, now: LogTime) -> String {
     if let Some(tokens) = quota.tokens_at(now) {
         let _ = write!(text, "; tokens {}", tokens.available());
     }
+    for (cap, current) in quota.caps_at(now) {
+        let _ = write!(text, "; {} of {}/{}", current.used, cap.amount, cap.every);
+    }
     if quota.meter().denials > 0 {
         let _ = write!(text, "; counted denials {}", quota.meter().denials);
     }
@@ -82,6 +85,16 @@ pub fn body(state: &State, body: &Body) -> Option<String> {
             step.amount.map_or("INHERIT".into(), |amount| amount.to_string()),
             state.resource(key.budget).name,
         ),
+        Body::PriceListed(listed) => format!(
+            "price of {} listed from {}{}: {}",
+            listed.names.0,
+            time(listed.step.from),
+            labelled(&listed.labels),
+            listed.step.amount.map_or("INHERIT".into(), |amount| amount.to_string())
+        ),
+        Body::Credit(credit) => {
+            format!("credit {} of {}: {:?}", credit.terms.name, credit.terms.amount, credit.change)
+        }
         Body::Accrued { hold, through, .. } => format!("hold {hold} accrued through {}", time(*through)),
         Body::BudgetExhausted { scope, resource, at } => {
             format!("{} ran dry at {}", place(state, *scope, *resource), time(*at))

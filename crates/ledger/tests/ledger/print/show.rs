@@ -12,8 +12,8 @@ use quorate_ledger::*;
 use super::super::Result;
 use super::super::arguments::Arguments;
 use super::{
-    access, automation, counters, deadline, labelled, over_time, place, policy_text, ruled, scheduled,
-    tagged, time, time_left,
+    access, automation, counters, deadline, joined, labelled, over_time, place, policy_text, ruled,
+    scheduled, tagged, time, time_left,
 };
 
 pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String> {
@@ -85,6 +85,30 @@ fn show_quota(output: &mut String, state: &State, scope: &Scope, id: ResourceId,
     }
     for item in quota.schedule() {
         writeln!(output, "    scheduled: {}", scheduled(item))?;
+    }
+    let debt =
+        quota.credits_at(now).filter(|meter| meter.is_funded).map_or(0, |meter| meter.debt + meter.arrears);
+    if debt > 0 {
+        writeln!(output, "    debt: {}", account.used.total(debt))?;
+    }
+    let pins = state.pins(scope.id, id, now);
+    for credit in state.credits(scope.id, id) {
+        let pinned = pins.get(&*credit.terms.name).copied().unwrap_or(0);
+        let view = quorate_codec::credit::view(state, (scope.id, id), credit, pinned);
+        let figures = [
+            ("spent", view.spent),
+            ("pinned", view.pinned),
+            ("left", view.left),
+            ("lapsed", view.lapsed),
+            ("voided", view.voided),
+        ];
+        let figures = figures.iter().filter(|(_, amount)| amount != "0");
+        writeln!(
+            output,
+            "    credit {}: {}",
+            view.name,
+            joined(figures, |(name, amount)| format!("{name} {amount}"))
+        )?;
     }
     Ok(())
 }

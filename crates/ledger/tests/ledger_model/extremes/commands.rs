@@ -12,7 +12,7 @@ use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::settings::{Setting, Settings};
 use quorate_ledger::tree::{ChildPolicy, Schema};
 use quorate_ledger::version::{NEWEST, UpgradeCluster};
-use quorate_ledger::{Command, HoldId, Name, Resource, ResourceKind, command};
+use quorate_ledger::{Command, HoldId, HoldState, Name, Resource, ResourceKind, command};
 use rand::RngExt;
 
 use super::values::Draw;
@@ -87,6 +87,9 @@ kinds! { d;
     Consume, 10 => command::Consume::new(d.lines(ResourceKind::Budget), d.tags(), d.chance(40)).ok()?;
     Refund, 8 => command::Refund::new(d.lines(ResourceKind::Budget), d.tags(), d.maybe(50, Draw::time)).ok()?;
     CommitAndClose, 3 => d.commit()?;
+    CommitActual, 6 => d.commit_actual()?.into();
+    AddCredit, 10 => d.credit().and_then(|credit| d.add_credit(credit))?.into();
+    VoidCredit, 3 => d.credit()?.into();
     ResetQuota, 2 => command::ResetQuota { scope: d.path(), resource: d.resource(), if_version: d.version() };
     CountDenials, 1 => command::CountDenials::new(vec![(d.quota(), d.pick(&[1, u64::MAX]))]).ok()?;
     SetPrice, 10 => d.set_price()?.into();
@@ -180,7 +183,7 @@ impl Draw<'_> {
     fn set_quota(&mut self) -> Option<command::SetQuota> {
         let resource = self.resource();
         let fields = self.maybe(25, |draw| {
-            let mut fields = draw.some(|draw| Some(draw.pick(&PolicyField::WITH_TIMING).0));
+            let mut fields = draw.some(|draw| Some(draw.any(PolicyField::named())?.0));
             fields.sort();
             fields.dedup();
             fields
@@ -263,12 +266,56 @@ impl Draw<'_> {
         command::Commit::new(hold, lines, self.chance(60)).ok()
     }
 
+    fn commit_actual(&mut self) -> Option<command::CommitActual> {
+        let (live, mut lines) = self.hold();
+        let state = self.state;
+        let expired = (1..state.revision())
+            .filter(|id| state.closing(*id).is_some_and(|closing| closing.state == HoldState::Expired));
+        let hold = self.maybe(30, |draw| draw.any(expired)).flatten().unwrap_or(live);
+        if hold != live || lines.is_empty() {
+            lines = self.lines(ResourceKind::Budget);
+        }
+        command::CommitActual::new(hold, lines, self.labels()).ok()
+    }
+
+    /// Mostly at a quota with a limit, and often one that exists.
+    fn credit(&mut self) -> Option<command::CreditName> {
+        let (state, resource) = (self.state, self.resource());
+        let id = state.resource_id(&resource)?;
+        let scopes = state.trees().flat_map(|root| state.subtree(root.id));
+        let limited = self
+            .any(scopes.filter(|scope| scope.account(id).is_some_and(|account| account.limit().is_some())));
+        let known = limited
+            .and_then(|scope| self.any(state.credits(scope.id, id).iter()))
+            .filter(|_| self.chance(40));
+        let name =
+            known.map_or_else(|| state.revision().to_string().into(), |credit| credit.terms.name.clone());
+        Some(command::CreditName {
+            scope: limited.map_or_else(|| self.path(), |scope| scope.path.clone()),
+            resource,
+            name,
+        })
+    }
+
+    pub fn add_credit(&mut self, credit: command::CreditName) -> Option<command::AddCredit> {
+        let (amount, priority) = (self.amount(&credit.resource), self.pick(&[0, 50, u32::MAX]));
+        let (from, until) = (self.maybe(20, Self::time), self.maybe(50, Self::time));
+        command::AddCredit { credit, amount, priority, from, until }.checked().ok()
+    }
+
     fn set_price(&mut self) -> Option<command::SetPrice> {
         let resource = self.resource();
         let per_hour = self.state.resource(self.state.resource_id(&resource)?).kind == ResourceKind::Capacity;
         let into = if per_hour && self.chance(50) { self.resource() } else { self.name(&["cost_usd"]) };
         let (amount, at) = (self.maybe(90, |draw| draw.amount(&into)), self.maybe(30, Self::time));
-        command::SetPrice::new(resource, self.maybe(50, Self::path), Some(into), amount, per_hour, at).ok()
+        let mut price =
+            command::SetPrice::new(resource, self.maybe(50, Self::path), Some(into), amount, per_hour, at)
+                .ok()?;
+        if !per_hour && self.state.version() > 13 {
+            price.per_million = self.chance(30);
+            price.entry = Some(self.labels()).filter(|labels| !labels.is_empty() || self.chance(15));
+        }
+        Some(price)
     }
 
     fn create_booking(&mut self) -> Option<command::CreateBooking> {
@@ -299,7 +346,7 @@ impl Draw<'_> {
     }
 
     fn role(&mut self) -> Name {
-        self.name(&["admin", "manager", "custom"])
+        self.name(&["admin", "manager", "billing", "custom"])
     }
 
     fn grant(&mut self) -> Assignment {
@@ -342,7 +389,9 @@ impl Draw<'_> {
     fn alert(&mut self) -> Option<Alert> {
         let mut alert = Alert { channels: vec![self.name(&["pager"])], ..Alert::default() };
         alert.resource = self.maybe(30, Self::resource);
-        if self.chance(60) {
+        if self.chance(15) {
+            (alert.kind, alert.count) = (AlertKind::Balance, self.pick(&[1, u32::MAX]));
+        } else if self.chance(60) {
             alert.kind = self.pick(&[AlertKind::Utilization, AlertKind::Budget]);
             (alert.warning_percent, alert.critical_percent) = self.pick(&[(1, 2), (80, 100), (999, 1000)]);
         } else {

@@ -11,7 +11,7 @@ use quorate_ledger::{
 };
 use rust_decimal::Decimal;
 
-type Place = (ScopeId, ResourceId);
+pub type Place = (ScopeId, ResourceId);
 
 /// Stands for a balance that the events do not tell.
 const UNKNOWN: i128 = i128::MAX / 1024;
@@ -25,7 +25,7 @@ pub struct Journal {
     has_forced: bool,
 }
 
-fn units(state: &State, resource: ResourceId, number: Decimal) -> i128 {
+pub fn units(state: &State, resource: ResourceId, number: Decimal) -> i128 {
     number.mantissa() * 10i128.pow(u32::from(state.resource(resource).decimals) - number.scale())
 }
 
@@ -176,7 +176,7 @@ fn check_cut(state: &State, event: &Event) {
     );
 }
 
-/// The event of a tenant leaves at their paths the prices, locks, alerts and limits that it may not change directly.
+/// The event of a tenant leaves at their paths the prices, credits, locks, alerts and limits that it may not change.
 pub fn keeping_terms(state: &mut State, event: &Event, fold: impl FnOnce(&mut State)) {
     let rights = event
         .cause
@@ -193,13 +193,25 @@ pub fn keeping_terms(state: &mut State, event: &Event, fold: impl FnOnce(&mut St
     }
     let terms = |state: &State| {
         let mut terms = Vec::new();
-        for (key, steps) in
-            state.prices_from(None).filter(|(_, steps)| steps.last().unwrap().amount.is_some())
+        for (key, steps) in state
+            .prices_from(None)
+            .filter(|(_, steps)| steps.last().is_some_and(|step| step.amount.is_some()))
         {
             terms.push(format!("{:?} {steps:?}", key.scope.map(|id| &state.scope(id).path)));
         }
+        for (key, _) in state.prices_from(None) {
+            let listed =
+                state.price_entries(key).iter().filter(|entry| entry.steps.last().unwrap().amount.is_some());
+            terms.extend(
+                listed.map(|entry| format!("{:?} {entry:?}", key.scope.map(|id| &state.scope(id).path))),
+            );
+        }
         for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
             let path = scope.path.as_str();
+            if scope.path.parent().is_none_or(|parent| !rights.at(parent.as_str()).has(Permission::Credits)) {
+                let credits = state.wallets_at(scope.id).flat_map(|(at, budget)| state.credits(at, budget));
+                terms.extend(credits.map(|credit| format!("{path} {:?}", credit.terms)));
+            }
             let alerts = state.alerts_at(scope.id).filter(|_| !rights.at(path).has(Permission::Alerts));
             terms.extend(alerts.map(|alert| format!("{path} {alert:?}")));
             let quotas = scope.accounts().iter().filter_map(|account| account.quota.as_ref());

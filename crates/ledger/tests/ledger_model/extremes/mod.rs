@@ -5,6 +5,7 @@
 
 mod commands;
 mod laws;
+mod money;
 mod run;
 mod values;
 
@@ -28,6 +29,7 @@ struct Coverage {
     granted: BTreeSet<&'static str>,
     has_wide_total: bool,
     has_orphan: bool,
+    payments: usize,
 }
 
 #[test]
@@ -43,6 +45,7 @@ fn no_command_makes_apply_panic() {
     if commands >= GATE_COMMANDS {
         assert_eq!(coverage.granted, KINDS.iter().map(|(kind, ..)| *kind).collect());
         assert!(coverage.has_wide_total && coverage.has_orphan);
+        assert!(coverage.payments >= 100, "credits paid {} times", coverage.payments);
     }
 }
 
@@ -70,7 +73,14 @@ fn run(seed: u64, coverage: &mut Coverage) {
         if let Some(restarted) = &mut restarted {
             for event in &events {
                 encoding::check_event(restarted, event).expect("an event reads back");
-                laws::keeping_terms(restarted, event, |state| journal.follow(state, event));
+                if !was_capping {
+                    money::check_items(restarted, event);
+                }
+                coverage.payments +=
+                    event.body.itemization().map_or(0, |itemization| itemization.payments.len());
+                money::keeping_accounts(restarted, event, |state| {
+                    laws::keeping_terms(state, event, |state| journal.follow(state, event));
+                });
             }
             journal.check_bookings(restarted, run.now);
         }

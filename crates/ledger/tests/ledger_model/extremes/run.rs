@@ -99,7 +99,7 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
             .into(),
         ));
         let scope = Some(draw.path());
-        for role in ["manager", "consumer"] {
+        for role in ["manager", "consumer", "gateway"] {
             let grant = Assignment {
                 principal: principal("oidc:tenant"),
                 role: Name::parse(role).expect("a name"),
@@ -110,6 +110,27 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
     }
     if draw.chance(30) {
         commands.extend(Settings::new([(Setting::AccrualBatch, 1)]).map(Command::UpdateClusterSettings));
+    }
+    if version >= 14 && draw.chance(40) {
+        // Random commands seldom give a budget a limit that is then exceeded.
+        let scope = path(draw.pick(&draw.profile.paths));
+        for resource in RESOURCES[..2].iter().map(|name| Name::parse(name).expect("a name")) {
+            let policy = command::NewPolicy {
+                limit: command::NewLimit::Amount(draw.pick(&[0, 3]).into()),
+                ..Default::default()
+            };
+            let set = command::SetQuota {
+                scope: scope.clone(),
+                resource: resource.clone(),
+                policy,
+                fields: None,
+                effective_at: None,
+                if_version: None,
+            };
+            commands.push(Command::SetQuota(set.into()));
+            let credit = command::CreditName { scope: scope.clone(), resource, name: "first".into() };
+            commands.extend(draw.add_credit(credit).map(Box::new).map(Command::AddCredit));
+        }
     }
     if draw.chance(15) {
         commands.extend(refunded_and_moved(draw).expect("well-formed commands"));

@@ -4,6 +4,7 @@ use quorate_ledger::amount::MAX_AMOUNT;
 use quorate_ledger::automation::{Autoscale, Step};
 use quorate_ledger::calendar::{Anchor, Every, Zone};
 use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::pacing::{Cap, Pacing};
 use quorate_ledger::quota::{Enforcement, MAX_DURATION_MS, OnReduce};
 use quorate_ledger::scope::Account;
 use quorate_ledger::timing::{Rate, Timing};
@@ -85,7 +86,10 @@ impl Draw<'_> {
     }
 
     pub fn labels(&mut self) -> Labels {
-        Labels::new("labels", self.chance(40).then(|| ("tier".into(), "gold".into()))).expect("labels")
+        let pairs =
+            [self.chance(40).then_some(("tier", "gold")), self.chance(15).then_some(("model", "large"))];
+        Labels::new("labels", pairs.into_iter().flatten().map(|(key, value)| (key.into(), value.into())))
+            .expect("labels")
     }
 
     pub fn version(&mut self) -> Option<u64> {
@@ -159,7 +163,7 @@ impl Draw<'_> {
         let [soft, min, limit, max, burst] = amounts;
         let (soft, burst) = (self.term(|_| soft), self.term(|_| burst));
         let lax = [Enforcement::Warn, Enforcement::Shadow, Enforcement::Off];
-        let policy = NewPolicy {
+        let mut policy = NewPolicy {
             limit: if self.chance(60) { NewLimit::Amount(limit) } else { self.limit(resource) },
             soft,
             grace_ms: soft.and(self.maybe(70, Self::duration)),
@@ -173,21 +177,32 @@ impl Draw<'_> {
             max_ttl_ms: self.maybe(5, Self::duration),
             allow_transfer: self.chance(80),
             timing: if self.state.version() > 12 { self.timing(resource, min, max) } else { Timing::NONE },
+            pacing: Pacing::default(),
         };
+        if self.state.version() > 13 && self.is_budget(resource) {
+            let cap = |draw: &mut Self| Some(Cap { amount: draw.amount(resource), every: draw.every() });
+            policy.pacing.caps = self.term(|draw| draw.some(cap)).unwrap_or_default();
+            policy.pacing.rate_refund = policy.timing.rate.is_some() && self.chance(50);
+        }
         policy.checked("").ok()
+    }
+
+    fn is_budget(&self, resource: &Name) -> bool {
+        self.state
+            .resource_id(resource)
+            .is_some_and(|id| self.state.resource(id).kind == ResourceKind::Budget)
+    }
+
+    fn every(&mut self) -> Every {
+        let span = Every::Span(self.duration().max(1000));
+        self.pick(&[Every::Hour, Every::Day, Every::Week, Every::Month, Every::Year, span, span])
     }
 
     fn timing(&mut self, resource: &Name, min: Decimal, max: Decimal) -> Timing<Decimal> {
         let mut timing = Timing { count_denials: self.chance(10), ..Timing::NONE };
-        let is_budget = self
-            .state
-            .resource_id(resource)
-            .is_some_and(|id| self.state.resource(id).kind == ResourceKind::Budget);
-        if self.chance(if is_budget { 2 * self.profile.term_percent } else { 2 }) {
-            let span = Every::Span(self.duration().max(1000));
-            let every = [Every::Hour, Every::Day, Every::Week, Every::Month, Every::Year, span, span];
+        if self.chance(if self.is_budget(resource) { 2 * self.profile.term_percent } else { 2 }) {
             let anchor = self.pick(&["1970-01-01", "2024-02-29T02:30", "2200-12-31T23:59:59.999"]);
-            timing.period = Some(self.pick(&every));
+            timing.period = Some(self.every());
             timing.anchor = self.term(|_| Anchor::parse(anchor).expect("an anchor"));
             timing.zone = self.term(Self::zone);
             timing.rollover = self.maybe(40, |draw| draw.amount(resource));

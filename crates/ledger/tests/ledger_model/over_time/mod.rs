@@ -6,10 +6,12 @@
 //! | `run` | the ledger under test |
 //! | `periods` | periods and rates |
 //! | `prices/` | prices, accrual, refunds, and commits that close or force |
+//! | `credits` | credits, a cap and actual use |
 //! | `bookings/` | bookings beside holds and changing limits |
 //! | `invariants` | all of it across reloads, rollbacks and replays |
 
 mod bookings;
+mod credits;
 mod invariants;
 mod periods;
 mod prices;

@@ -1,7 +1,9 @@
 //! An hour of real LLM requests under a rate, within a daily budget, within a budget of money. Integer
 //! arithmetic that knows nothing of the ledger says what each decision must be.
 //!
-//! The requests are from Microsoft's Azure LLM inference trace 2023 (CC BY 4.0): see `azure/README.md`.
+//! The requests are from Microsoft's Azure LLM inference trace 2023 (CC BY 4.0): see `../azure/README.md`.
+
+mod gateway;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,7 @@ use super::arguments::{Arguments, date};
 use super::parse;
 use super::requests::{request, request_id};
 
-const TRACE: &str = include_str!("azure/AzureLLMInferenceTrace_code.csv");
+const TRACE: &str = include_str!("../azure/AzureLLMInferenceTrace_code.csv");
 
 const PER_MINUTE: u64 = 400_000;
 const PER_DAY: u64 = 9_000_000;
@@ -26,11 +28,12 @@ const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 /// Karachi is five hours ahead of UTC, so its day turns within the trace.
 const OFFSET_MS: u64 = 5 * 60 * MINUTE_MS;
 
-/// When each request came, and its tokens.
-fn requests() -> Vec<(LogTime, u64)> {
+/// When each request came, and its input and output tokens.
+fn calls() -> Vec<(LogTime, [u64; 2])> {
     let request = |row: &str| {
         let (time, tokens) = row.split_once(',').expect("a row has columns");
-        let tokens = tokens.split(',').map(|count| count.parse::<u64>().expect("a number")).sum();
+        let (input, output) = tokens.split_once(',').expect("a row has columns");
+        let tokens = [input, output].map(|count| count.parse().expect("a number"));
         (date(&format!("{time}Z")).expect("a time"), tokens)
     };
     TRACE.lines().skip(1).map(request).collect()
@@ -96,7 +99,7 @@ fn dollars(billionths: u64) -> Decimal {
 
 #[test]
 fn an_hour_of_llm_requests_is_decided_as_integer_arithmetic_says() {
-    let requests = requests();
+    let requests = calls();
     let mut state = State::default();
     let setup = [
         "upgrade 13 new",
@@ -115,7 +118,8 @@ fn an_hour_of_llm_requests_is_decided_as_integer_arithmetic_says() {
 
     let mut arithmetic = Arithmetic::default();
     let mut denied_alone: BTreeMap<String, usize> = BTreeMap::new();
-    for (number, &(now, tokens)) in requests.iter().enumerate() {
+    for (number, &(now, [input, output])) in requests.iter().enumerate() {
+        let tokens = input + output;
         let denials = run(&mut state, now, &format!("consume acme/ml/chat@llm_tokens={tokens}"));
         assert_eq!(denials, arithmetic.spend(now, tokens), "request {number}: {tokens} tokens at {now}");
         if let [(scope, ..)] = &denials[..] {

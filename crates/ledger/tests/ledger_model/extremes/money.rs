@@ -1,0 +1,102 @@
+//! The laws of credits, caps and invoices.
+
+use std::collections::BTreeMap;
+
+use quorate_ledger::credit::Phase;
+use quorate_ledger::event::{OverrunReason, Touched};
+use quorate_ledger::{Body, Event, LogTime, State};
+
+use super::laws::{Place, units};
+
+fn wallets(state: &State) -> impl Iterator<Item = Place> {
+    state.trees().flat_map(|root| state.subtree(root.id)).flat_map(|scope| state.wallets_at(scope.id))
+}
+
+fn spent(state: &State, (scope, budget): Place) -> i128 {
+    state.credits(scope, budget).iter().map(|credit| credit.spent).sum()
+}
+
+/// Checks an event around its `fold`: the payments in events sum to the spent credits.
+pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut State)) {
+    let mut expected: BTreeMap<_, _> = wallets(state).map(|place| (place, spent(state, place))).collect();
+    for payment in event.body.itemization().iter().flat_map(|itemization| &itemization.payments) {
+        *expected.entry((payment.scope, payment.resource)).or_default() +=
+            units(state, payment.resource, payment.amount);
+    }
+    let unforced = unforced(event);
+    unforced.iter().for_each(|touched| check_room(state, event, touched));
+    fold(state);
+    for place in wallets(state) {
+        check_wallet(state, place, event.time);
+        if !matches!(event.body, Body::ResourceUpdated(_)) {
+            assert_eq!(spent(state, place), expected.remove(&place).unwrap_or(0), "{event:#?}");
+        }
+    }
+}
+
+/// Issued = spent + pinned + left + lapsed + voided, with no negative part, and the quota shows their balance.
+fn check_wallet(state: &State, (scope, budget): Place, now: LogTime) {
+    let (pins, mut balance) = (state.pins(scope, budget, now), 0);
+    for credit in state.credits(scope, budget) {
+        let pinned = pins.get(&*credit.terms.name).copied().unwrap_or(0);
+        let left = credit.terms.amount.units() - credit.spent - pinned - credit.forfeited;
+        assert!(credit.spent.min(pinned).min(left).min(credit.forfeited) >= 0, "{credit:?}");
+        match credit.phase {
+            Phase::Pending => assert_eq!(left, credit.terms.amount.units()),
+            Phase::Active => assert_eq!(credit.forfeited, 0),
+            Phase::Ended(_) => assert_eq!(left, 0),
+        }
+        balance += if credit.phase == Phase::Pending { 0 } else { pinned + left };
+    }
+    let account = state.account(scope, budget).unwrap();
+    let standing = state.standing(scope, account, now);
+    assert!(
+        pins.values().sum::<i128>() <= standing.held.units() + standing.accruing.units(),
+        "no hold needs {pins:?}"
+    );
+    if let Some(quota) = &account.quota {
+        assert_eq!(quota.credit_meter().unwrap().balance, balance);
+    }
+}
+
+/// The accounts of a new hold or a spend that was not forced.
+fn unforced(event: &Event) -> &[Touched] {
+    let overruns = match event.body.plain() {
+        Body::Reserved(reserved) => &reserved.overruns,
+        Body::Consumed(spend) if spend.hold.is_none() => &spend.overruns,
+        _ => return &[],
+    };
+    if overruns.iter().any(|overrun| overrun.reason == OverrunReason::Forced) { &[] } else { &event.touched }
+}
+
+/// A grant fits each cap, and either the burst or the rest of the allowance with the credits.
+fn check_room(state: &State, event: &Event, touched: &Touched) {
+    let Some(account) = state.account(touched.scope, touched.resource) else { return };
+    let Some(quota) = account.quota.as_ref().filter(|quota| quota.is_enforced()) else { return };
+    let standing = state.standing(touched.scope, account, event.time);
+    let needed =
+        touched.held.units() + standing.accruing.units() + touched.used.units() - account.used.units();
+    for (cap, window) in quota.caps_at(event.time) {
+        assert!(window.used.units() + needed <= cap.amount.units(), "over {cap:?}: {event:#?}");
+    }
+    let Some((limit, meter)) = quota.effective().zip(quota.credits_at(event.time)) else { return };
+    let used = standing.used.units() - standing.period.map_or(0, |period| period.rolled_over.units());
+    let bursts = quota.policy.terms().burst.is_some_and(|burst| used + needed <= burst.units());
+    assert!(
+        bursts || needed <= (limit.units() + meter.paid - used).max(0) + meter.balance,
+        "beyond {meter:?}: {event:#?}"
+    );
+}
+
+/// The items of an event sum to its charges.
+pub fn check_items(state: &State, event: &Event) {
+    let Body::Annotated(annotated) = &event.body else { return };
+    let charges =
+        annotated.cost.iter().flat_map(|cost| &cost.charges).map(|charge| (charge.key, charge.amount));
+    let items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
+    let mut rest: BTreeMap<_, i128> = BTreeMap::new();
+    for (key, amount) in charges.chain(items.map(|item| (item.key, -item.cost))) {
+        *rest.entry(key).or_default() += units(state, key.budget, amount);
+    }
+    assert!(rest.values().all(|units| *units == 0), "{rest:?} is not itemized: {event:#?}");
+}
