@@ -10,7 +10,7 @@
 //!    picked at random.
 //! 2. The quotas of as many children of one scope, each of which must fit what its siblings leave
 //!    of their parent.
-//! 3. Periods, rates and bookings: see `over_time`.
+//! 3. Periods, rates and bookings: see `over_time`. Prices by label and credits: see `prices`.
 //! 4. Rules and alerts: see `automation`.
 //! 5. Memory, each part in a process of its own: what a state takes that is loaded from rows, as
 //!    after a restart.
@@ -18,6 +18,7 @@
 mod automation;
 mod memory;
 mod over_time;
+mod prices;
 mod tree;
 
 use std::time::Duration;
@@ -42,6 +43,9 @@ fn main() {
     }
     if arguments.iter().any(|argument| argument == "automation") {
         return automation::measure(quick);
+    }
+    if arguments.iter().any(|argument| argument == "prices") {
+        return prices::measure(quick);
     }
     let holds = if quick { 2_000 } else { 200_000 };
     let (small, large, rounds) = if quick { (100, 1_000, 1) } else { (1_000, 1_000_000, 7) };
@@ -81,6 +85,7 @@ fn main() {
 
     println!("over time");
     over_time::measure(quick);
+    prices::measure(quick);
 
     println!("automation");
     automation::measure(quick);

@@ -17,7 +17,7 @@ const MIDNIGHT_MS: u64 = 1_767_225_600_000;
 const HOUR_MS: u64 = 3_600_000;
 const ENTRY: usize = 1_000;
 const TEAMS: usize = 10;
-const CALLS: &str = "api_calls";
+pub const CALLS: &str = "api_calls";
 pub const GPUS: &str = "concurrent_gpus";
 
 pub struct Ledger {
@@ -95,7 +95,7 @@ pub fn user(number: usize) -> String {
     format!("org/t{}/u{number}", number % TEAMS)
 }
 
-fn one(scope: String, resource: &str) -> Vec<v1::HoldAmount> {
+pub fn one(scope: String, resource: &str) -> Vec<v1::HoldAmount> {
     vec![v1::HoldAmount { scope, resource: resource.into(), amount: "1".into() }]
 }
 

@@ -20,7 +20,7 @@ use quorate::raft::wire;
 use super::TARGETS;
 use super::drive::{GENERATED, corpus, folder, is_new};
 use super::harness::seen;
-use super::harness::sequence::{AUTOMATED, SIGNED, Sequence, TIMED};
+use super::harness::sequence::{AUTOMATED, GATEWAY, SIGNED, Sequence, TIMED};
 use super::harness::state::Records;
 use super::mutate::{Form, Mutator};
 
@@ -142,6 +142,19 @@ fn the_kept_sequences_reach_rules_autoscaling_and_alerts() {
     ]);
 }
 
+#[test]
+fn the_kept_sequences_reach_credits_caps_and_actual_use() {
+    assert_reached(&[
+        "Credit Started",
+        "Credit Expired",
+        "Credit Voided",
+        "PriceListed",
+        "Consumed actual true paid true",
+        "Rejected Reserve Denied Some((Cap",
+        "Rejected Reserve PRICE_REQUIRED",
+    ]);
+}
+
 fn assert_reached(expected: &[&str]) {
     corpus("sequence").iter().for_each(|input| drop(Sequence::of(input)));
     let seen = seen::take();
@@ -155,6 +168,7 @@ fn sequences() -> Vec<Vec<u8>> {
     let mut mutator = Mutator::new(1);
     let after = |first: u8| [first, 0xFF].into_iter().chain(0..=255).collect();
     let mut known: Vec<Vec<u8>> = vec![(0..=255).collect(), after(TIMED.start + 1), after(SIGNED.start + 1)];
+    known.push(after(GATEWAY.start + 1));
     known.extend(AUTOMATED.map(|range| after(range.start + 1)));
     let mut seen = BTreeSet::new();
     for _ in 0..TRIED {

@@ -15,6 +15,7 @@
 //! | `small` | small histories of one quota |
 //! | `zoo`, `fair` | every other command; those about spending, periods, rates, prices and bookings |
 //! | `garden` | the commands that make rules, autoscaling and alerts act |
+//! | `gateway` | actual use, caps, credits and prices by label |
 //! | `tenants` | who works with API keys, while grants and tokens come and go |
 //! | `flood` | denials that are counted exactly |
 //! | `check/` | what must hold of what was decided |
@@ -39,6 +40,7 @@ mod fair;
 mod faults;
 mod flood;
 mod garden;
+mod gateway;
 mod net;
 mod operator;
 mod parts;

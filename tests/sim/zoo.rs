@@ -17,7 +17,7 @@ use crate::fair::{FAIR, Fair, is_counted};
 use crate::net::channels;
 use crate::quotas::amount;
 use crate::workload::{Asked, History, Operation, Told, now};
-use crate::{garden, trace};
+use crate::{garden, gateway, trace};
 
 /// Where it lives; none of it is below a scope that others use.
 const PATHS: [&str; 8] = [
@@ -78,8 +78,10 @@ pub struct Keeper {
     has_keys: bool,
     /// It needs cluster version 13, so it opens when `put_off` has run out.
     fair: Option<Fair>,
-    /// The garden opens with the fair.
+    /// The garden opens with the fair, and so does the gateway unless the run stays at cluster version 13.
     has_garden: bool,
+    /// The holds of the gateway; most are closed.
+    calls: Vec<u64>,
 }
 
 impl Keeper {
@@ -106,6 +108,7 @@ impl Keeper {
             has_keys: false,
             fair: None,
             has_garden,
+            calls: Vec::new(),
         }
     }
 
@@ -126,6 +129,9 @@ impl Keeper {
             commands.extend((0..count).map(|_| fair.next(&mut self.random, now_ms())));
             if self.has_garden {
                 commands.extend((0..count).map(|_| garden::next(&mut self.random)));
+                if self.rounds_at_13 == 0 {
+                    commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
+                }
             }
         }
         self.send(commands).await;
@@ -141,6 +147,9 @@ impl Keeper {
             if self.has_garden {
                 for command in garden::opening() {
                     assert_eq!(self.send(vec![command]).await, 1, "the garden opens");
+                }
+                for command in if self.rounds_at_13 == 0 { gateway::opening() } else { Vec::new() } {
+                    assert_eq!(self.send(vec![command]).await, 1, "the gateway opens");
                 }
             }
             self.fair = Some(Fair::default());
@@ -242,6 +251,9 @@ impl Keeper {
             fair.note(command, made.then_some(result.revision));
         }
         match command.command {
+            Some(Command::Reserve(reserve)) if made && reserve.lines[0].scope == gateway::GATEWAY => {
+                self.calls.push(result.revision)
+            }
             Some(Command::Reserve(reserve))
                 if made
                     && !reserve.lines[0].scope.starts_with(FAIR)

@@ -235,6 +235,8 @@ mod tests {
     #[test]
     fn records_have_the_same_order_as_their_rows() {
         let request = |time: u8| RequestId::floor_from_bytes([time; 16]);
+        let price =
+            |scope| quorate_ledger::price::PriceKey { resource: ResourceId(1), scope, budget: ResourceId(2) };
         let ordered = [
             RowKey::Ledger,
             RowKey::Globals,
@@ -257,6 +259,12 @@ mod tests {
             RowKey::Automation(EntryKey::Alert(1)),
             RowKey::Automation(EntryKey::Notification(1)),
             RowKey::Automation(EntryKey::Cursors),
+            RowKey::Receipt(1),
+            RowKey::PriceEntry(price(None), 256),
+            RowKey::PriceEntry(price(Some(ScopeId(0))), 1),
+            RowKey::Credit(ScopeId(1), ResourceId(2), 1),
+            RowKey::Credit(ScopeId(1), ResourceId(2), 256),
+            RowKey::Unsettled(1),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
             RowKey::Hold(u64::MAX),

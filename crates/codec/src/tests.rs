@@ -1,5 +1,6 @@
 //! Everything that is encoded decodes to the same, and what clients get wrong is named.
 
+mod gateway;
 mod timed;
 
 use std::num::NonZeroU64;
@@ -264,6 +265,7 @@ fn requests_come_out_of_the_log_as_they_went_in() {
     let requests: Vec<Request> = commands()
         .into_iter()
         .chain(timed::commands())
+        .chain(gateway::commands())
         .map(|command| Request {
             id: request_id(),
             fingerprint: batch::fingerprint(&command),
@@ -722,7 +724,13 @@ fn events_come_back_as_they_were() {
     };
     let causes = [Cause::Time, Cause::Request { id, fingerprint: [7; 16], actor: "alice".into() }];
     let parts = [None, Some(Part { index: 0, of: 2 })];
-    for body in tree_bodies().into_iter().chain(policy_bodies()).chain(hold_bodies()).chain(timed::bodies()) {
+    for body in tree_bodies()
+        .into_iter()
+        .chain(policy_bodies())
+        .chain(hold_bodies())
+        .chain(timed::bodies())
+        .chain(gateway::bodies())
+    {
         for (cause, part) in causes.clone().into_iter().zip(parts) {
             let event = Event {
                 revision: 12,
@@ -830,7 +838,7 @@ fn all_rows() -> Vec<Row> {
 
 #[test]
 fn rows_come_back_as_they_were() {
-    for row in all_rows().into_iter().chain(timed::rows()) {
+    for row in all_rows().into_iter().chain(timed::rows()).chain(gateway::rows()) {
         let bytes = rows::encode([&row]);
         let message: storage::Record = local::message("rows", &bytes).expect("rows");
         assert_eq!(local::framed(&message), bytes, "{row:?}");

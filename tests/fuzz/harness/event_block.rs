@@ -98,10 +98,18 @@ pub fn note(event: &Event) {
     if let Body::Annotated(annotated) = &event.body {
         seen::note(format!("{body} annotated {} {}", annotated.cost.is_some(), annotated.booking.is_some()));
     }
+    if let Some(itemization) = event.body.itemization() {
+        seen::note(format!(
+            "{body} actual {} paid {}",
+            itemization.actual_of.is_some(),
+            !itemization.payments.is_empty()
+        ));
+    }
     seen::note(match event.body.plain() {
         Body::AccessChanged(change) => format!("{body} {}", change.name()),
         Body::Automation(automation) => format!("{} {}", seen::variant(automation), detail(automation)),
         Body::ScopeCreated { .. } if matches!(event.cause, Cause::Time) => format!("{body} by a rule"),
+        Body::Credit(credit) => format!("{body} {:?}", credit.change),
         Body::BookingEnded { cause, .. } => format!("{body} {cause:?}"),
         Body::Rejected { command, rejection } => {
             format!("{body} {command} {}", reason(rejection))

@@ -8,6 +8,7 @@
 //! | `counters`, `clock` | S4 conservation and ceilings, counted once more |
 //! | `rate` | S4 over time: no more is granted than a rate and a period allow |
 //! | `calendar`, `counted` | S4 over time: decisions under calendar periods, and under a rate that counts its denials |
+//! | `prepaid` | S4 of money: credits, a cap and the invoice |
 //! | `bookings` | the windows of a booking are those asked for, and each ends once and on time |
 //! | `agreement` | S5 equal digests at equal revision, on every node and at all times |
 //! | `raft`, `forward` | S6 what Raft promises, of the logs on the disks, and of what nodes say of themselves |
@@ -32,6 +33,7 @@ pub mod heals;
 pub mod linear;
 mod once;
 pub mod permission;
+mod prepaid;
 pub mod progress;
 pub mod proofs;
 pub mod raft;
@@ -65,6 +67,7 @@ pub fn check_history(events: &[Event], history: &[Operation]) -> Verdict {
     rate::check(events)?;
     calendar::check(events)?;
     counted::check(events, history)?;
+    prepaid::check(events)?;
     bookings::check(events)?;
     automation::check(events)?;
     let mut ledger = Ledger::default();
@@ -141,6 +144,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
         let is_dry = matches!(&event.body, Some(Body::BudgetExhausted(dry)) if Some(dry.scope_id) == fair);
         if is_asked
             || is_dry
+            || matches!(event.body, Some(Body::CreditActivated(_) | Body::CreditLapsed(_)))
             || automation::is_automatic(event)
             || is_outside_history(event)
             || made.is_some_and(|made| elsewhere.contains(&made))

@@ -101,7 +101,7 @@ pub(super) fn rejections() -> Vec<Rejection> {
         bookings: vec![7, 8],
         hold_ids: vec![3],
     };
-    let rules = [Rule::PeriodLimit, Rule::Rate, Rule::Booked];
+    let rules = [Rule::PeriodLimit, Rule::Rate, Rule::Booked, Rule::Cap];
     vec![
         Rejection::Denied(rules.map(|rule| Blocking { rule, ..blocking() }).into()),
         Rejection::Unbookable { conflicts: vec![conflict.clone()], earliest: Some(WINDOWS[1]) },

@@ -5,8 +5,9 @@
 //! - A row that changed is told; it means the same when it was encoded.
 //! - What is refused, and what already was, changes nothing but the ledger row and its request. Alerts count denials.
 //! - What is counted is what live holds take at and below, with their cost, and what was spent of budgets.
-//! - Nothing grows under a lock, nor over a limit or a rate that is enforced unless by force. Only the cost of a
-//!   hold that is admitted already does.
+//! - Nothing grows under a lock, nor over a limit, a cap or a rate that is enforced unless by force. Only the cost
+//!   and the actual use of a hold that is admitted already do.
+//! - Credits have spent the payments in the events, and no more than was issued.
 //! - What grows counts in the period that runs, takes its tokens, and leaves the room of bookings.
 //! - A clock runs exactly while use is over its line; limits fit those above them.
 //! - Every rule has reached its scopes, which are few enough for one entry.
@@ -46,6 +47,8 @@ pub struct Follower {
     by_events: State,
     by_rows: BTreeMap<RowKey, Row>,
     spent: Spent,
+    /// By the credits of each quota.
+    paid: BTreeMap<(ScopeId, ResourceId), I256>,
     /// Whether a scheduled or forced change may have left limits that do not nest.
     has_cut: bool,
     /// The framed blocks of the events.
@@ -58,6 +61,7 @@ impl Follower {
             by_events: state.clone(),
             by_rows: state.rows().map(|row| (row.key(), row)).collect(),
             spent: Spent::default(),
+            paid: BTreeMap::new(),
             has_cut: false,
             blocks: Vec::new(),
         }
@@ -67,6 +71,7 @@ impl Follower {
     pub fn follow(&mut self, state: &mut State, stamp: Stamp, requests: &[Request], applied: &Applied) {
         let now = stamp.time.max(self.by_events.time());
         let before = self.by_events.revision();
+        let had_periods = self.has_period();
         let position = Position::default();
         let commands = batch::commands(requests);
         let bytes = event::write_entry(&applied.events, requests, &commands, position);
@@ -105,10 +110,17 @@ impl Follower {
         let is_forced = requests.iter().any(|request| asks_for_force(&request.command));
         let may_cut = |event: &Event| matches!(event.body.plain(), Body::QuotaSet { scheduled, .. } if is_forced || scheduled.is_some());
         self.has_cut |= state.version() >= 14 && applied.events.iter().any(may_cut);
+        self.has_cut |= state.version() >= 14 && applied.events.iter().any(drops_limit) && had_periods;
         if !self.has_cut {
             check_places(state);
         }
         assert!(!scopes(state).any(|scope| state.is_rule_pending(scope)), "a rule has not reached a scope");
+    }
+
+    fn has_period(&self) -> bool {
+        accounts(&self.by_events)
+            .filter_map(|(_, account)| account.quota.as_ref())
+            .any(|quota| quota.policy.timing().period.is_some())
     }
 
     /// Folds an event, and looks at what it changed.
@@ -142,6 +154,9 @@ impl Follower {
         self.by_events.evolve(event);
         self.spent.follow(&self.by_events, event, &before, &lines(&self.by_events));
         grown.iter().for_each(|(touched, before)| check_meter(&self.by_events, event, touched, before));
+        for payment in event.body.itemization().iter().flat_map(|itemization| &itemization.payments) {
+            *self.paid.entry((payment.scope, payment.resource)).or_default() += payment.amount.exact();
+        }
         booked::check(&self.by_events, event);
         let changes_nothing = matches!(event.body, Body::Rejected { .. } | Body::Unchanged { .. });
         for key in self.by_events.take_changed() {
@@ -204,6 +219,15 @@ impl Follower {
             let (held, used) = taken.remove(&(scope.id, account.resource)).unwrap_or_default();
             assert_eq!(account.held.exact(), held, "held at {}", scope.path);
             assert_eq!(account.used.exact(), used, "used at {}", scope.path);
+            let credits = state.credits(scope.id, account.resource);
+            let spent: I256 = credits.iter().map(|credit| account.used.total(credit.spent).exact()).sum();
+            assert_eq!(
+                spent,
+                self.paid.get(&(scope.id, account.resource)).copied().unwrap_or_default(),
+                "paid at {}",
+                scope.path
+            );
+            assert!(credits.iter().all(|credit| credit.unspent() >= 0), "overdrawn: {credits:?}");
         }
         assert!(taken.is_empty(), "a hold takes what no scope has counted: {taken:?}");
     }
@@ -240,6 +264,14 @@ fn scopes(state: &State) -> impl Iterator<Item = &Scope> {
 
 fn accounts(state: &State) -> impl Iterator<Item = (&Scope, &Account)> {
     scopes(state).flat_map(|scope| scope.accounts().iter().map(move |account| (scope, account)))
+}
+
+/// The limits around it become neighbours, and were never compared if it had another period.
+fn drops_limit(event: &Event) -> bool {
+    match event.body.plain() {
+        Body::QuotaSet { policy, .. } => policy.limit == Limit::Inherit,
+        body => matches!(body, Body::QuotaDeleted { .. }),
+    }
 }
 
 /// Whether it is a change of an autoscaled quota that nobody asked for.
@@ -313,7 +345,7 @@ fn asks_for_force(command: &Command) -> bool {
         Command::Consume(consume) => consume.force,
         Command::MoveScope(moved) => moved.force,
         Command::Batch(batch) => batch.commands().iter().any(asks_for_force),
-        command => matches!(command, Command::Forced(_)),
+        command => matches!(command, Command::Forced(_) | Command::CommitActual(_)),
     }
 }
 
@@ -351,7 +383,8 @@ fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account
     let Some(quota) = before.quota.as_ref() else {
         return;
     };
-    assert!(quota.lock.is_none(), "something grows under a lock: {event:?}");
+    let is_actual = event.body.itemization().is_some_and(|itemization| itemization.actual_of.is_some());
+    assert!(quota.lock.is_none() || is_actual, "something grows under a lock: {event:?}");
     let standing = state.standing(touched.scope, before, event.time);
     let moves_no_use = is_move(event) && standing.period.is_some();
     let growth =
@@ -364,7 +397,16 @@ fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account
     let is_promised = draws && quota.effective().is_none_or(|limit| taken <= limit.exact());
     if over && growth > I256::ZERO && quota.is_enforced() && !is_promised {
         let mut rules = forced_over(event, touched);
-        assert!(rules.any(|rule| !matches!(rule, Rule::Rate | Rule::Booked)), "over a limit: {event:?}");
+        assert!(
+            rules.any(|rule| !matches!(rule, Rule::Rate | Rule::Booked | Rule::Cap)),
+            "over a limit: {event:?}"
+        );
+    }
+    let pending = taken - standing.used.exact();
+    let is_over_cap =
+        quota.caps_at(event.time).any(|(cap, window)| window.used.exact() + pending > cap.amount.exact());
+    if is_over_cap && quota.is_enforced() && !is_move(event) {
+        assert!(forced_over(event, touched).any(|rule| rule == Rule::Cap), "over a cap: {event:?}");
     }
 }
 
@@ -477,7 +519,12 @@ fn check_places(state: &State) {
                 };
                 let place = format!("{} below {}", scope.path, above.path);
                 assert!(quota.policy.limit != Limit::Unlimited, "no limit at {place}");
-                if let Some(limit) = quota.policy.effective() {
+                let period = |scope: &Scope| scope.quota(account.resource)?.policy.timing().period;
+                if let Some(limit) = quota
+                    .policy
+                    .effective()
+                    .filter(|_| state.version() < 14 || period(scope) == period(above))
+                {
                     assert!(limit <= most, "{limit} of {most} at {place}");
                     let sum = promised.entry((above.id, account.resource)).or_default();
                     *sum += limit.exact();

@@ -10,6 +10,7 @@ mod automation;
 mod booked;
 mod check;
 mod exact;
+mod gateway;
 mod over_time;
 mod source;
 mod spent;
@@ -40,6 +41,9 @@ pub const SIGNED: Range<u8> = 210..TIMED.end;
 
 /// Those that have rules, autoscaling and alerts: without authentication, and with it.
 pub const AUTOMATED: [Range<u8>; 2] = [184..208, 218..SIGNED.end];
+
+/// Those that have actual use, caps, credits and prices by label.
+pub const GATEWAY: Range<u8> = 146..161;
 
 /// When sequences begin.
 const BEGIN_MS: u64 = 1_767_225_600_000;
@@ -81,6 +85,9 @@ impl Sequence {
         }
         if bytes.first().is_some_and(|first| AUTOMATED.iter().any(|range| range.contains(first))) {
             sequence.ask(automation::furniture());
+        }
+        if bytes.first().is_some_and(|first| GATEWAY.contains(first)) {
+            sequence.ask(gateway::furniture());
         }
         for _ in 0..MOST_STEPS {
             if source.is_empty() || sequence.state.revision() > MOST_EVENTS {

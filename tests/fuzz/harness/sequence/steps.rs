@@ -17,6 +17,7 @@ use quorate::ledger::{Command, Labels, Name, Path, Resource, ResourceKind, State
 use rust_decimal::Decimal;
 
 use super::automation::is_automated;
+use super::gateway::has_gateway;
 use super::source::Source;
 
 pub const PATHS: [&str; 10] = ["a", "a/x", "a/y", "a/x/p", "a/x/q", "a/y/p", "a/y/q", "a/x/p/s", "b", "a/p"];
@@ -204,6 +205,9 @@ pub struct Asker<'a, 'b> {
 impl Asker<'_, '_> {
     /// A command; `None` when what was chosen is malformed.
     pub fn command(&mut self) -> Option<Command> {
+        if has_gateway(self.state) && self.source.one_in(2) {
+            return self.gateway_command();
+        }
         if is_automated(self.state) && self.source.one_in(4) {
             return self.automation_command();
         }
@@ -301,7 +305,7 @@ impl Asker<'_, '_> {
     }
 
     /// Mostly a live one.
-    fn hold(&mut self) -> u64 {
+    pub(super) fn hold(&mut self) -> u64 {
         let choice = usize::from(self.source.byte());
         let live = self.state.holds_from(0).count();
         match choice {
@@ -550,6 +554,7 @@ fn only(fields: &[PolicyField], said: NewPolicy) -> NewPolicy {
         default_ttl_ms: said.default_ttl_ms.filter(|_| keep(PolicyField::DefaultTtl)),
         max_ttl_ms: said.max_ttl_ms.filter(|_| keep(PolicyField::MaxTtl)),
         allow_transfer: said.allow_transfer && keep(PolicyField::AllowTransfer),
+        pacing: Default::default(),
         timing: Timing {
             period: said.timing.period.filter(|_| keep(PolicyField::Period)),
             anchor: said.timing.anchor.filter(|_| keep(PolicyField::Anchor)),

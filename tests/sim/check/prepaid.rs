@@ -1,0 +1,71 @@
+//! S4, of money: a payment and a call each count once, no hold is granted beyond the credits or the cap, and the
+//! invoice sums to the counter.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate::client::v1::Event;
+use quorate::client::v1::event::Body;
+
+use super::Verdict;
+use crate::gateway::{CAP, COST, GATEWAY, WINDOW_MS};
+
+pub fn check(events: &[Event]) -> Verdict {
+    let number = |text: &str| text.parse::<u64>().expect("the gateway has whole amounts and no refunds");
+    let (mut payments, mut calls, mut windows) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeMap::<u64, u64>::new());
+    let (mut issued, mut paid, mut invoiced) = (0, 0, 0);
+    for event in events {
+        let Some(cost) = event.touched.iter().find(|it| it.scope == GATEWAY && it.resource == COST) else {
+            continue;
+        };
+        let wrong = |problem: &str| Err(format!("revision {}: {problem}", event.revision));
+        let (used, held) = (number(&cost.used), number(&cost.held));
+        let in_window = windows.entry(event.log_time_ms / WINDOW_MS).or_default();
+        if let Some(itemization) = &event.itemization {
+            if itemization.hold_id != 0 && !calls.insert(itemization.hold_id) {
+                return wrong("a call is charged twice");
+            }
+            let charged: u64 =
+                itemization.items.iter().map(|item| number(&item.quantity) * number(&item.unit_price)).sum();
+            invoiced += charged;
+            *in_window += charged;
+            paid += itemization.payments.iter().map(|payment| number(&payment.amount)).sum::<u64>();
+        }
+        match &event.body {
+            Some(Body::CreditAdded(credit)) if payments.insert(&credit.name) => {
+                issued += number(&credit.amount)
+            }
+            Some(Body::CreditAdded(_)) => return wrong("a payment is credited twice"),
+            Some(Body::Reserved(_)) if paid < used || paid + held > issued => {
+                return wrong("a hold lacks credits");
+            }
+            Some(Body::Reserved(_)) if *in_window + held > CAP => return wrong("a hold exceeds the cap"),
+            _ => {}
+        }
+        if invoiced != used || paid > used.min(issued) {
+            return wrong(&format!("{used} is used, {invoiced} invoiced, and {paid} paid of {issued}"));
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn a_second_credit_and_a_hold_without_room_are_found() {
+    use quorate::client::v1::{CreditTerms, Touched};
+    let event = |body, held: u64| {
+        let cost = Touched {
+            scope: GATEWAY.into(),
+            resource: COST.into(),
+            used: "0".into(),
+            held: held.to_string(),
+            ..Default::default()
+        };
+        Event { body: Some(body), touched: vec![cost], ..Default::default() }
+    };
+    let credit = || event(Body::CreditAdded(CreditTerms { amount: "99".into(), ..Default::default() }), 0);
+    let hold = |held| event(Body::Reserved(Default::default()), held);
+    assert_eq!(check(&[credit(), hold(CAP)]), Ok(()));
+    assert_eq!(check(&[credit(), credit()]), Err("revision 0: a payment is credited twice".into()));
+    assert_eq!(check(&[hold(1)]), Err("revision 0: a hold lacks credits".into()));
+    assert_eq!(check(&[credit(), hold(CAP + 1)]), Err("revision 0: a hold exceeds the cap".into()));
+}
