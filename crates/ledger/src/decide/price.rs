@@ -65,6 +65,7 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
         scope
             .quota(budget)
             .is_some_and(|quota| quota.is_enforced() && quota.effective().is_some_and(Amount::is_zero))
+            && state.open_credits((scope.id, budget)).next().is_none()
     };
     let scopes = above.chain(tops.into_iter().flat_map(|top| state.subtree(top.id))).filter(admits_nothing);
     let most = if command.amount.is_some_and(|amount| !amount.is_zero()) { MOST_NAMED } else { 0 };
@@ -98,16 +99,27 @@ fn check_entry(
 }
 
 /// Rejects the growing lines that lack a required price.
-pub(super) fn check_priced(cx: Context<'_>, step: &Step<'_>) -> Result<(), Rejection> {
+pub(super) fn check_priced(
+    cx: Context<'_>,
+    step: &Step<'_>,
+    cost: Option<&Costing>,
+) -> Result<(), Rejection> {
+    // A charge saves the second lookup of a price, unless it may be the accrual of a hold at an old one.
+    let charges = cost.filter(|_| step.before.is_none()).map_or(&[][..], |cost| &cost.charges);
     let labels = Costing::labels_of(step.tags);
     let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
-        change.growth() > 0 && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
+        change.growth() > 0
+            && !charges.iter().any(|charge| (charge.key.scope, charge.key.priced) == (*scope, *resource))
+            && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
     });
-    let violations: Vec<_> = unpriced.map(|(scope, resource, _)| {
-let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
-let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
-format!("{name} requires a price, and has none at {path} for {request}; see: quorate price list {name}")
-}).collect();
+    let mut violations = Vec::new();
+    for (scope, resource, _) in unpriced {
+        let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
+        let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
+        violations.push(format!(
+            "{name} requires a price, and has none at {path} for {request}; see: quorate price list {name}"
+        ));
+    }
     if violations.is_empty() { Ok(()) } else { Err(precondition_failed("PRICE_REQUIRED", violations)) }
 }
 

@@ -109,7 +109,7 @@ impl State {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
                 let items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
                 let items = items.filter(|item| {
-                    item.key == CostKey { scope, priced, budget } && item.cost.is_sign_positive()
+                    item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
                 });
                 Some(Paid {
                     budget,
@@ -119,7 +119,10 @@ impl State {
                 })
             });
             let meters = self.enter_meters(place, time);
-            let is_plain = meters.is_empty() && charges.is_empty() && !self.lots.contains_key(&place);
+            let is_plain = meters.is_empty()
+                && charges.is_empty()
+                && !self.lots.contains_key(&place)
+                && !self.has_price_list(priced);
             if !is_plain {
                 let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
                 self.add_lot(
@@ -201,17 +204,16 @@ impl State {
     fn add_lot(&mut self, place @ (scope, budget): Place, mut new: Lot, is_claimed: bool) {
         self.mark(RowKey::Lots(scope, budget));
         let mut lots = std::mem::take(self.lots.entry(place).or_default());
-        let terms = |lot: &Lot| {
-            lot.paid.map(|paid| {
-                (paid.budget, paid.price, spanning(self.lots_at((scope, paid.budget)), lot.revision))
-            })
-        };
+        let terms = |lot: &Lot| lot.paid.map(|paid| (paid.budget, paid.price));
+        let cost_lot = |lot: &Lot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
         for lot in &mut lots {
             lot.meters
                 .retain(|meter| self.still_counts((*meter, budget), lot.revision, new.times.0).is_some());
         }
         let merge = |later: &mut Lot, earlier: &mut Lot| {
-            let are_alike = later.meters == earlier.meters && terms(later) == terms(earlier);
+            let are_alike = terms(later) == terms(earlier)
+                && later.meters == earlier.meters
+                && cost_lot(later) == cost_lot(earlier);
             if are_alike {
                 if let Some((earlier, later)) = earlier.paid.as_mut().zip(later.paid) {
                     earlier.baseline = earlier.baseline.max(later.baseline - earlier.units);
