@@ -202,7 +202,8 @@ impl World {
             .map(|(position, _)| position)
             .collect();
         let overruns = self.check_growth(id, &parts, grown, false)?;
-        Ok(self.alter(id, parts, "Committed", overruns, None, false))
+        let kind = if parts.iter().all(|part| part.live() == 0) { "Consumed" } else { "Committed" };
+        Ok(self.alter(id, parts, kind, overruns, Some(HoldState::Committed), false))
     }
 
     pub fn release(&mut self, command: &Release) -> Result<Grant, Rejection> {

@@ -126,7 +126,9 @@ impl Model {
         if made_ms > self.world.now + AHEAD_MS {
             return unseen(malformed("request_id"));
         }
-        if self.world.version < 13 && needs_version_13(&request.command) {
+        if self.world.version < 13 && needs_version_13(&request.command)
+            || self.world.version < 14 && commits_zero(&request.command)
+        {
             return unseen(precondition("UPGRADE_REQUIRED"));
         }
         let verdict = match request.command.unkeyed() {
@@ -288,6 +290,15 @@ fn needs_version_13(command: &Command) -> bool {
             command,
             Command::ApplyAndPrune(_) | Command::DeleteResource(_) | Command::UpdateResource(_)
         ),
+    }
+}
+
+fn commits_zero(command: &Command) -> bool {
+    match command.unkeyed() {
+        Command::Batch(batch) => batch.commands().iter().any(commits_zero),
+        Command::ByHoldKey(by_key) => commits_zero(by_key.command()),
+        Command::Commit(commit) => commit.lines.iter().any(|line| line.amount.is_zero()),
+        _ => false,
     }
 }
 
