@@ -26,14 +26,11 @@ ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {
     "AWS_EC2_METADATA_DISABLED": "true",
     "PYTHONPATH": str(Path(quorate.__file__).parents[1]),
 }
-# Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME. `sk-` has none, and runs the collector.
+# Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME.
 AUTH = """
-import gc
 from litellm.proxy._types import UserAPIKeyAuth
 
 async def authenticate(request, api_key):
-    if api_key == "sk-":
-        gc.collect()
     return UserAPIKeyAuth(api_key=api_key, user_id=api_key.removeprefix("sk-") or None)
 """
 MODELS = {
@@ -42,6 +39,7 @@ MODELS = {
     "large-or-small": "openai/large",
     "small-or-large": "openai/small",
     "anthropic": "anthropic/large",
+    "uncached": "openai/uncached",
     "unpriced": "openai/unpriced",
 }
 

@@ -140,6 +140,13 @@ def test_a_call_without_room_or_price_never_reaches_the_model(user: User) -> Non
     user.limit("cost_usd", "1", caps=["0.5/day"])
     assert user.ask(max_tokens=25_000, n=2, status=429) == "quota exceeded: cost_usd per day"
     assert user.ask(model="unpriced", status=403) == "the model unpriced has no price"
+    for resource in ("input_tokens", "output_tokens"):
+        user.admin.call(
+            rpc.Quotas.SetPrice, v1.SetPriceRequest(resource=resource, amount="0", labels={"model": "uncached"})
+        )
+    assert user.ask(model="uncached", status=403) == "the model uncached has no price"
+    document = {"type": "document", "source": {"type": "text", "media_type": "text/plain", "data": "word" * 200_000}}
+    user.ask("plain", "messages", model="anthropic", messages=[{"role": "user", "content": [document]}], status=429)
     assert user.ask(max_tokens=-1, status=400) == "max_tokens must be a whole number above 0"
     assert user.ask(model="small", extra_body={"model": "large"}, status=400) == "extra_body must not set model"
     assert "several models" in user.ask(model="small,large", status=400)
@@ -209,13 +216,8 @@ def test_a_hang_up_pays_for_the_streamed_tokens(user: User, route: str, model: s
 @full
 @pytest.mark.parametrize(("route", "estimate"), [("completions", (3, 4096)), ("messages", (ESTIMATED_INPUT, 100))])
 def test_an_unreported_hang_up_costs_the_estimate(user: User, route: str, estimate: tuple[int, int]) -> None:
-    def collected() -> None:
-        replace(user, name="").ask(status=403)
-        assert user.admin.usage(user.scope, "cost_usd").used
-
     with user.send("stall", route, stream=True) as connection:
         assert any(b"three" in line for line in connection.getresponse())
-    eventually(collected)
     user.assert_charged({("large", "input_tokens"): estimate[0], ("large", "output_tokens"): estimate[1]})
 
 
@@ -270,8 +272,8 @@ def test_a_rate_gets_unused_tokens_back_and_its_denials_cool_no_deployment_down(
 @full
 def test_of_50_calls_that_race_for_the_last_dollar_only_those_with_room_pass(user: User) -> None:
     def ask() -> int:
-        # Its estimate is $0.10.
-        with user.send("wait", max_tokens=9999) as connection:
+        # Its estimate is just under $0.10.
+        with user.send("wait", max_tokens=9998) as connection:
             return connection.getresponse().status
 
     def all_are_decided() -> None:
@@ -282,7 +284,7 @@ def test_of_50_calls_that_race_for_the_last_dollar_only_those_with_room_pass(use
         eventually(all_are_decided)
         held = user.admin.usage(user.scope, "cost_usd").held
         user.models.proceed.set()
-    assert (held, Counter(call.result() for call in calls)) == (1, {200: 10, 429: 40})
+    assert (held, Counter(call.result() for call in calls)) == (Decimal("0.9999125"), {200: 10, 429: 40})
     user.assert_charged()
 
 
@@ -305,6 +307,9 @@ def test_a_consumer_key_admits_nothing_and_a_call_may_outlive_its_hold(user: Use
         command = [os.environ["QUORATE_BIN"], "--output", "json", *arguments]
         return json.loads(subprocess.check_output(command, env=user.cluster.environment))
 
+    def loss_is_logged() -> None:
+        assert f"charged for {user.scope}:input_tokens=9 " in (tmp_path / "proxy.log").read_text()
+
     token = quorate("auth", "key", "create", user.name, "--role", "consumer", "--scope", "llm")["token"]
     environment = user.cluster.environment | {"QUORATE_TOKEN": token, "QUORATE_LITELLM_TTL_SECONDS": "1"}
     with start_proxy(tmp_path, user.models.url, environment) as user.port:
@@ -316,6 +321,10 @@ def test_a_consumer_key_admits_nothing_and_a_call_may_outlive_its_hold(user: Use
             user.models.proceed.set()
             read(connection.getresponse())
         user.assert_charged()
+        quorate("auth", "revoke", user.name, "gateway", "llm")
+        user.ask()
+        eventually(loss_is_logged)
+        user.ask(status=403)
 
 
 @full

@@ -21,6 +21,8 @@ from ._tokens import Tokens, estimate, model_label, reported
 METERED = ("acompletion", "atext_completion", "aembedding", "aresponses", "anthropic_messages")
 # A response waits so long for its settlement, so that the user's next call finds the unused estimate returned.
 SETTLE_WAIT_SECONDS = 2
+# After a hang-up, LiteLLM has so long to report the use.
+REPORT_WAIT_SECONDS = 10
 # LiteLLM merges a request's parameters into the details of its log, so callers must not know this key.
 CALL_KEY = f"quorate_{secrets.token_hex(16)}"
 
@@ -38,7 +40,7 @@ class Call:
         return Tokens(self.attempt.estimate.input_tokens if self.attempt else 0)
 
 
-_request: ContextVar[tuple[Call, asyncio.Task[Any] | None] | None] = ContextVar("quorate_request", default=None)
+_request: ContextVar[tuple[Call, asyncio.Task[Any]] | None] = ContextVar("quorate_request", default=None)
 
 
 def _call_of_request() -> Call | None:
@@ -66,8 +68,17 @@ class _PROXY_Quorate(CustomLogger):
         if call_type not in METERED:
             raise HTTPException(403, f"calls of the type {call_type} are not metered, and so not allowed")
         check_request(data)
-        call = self._track(data.get("litellm_logging_obj"), self._settings.scope(user_api_key_dict))
-        _request.set((call, asyncio.current_task()))
+        log, task = data["litellm_logging_obj"], asyncio.current_task()
+        assert task is not None
+        call = self._track(log, self._settings.scope(user_api_key_dict))
+        _request.set((call, task))
+
+        def end(_: object) -> None:
+            # With keep-alive pings, a stream outlives this task.
+            if call.attempt and _has_hung_up(log):
+                task.get_loop().call_later(REPORT_WAIT_SECONDS, self._close, call, None)
+
+        task.add_done_callback(end)
 
     async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: str) -> None:
         log = kwargs.get("litellm_logging_obj")
@@ -116,7 +127,7 @@ class _PROXY_Quorate(CustomLogger):
             self._calls.pop(key, None)
             if call.attempt:
                 # No hook can report the use any more.
-                loop.call_soon_threadsafe(self._meter.settle, call.attempt, call.attempt.estimate)
+                loop.call_soon_threadsafe(self._close, call, None)
 
         log.model_call_details[CALL_KEY] = key
         self._calls[key] = call
@@ -137,11 +148,19 @@ class _PROXY_Quorate(CustomLogger):
             raise Refusal(answer_to(error, model)) from None
 
     async def _settle(self, call: Call | None, used: Tokens | None) -> None:
-        """Charges the open attempt, if there is one. Unknown use costs the estimate."""
-        if call and (attempt := call.attempt):
-            call.attempt = None
-            settlement = self._meter.settle(attempt, attempt.estimate if used is None else used)
+        if call and (settlement := self._close(call, used)):
             await asyncio.wait([settlement], timeout=SETTLE_WAIT_SECONDS)
+
+    def _close(self, call: Call, used: Tokens | None) -> asyncio.Task[None] | None:
+        """Charges the open attempt, if there is one. Unknown use costs the estimate."""
+        attempt, call.attempt = call.attempt, None
+        return self._meter.settle(attempt, attempt.estimate if used is None else used) if attempt else None
+
+
+def _has_hung_up(log: Any) -> bool:
+    """LiteLLM strips this mark from a caller's own metadata."""
+    parameters = log.model_call_details.get("litellm_params") or {}
+    return any((parameters.get(name) or {}).get("client_disconnected") for name in ("metadata", "litellm_metadata"))
 
 
 def _partial_usage(details: Mapping[str, Any]) -> Tokens | None:

@@ -33,7 +33,9 @@ class Meter:
         self._settlements: set[asyncio.Task[None]] = set()
 
     async def admit(self, scope: str, model: str, estimate: Tokens) -> Attempt:
-        hold = await self._client.reserve(*_lines(scope, estimate), ttl=self._ttl, labels={"model": model})
+        # One cached token makes the ledger demand its price. Embeddings have neither output nor a cache.
+        held = estimate._replace(cached_tokens=min(estimate.output_tokens, 1))
+        hold = await self._client.reserve(*_lines(scope, held), ttl=self._ttl, labels={"model": model})
         attempt = Attempt(hold.hold_id, scope, estimate)
         if not self._can_commit:
             await self._check_commit(attempt)
@@ -62,6 +64,7 @@ class Meter:
             await self._close(hold_id, lines)
         except (Rejected, asyncio.CancelledError) as error:
             if lines:
+                self._can_commit = False
                 amounts = " ".join(f"{line.scope}:{line.resource}={line.amount}" for line in lines)
                 logger.error("hold %d may not have been charged for %s: %r", hold_id, amounts, error)
 

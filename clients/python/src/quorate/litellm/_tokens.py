@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 
 BYTES_PER_TOKEN = 4
 ATTACHMENT_TOKENS = 1000
-ATTACHMENTS = ("image", "image_url", "input_image", "input_audio", "file", "input_file", "document")
+MEDIA = ("image", "image_url", "input_image", "input_audio")
+DOCUMENTS = ("file", "input_file", "document")
 PROMPT_FIELDS = ("messages", "prompt", "input", "system", "instructions", "tools", "functions")
 OUTPUT_LIMITS = ("max_tokens", "max_completion_tokens", "max_output_tokens")
 # `litellm.model_cost` would not do: the router adds the names of its deployments to it.
@@ -33,10 +34,11 @@ def _size(prompt: object) -> int:
             return len(prompt.encode(errors="replace"))
         case int():
             return BYTES_PER_TOKEN
-        case {"type": kind} if kind in ATTACHMENTS:
+        case {"type": kind} if kind in MEDIA:
             return ATTACHMENT_TOKENS * BYTES_PER_TOKEN
         case dict():
-            return sum(map(_size, prompt.values()))
+            least = ATTACHMENT_TOKENS * BYTES_PER_TOKEN if prompt.get("type") in DOCUMENTS else 0
+            return max(sum(map(_size, prompt.values())), least)
         case list():
             return sum(map(_size, prompt))
     return 0
