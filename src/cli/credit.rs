@@ -165,6 +165,12 @@ impl ListArgs {
         context.output.show(&response, |response| {
             read.told(&table(&HEADERS, response.credits.iter().cloned().map(row)), response.revision)
         })?;
+        if response.credits.is_empty() {
+            context.output.note(&format!(
+                "this lists only the credits of {} itself, not of scopes above or below",
+                filters.scope
+            ));
+        }
         context.output.note_cut(cut);
         Ok(())
     }

@@ -278,10 +278,19 @@ fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> Str
     }
     let reasons = describe::reasons_at(rejection, Some(now_ms));
     let reasons: Vec<String> = reasons.iter().map(|reason| one_line(reason)).collect();
+    let has = |word: &str| invocation.iter().any(|given| given == word);
     match &rejection.reason {
         Some(Reason::Denied(denied)) => {
             let lines: String = reasons.iter().map(|reason| format!("  {reason}\n")).collect();
             format!("{label}: {}\n{lines}", one_line(&describe::denial_headline(denied)))
+        }
+        Some(Reason::HoldClosed(closed))
+            if closed.state() == v1::HoldState::Expired && has("commit") && !has("--actual") =>
+        {
+            format!(
+                "{label}: {}\nto record budget that was used all the same, commit its lines with --actual\n",
+                reasons.concat()
+            )
         }
         _ => reasons.iter().map(|reason| format!("{label}: {reason}\n")).collect(),
     }

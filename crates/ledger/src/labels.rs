@@ -90,10 +90,14 @@ impl Labels {
         self.iter().find(|(known, _)| *known == key).map(|(_, value)| value)
     }
 
-    /// These with `others`, which win.
-    pub(crate) fn overlaid(&self, others: &Self) -> Result<Self, Malformed> {
+    /// `others`, and as many of these with other keys as fit.
+    pub(crate) fn overlaid(&self, others: &Self) -> Self {
+        if others.is_empty() {
+            return self.clone();
+        }
         let kept = self.iter().filter(|(key, _)| others.get(key).is_none());
-        Self::from_pairs("labels", &mut kept.chain(others.iter()).collect::<Vec<_>>())
+        let mut pairs: Vec<_> = others.iter().chain(kept).take(MAX_LABELS).collect();
+        Self::from_pairs("labels", &mut pairs).unwrap_or_else(|_| others.clone())
     }
 
     /// "model=small, tier=batch".

@@ -155,7 +155,7 @@ impl State {
             Row::PriceEntry(..) | Row::Credit(..) => {
                 return Err(BadRows(format!("a row is missing before {:?}", row.key())));
             }
-            Row::Unsettled(id, hold) => drop(self.unsettled.insert(id, hold)),
+            Row::Unsettled(id, hold) => self.unsettled.insert(id, hold),
             Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
             Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
                 self.holds.insert(hold.id, Box::new(hold));

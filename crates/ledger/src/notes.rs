@@ -36,7 +36,7 @@ impl State {
     pub(crate) fn with_notes(&mut self, grant: Grant, command: &Command, event: &Event) -> Grant {
         let grant = match event.body.plain() {
             Body::Consumed(spend) => {
-                self.note_unpriced(command, event, spend);
+                self.note_actual(command, event, spend);
                 grant.with_charged(event.charged())
             }
             Body::Committed { .. } => grant.with_charged(event.charged()),
@@ -44,7 +44,7 @@ impl State {
         };
         // The answer of a single command has a field for them.
         if let Body::Annotated(annotated) = &event.body
-            && let Body::QuotaSet { scope, .. } = annotated.body
+            && let Body::QuotaSet { scope, .. } = *event.body.plain()
             && event.part.is_some()
             && !annotated.broken.is_empty()
         {
@@ -90,19 +90,33 @@ impl State {
         grant.with_notes(own.map(|(_, note)| note.clone()).collect())
     }
 
-    /// Actual use is recorded even without a required price.
-    fn note_unpriced(&mut self, command: &Command, event: &Event, spend: &Spend) {
+    /// Actual use is recorded even at another path, or without a required price.
+    fn note_actual(&mut self, command: &Command, event: &Event, spend: &Spend) {
         let Some(actual) = command.actual(event.part) else { return };
+        let elsewhere = actual
+            .lines
+            .iter()
+            .find(|named| !named.amount.is_zero() && spend.lines.iter().all(|line| line.path != named.scope));
         for line in &spend.lines {
-            let text = if self.lacks_price(line.scope, line.resource, &spend.labels, event.time) {
-                format!("was not charged for {}, which has no price for these labels", line.name)
-            } else if !spend.labels.include(&actual.labels) {
+            if let Some(named) = elsewhere {
+                self.note_at(
+                    event,
+                    line.scope,
+                    &format!("has the hold, and was charged instead of {}", named.scope),
+                );
+            }
+            if !self.lacks_price(line.scope, line.resource, &spend.labels, event.time) {
+                continue;
+            }
+            let mut items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
+            let text = if items.any(|item| (item.key.scope, item.key.priced) == (line.scope, line.resource)) {
                 format!(
-                    "was charged with the labels of the hold, since {} has no price",
+                    "was charged for {} at the price of the hold, since {} has none",
+                    line.name,
                     actual.labels.text()
                 )
             } else {
-                continue;
+                format!("was not charged for {}, which has no price for these labels", line.name)
             };
             self.note_at(event, line.scope, &text);
         }

@@ -1,6 +1,6 @@
 //! The prices of one budget at one scope that depend on the labels of a request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use smallvec::SmallVec;
 
@@ -38,11 +38,40 @@ pub struct PriceListed {
 struct Shape {
     keys: Vec<String>,
     positions: BTreeMap<Vec<u8>, usize>,
+    /// The entries of rival shapes: their values for these keys, the end of their price, and their position.
+    rivals: BTreeSet<(Vec<u8>, LogTime, usize)>,
 }
 
 impl Shape {
     fn is_of(&self, labels: &Labels) -> bool {
         self.keys.iter().eq(labels.iter().map(|(key, _)| key))
+    }
+
+    /// Whether the labels have as many keys, but others.
+    fn is_rival_of(&self, labels: &Labels) -> bool {
+        self.keys.len() == labels.iter().count() && !self.is_of(labels)
+    }
+
+    /// Packs a value or its absence for each key.
+    fn project<'a>(&self, value: impl Fn(&String) -> Option<&'a str>) -> Vec<u8> {
+        let values = self.keys.iter().map(value);
+        values
+            .flat_map(|value| value.unwrap_or_default().bytes().chain([0, value.is_some().into()]))
+            .collect()
+    }
+
+    fn index_rival(&mut self, position: usize, PriceEntry { labels, steps }: &PriceEntry, is_present: bool) {
+        if !self.is_rival_of(labels) {
+            return;
+        }
+        let last_priced = steps.iter().rposition(|step| step.amount.is_some());
+        let end = last_priced.map_or(0, |last| steps.get(last + 1).map_or(LogTime::MAX, |step| step.from));
+        let key = (self.project(|key| labels.get(key)), end, position);
+        if is_present {
+            self.rivals.insert(key);
+        } else {
+            self.rivals.remove(&key);
+        }
     }
 
     fn values(&self, labels: &Labels) -> Option<SmallVec<[u8; 128]>> {
@@ -84,15 +113,37 @@ impl PriceList {
                 && (self.shapes.len() < MAX_SHAPES || self.shapes.iter().any(|shape| shape.is_of(labels)))
     }
 
-    /// The entries with as many labels that one request could match as well.
-    pub(crate) fn ties(&self, labels: &Labels) -> impl Iterator<Item = &PriceEntry> {
-        let rivals = self
-            .shapes
-            .iter()
-            .filter(|shape| shape.keys.len() == labels.iter().count() && !shape.is_of(labels));
-        rivals.flat_map(|shape| shape.positions.values().map(|position| &self.entries[*position])).filter(
-            |entry| entry.labels.iter().all(|(key, value)| labels.get(key).is_none_or(|own| own == value)),
-        )
+    /// Entries with as many labels that one request could match as well, among them the one that ends last.
+    pub(crate) fn ties(&self, labels: &Labels) -> Vec<&PriceEntry> {
+        let rivals = self.shapes.iter().filter(|shape| shape.is_rival_of(labels));
+        let Some(own) = self.shapes.iter().find(|shape| shape.is_of(labels)) else {
+            // Only the first entry of a shape scans the list.
+            let entries =
+                rivals.flat_map(|shape| shape.positions.values().map(|position| &self.entries[*position]));
+            let agrees = |(key, value): (&str, &str)| labels.get(key).is_none_or(|own| own == value);
+            return entries.filter(|entry| entry.labels.iter().all(agrees)).collect();
+        };
+        let last_to_end = |rival: &Shape| {
+            let shared = own.project(|key| labels.get(key).filter(|_| rival.keys.contains(key)));
+            let mut ties = own.rivals.range((shared.clone(), 0, 0)..=(shared, LogTime::MAX, usize::MAX));
+            ties.next_back().map(|(.., position)| &self.entries[*position])
+        };
+        rivals.filter_map(last_to_end).collect()
+    }
+
+    fn index(&mut self, position: usize, is_present: bool) {
+        for shape in &mut self.shapes {
+            shape.index_rival(position, &self.entries[position], is_present);
+        }
+    }
+
+    fn put(&mut self, position: usize, entry: PriceEntry) {
+        if position >= self.entries.len() {
+            return self.push(entry);
+        }
+        self.index(position, false);
+        self.entries[position] = entry;
+        self.index(position, true);
     }
 
     fn push(&mut self, entry: PriceEntry) {
@@ -100,16 +151,23 @@ impl PriceList {
         let found =
             self.shapes.binary_search_by(|shape| (keys.len(), &keys).cmp(&(shape.keys.len(), &shape.keys)));
         let at = found.unwrap_or_else(|at| {
-            self.shapes.insert(at, Shape { keys, positions: BTreeMap::new() });
+            let mut shape = Shape { keys, positions: BTreeMap::new(), rivals: BTreeSet::new() };
+            for (position, other) in self.entries.iter().enumerate() {
+                shape.index_rival(position, other, true);
+            }
+            self.shapes.insert(at, shape);
             at
         });
         let values = self.shapes[at].values(&entry.labels).expect("it has the keys of its shape");
         self.shapes[at].positions.insert(values.to_vec(), self.entries.len());
         self.entries.push(entry);
+        self.index(self.entries.len() - 1, true);
     }
 
     fn pop(&mut self) {
-        let Some(PriceEntry { labels, .. }) = self.entries.pop() else { return };
+        let Some(last) = self.entries.len().checked_sub(1) else { return };
+        self.index(last, false);
+        let PriceEntry { labels, .. } = self.entries.remove(last);
         self.shapes.retain_mut(|shape| {
             if let Some(values) = shape.values(&labels).filter(|_| shape.is_of(&labels)) {
                 shape.positions.remove(&values[..]);
@@ -187,11 +245,7 @@ impl State {
     }
 
     pub(crate) fn put_price_entry(&mut self, key: PriceKey, number: u32, entry: PriceEntry) {
-        let list = self.price_lists.entry(key).or_default();
-        match list.entries.get_mut(number as usize) {
-            Some(old) => *old = entry,
-            None => list.push(entry),
-        }
+        self.price_lists.entry(key).or_default().put(number as usize, entry);
     }
 
     pub(crate) fn pop_price_entry(&mut self, key: PriceKey) {

@@ -268,7 +268,7 @@ impl State {
                 let credit = self.credits(scope, resource).get(number as usize)?;
                 Some(Row::Credit(scope, resource, number, Box::new(credit.clone())))
             }
-            RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.unsettled.get(&id)?.clone())),
+            RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.unsettled.get(id)?.clone())),
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
@@ -397,8 +397,8 @@ impl State {
             (_, Some(Row::Credit(scope, resource, number, credit))) => {
                 self.put_credit((scope, resource), number, Some(*credit));
             }
-            (RowKey::Unsettled(id), None) => drop(self.unsettled.remove(&id)),
-            (_, Some(Row::Unsettled(id, hold))) => drop(self.unsettled.insert(id, hold)),
+            (RowKey::Unsettled(id), None) => drop(self.unsettled.remove(id)),
+            (_, Some(Row::Unsettled(id, hold))) => self.unsettled.insert(id, hold),
             (RowKey::Booking(id), None) => self.set_booking(id, None),
             (RowKey::Booking(id), Some(Row::Booking(booking))) => self.set_booking(id, Some(booking)),
             (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),

@@ -37,7 +37,7 @@ use super::settings::Settings;
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
-use super::unsettled::Unsettled;
+use super::unsettled::UnsettledHolds;
 use super::version::Version;
 use super::{LogTime, Revision, template, version};
 
@@ -80,7 +80,7 @@ pub struct State {
     pub(super) prices: BTreeMap<PriceKey, Vec<PriceStep>>,
     pub(super) price_lists: BTreeMap<PriceKey, PriceList>,
     pub(super) wallets: BTreeMap<Place, Wallet>,
-    pub(super) unsettled: BTreeMap<HoldId, Unsettled>,
+    pub(super) unsettled: UnsettledHolds,
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
     pub(super) burns: BTreeMap<Place, Burn>,
@@ -219,7 +219,7 @@ impl State {
             prices: BTreeMap::new(),
             price_lists: BTreeMap::new(),
             wallets: BTreeMap::new(),
-            unsettled: BTreeMap::new(),
+            unsettled: UnsettledHolds::default(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),
             lots: BTreeMap::new(),

@@ -1,31 +1,110 @@
 //! Holds of budget that expired, so that a call which outlives its hold can still be charged, once.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use crate::calendar::HOUR_MS;
 use crate::hold::{Closing, Tags};
 use crate::rows::RowKey;
-use crate::{Hold, HoldId, HoldState, ResourceKind, ScopeId, State};
+use crate::{Hold, HoldId, HoldState, LogTime, Path, ResourceKind, ScopeId, State};
 
-/// Beyond so many the oldest hold is forgotten.
+/// Beyond so many the hold that expired first is forgotten.
 const MAX_UNSETTLED: usize = 100_000;
+
+/// How long an expired hold keeps its scopes from being idle.
+const AWAITED_MS: u64 = 7 * 24 * HOUR_MS;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unsettled {
-    /// Those of its lines; they may have been deleted since.
+    /// Those of its lines, or the parents of deleted ones.
     pub scopes: Vec<ScopeId>,
     pub actor: Arc<str>,
     pub tags: Option<Arc<Tags>>,
+    pub expired_at: LogTime,
 }
 
 impl From<&Hold> for Unsettled {
     fn from(hold: &Hold) -> Self {
         let mut scopes: Vec<_> = hold.lines.iter().map(|line| line.scope).collect();
+        scopes.sort_unstable();
         scopes.dedup();
-        Self { scopes, actor: hold.actor.clone(), tags: hold.tags.clone() }
+        let expired_at = hold.expires_at.map_or(0, NonZeroU64::get);
+        Self { scopes, actor: hold.actor.clone(), tags: hold.tags.clone(), expired_at }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct UnsettledHolds {
+    by_id: BTreeMap<HoldId, Unsettled>,
+    by_expiry: BTreeSet<(LogTime, HoldId)>,
+    by_scope: BTreeSet<(ScopeId, LogTime, HoldId)>,
+}
+
+impl UnsettledHolds {
+    #[inline]
+    pub(crate) fn get(&self, id: HoldId) -> Option<&Unsettled> {
+        self.by_id.get(&id)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&HoldId, &Unsettled)> {
+        self.by_id.iter()
+    }
+
+    pub(crate) fn insert(&mut self, id: HoldId, hold: Unsettled) {
+        self.remove(id);
+        self.by_expiry.insert((hold.expired_at, id));
+        self.by_scope.extend(hold.scopes.iter().map(|scope| (*scope, hold.expired_at, id)));
+        self.by_id.insert(id, hold);
+    }
+
+    pub(crate) fn remove(&mut self, id: HoldId) -> Option<Unsettled> {
+        let hold = self.by_id.remove(&id)?;
+        self.by_expiry.remove(&(hold.expired_at, id));
+        for scope in &hold.scopes {
+            self.by_scope.remove(&(*scope, hold.expired_at, id));
+        }
+        Some(hold)
+    }
+
+    pub(crate) fn is_awaited_at(&self, scope: ScopeId, now: LogTime) -> bool {
+        self.first_at(scope, now.saturating_sub(AWAITED_MS)).is_some()
+    }
+
+    fn first_at(&self, scope: ScopeId, since: LogTime) -> Option<HoldId> {
+        self.by_scope.range((scope, since, 0)..=(scope, LogTime::MAX, HoldId::MAX)).next().map(|(.., id)| *id)
+    }
+
+    fn next_evicted(&self) -> Option<HoldId> {
+        self.by_expiry.first().filter(|_| self.by_id.len() >= MAX_UNSETTLED).map(|(_, id)| *id)
     }
 }
 
 impl State {
+    /// The present path of a live or expired hold that has only one scope.
+    pub(crate) fn sole_scope_of(&self, id: HoldId) -> Option<&Path> {
+        if let Some(expired) = self.unsettled.get(id) {
+            return self.path_of(*expired.scopes.first()?).filter(|_| expired.scopes.len() == 1);
+        }
+        let lines = &self.hold(id)?.lines;
+        let scope = lines.first()?.scope;
+        self.path_of(scope).filter(|_| lines.iter().all(|line| line.scope == scope))
+    }
+
+    /// Before a scope is deleted: its parent inherits its expired holds, as it inherits its spends.
+    pub(crate) fn rehome_unsettled(&mut self, scope: ScopeId) {
+        while let Some(id) = self.unsettled.first_at(scope, 0) {
+            self.mark(RowKey::Unsettled(id));
+            let mut hold = self.unsettled.remove(id).expect("it is in the index");
+            let parent = self.scope(scope).parent;
+            hold.scopes.retain(|other| *other != scope && Some(*other) != parent);
+            hold.scopes.extend(parent);
+            if !hold.scopes.is_empty() {
+                self.unsettled.insert(id, hold);
+            }
+        }
+    }
+
     /// Before the expiry is folded.
     pub(crate) fn remember_unsettled(&mut self, id: HoldId) {
         let holds_budget = |hold: &&Hold| {
@@ -38,8 +117,7 @@ impl State {
         else {
             return;
         };
-        if let Some(&oldest) = self.unsettled.keys().next().filter(|_| self.unsettled.len() >= MAX_UNSETTLED)
-        {
+        if let Some(oldest) = self.unsettled.next_evicted() {
             self.forget_unsettled(oldest);
         }
         self.mark(RowKey::Unsettled(id));
@@ -48,9 +126,9 @@ impl State {
 
     #[inline]
     pub(crate) fn forget_unsettled(&mut self, id: HoldId) {
-        if self.unsettled.contains_key(&id) {
+        if self.unsettled.get(id).is_some() {
             self.mark(RowKey::Unsettled(id));
-            self.unsettled.remove(&id);
+            self.unsettled.remove(id);
         }
     }
 

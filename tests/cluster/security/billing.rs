@@ -97,12 +97,13 @@ async fn actual_use_is_charged_once_above_the_limit_and_after_the_expiry() {
 
     let expired =
         eventually("the hold expires", async || admin.events("events?kinds=expired").await.pop()).await;
+    gateway.fails(&format!("commit {late}"), 4, "--actual").await;
     let commit = format!("commit {late} acme/ada:api_calls=3 --actual --label model=new");
     let done = gateway.json(&commit).await;
     assert_eq!(done["charged"], "3");
     assert_eq!(
         done["notes"],
-        json!(["acme/ada was charged with the labels of the hold, since model=new has no price"])
+        json!(["acme/ada was charged for api_calls at the price of the hold, since model=new has none"])
     );
     gateway.fails(&commit, 4, "was committed").await;
     assert_eq!(gateway.http.get(QUOTA).await["used"], "20");

@@ -521,11 +521,22 @@ fn decode_hold(row: storage::HoldRow, decimals: Decimals<'_>) -> Result<Hold, Co
 fn encode_unsettled(hold_id: u64, expired: &Unsettled) -> storage::UnsettledRow {
     let (job, consumer, labels) = hold::encode_tags(expired.tags.as_deref());
     let scope_ids = expired.scopes.iter().map(|scope| scope.0).collect();
-    storage::UnsettledRow { hold_id, scope_ids, actor: expired.actor.to_string(), job, consumer, labels }
+    storage::UnsettledRow {
+        hold_id,
+        scope_ids,
+        actor: expired.actor.to_string(),
+        job,
+        consumer,
+        labels,
+        expired_at_ms: expired.expired_at,
+    }
 }
 
 fn decode_unsettled(row: storage::UnsettledRow) -> Result<Row, Corrupt> {
     let tags = hold::decode_tags(WHAT, &row.job, &row.consumer, row.labels)?;
     let scopes = row.scope_ids.into_iter().map(ScopeId).collect();
-    Ok(Row::Unsettled(row.hold_id, Unsettled { scopes, actor: row.actor.into(), tags }))
+    Ok(Row::Unsettled(
+        row.hold_id,
+        Unsettled { scopes, actor: row.actor.into(), tags, expired_at: row.expired_at_ms },
+    ))
 }

@@ -128,7 +128,8 @@ pub(super) fn rows() -> Vec<Row> {
     });
     let ended = |is_voided| Phase::Ended(Ending { is_voided, next_hold: 6, held: 7 });
     let credit = |phase| Credit { terms: terms(), phase, spent: 4, forfeited: 3, refundable: 2, period: 20 };
-    let unsettled = |tags| Unsettled { scopes: vec![ScopeId(0), SCOPE], actor: "alice".into(), tags };
+    let unsettled =
+        |tags| Unsettled { scopes: vec![ScopeId(0), SCOPE], actor: "alice".into(), tags, expired_at: 9 };
     let mut rows = vec![
         Row::Account(
             SCOPE,

@@ -342,7 +342,11 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
                     format!("there are {MAX_ROLES} custom roles, which is the most"),
                 ));
             }
-            state.role(name) != Some(*permissions)
+            let changes = state.role(name) != Some(*permissions);
+            if changes && state.shipped_roles().any(|(shipped, _)| shipped == name.as_str()) {
+                check_unused(state, name)?;
+            }
+            changes
         }
         AccessChange::DeleteRole(name) => {
             check_custom(name)?;
@@ -353,10 +357,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
                     format!("the role {name} is shipped, and cannot be deleted"),
                 ));
             }
-            let has_it = |principal: &&Principal| state.grants_of(principal).any(|(_, role)| role == name);
-            if let Some(principal) = state.directory.iter().find(has_it) {
-                return Err(refusal("ROLE_IN_USE", format!("{} still has the role {name}", principal.name)));
-            }
+            check_unused(state, name)?;
             true
         }
     };
@@ -385,6 +386,13 @@ fn check_token(cx: Context<'_>, key: &NewKey) -> Allowed {
         Some(_) => Err(Rejection::Malformed(Malformed::new("expires_at_ms", "is in the past"))),
         None => Ok(()),
     }
+}
+
+fn check_unused(state: &State, name: &Name) -> Allowed {
+    let has_it = |principal: &&Principal| state.grants_of(principal).any(|(_, role)| role == name);
+    state.directory.iter().find(has_it).map_or(Ok(()), |principal| {
+        Err(refusal("ROLE_IN_USE", format!("{} still has the role {name}", principal.name)))
+    })
 }
 
 fn check_custom(name: &Name) -> Allowed {

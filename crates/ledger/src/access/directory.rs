@@ -188,7 +188,7 @@ impl State {
     }
 
     /// `None` when the scope is gone.
-    pub(super) fn path_of(&self, id: ScopeId) -> Option<&Path> {
+    pub(crate) fn path_of(&self, id: ScopeId) -> Option<&Path> {
         Some(&self.scopes.get(id.0 as usize)?.as_deref()?.path)
     }
 

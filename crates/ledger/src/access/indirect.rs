@@ -43,7 +43,9 @@ impl Permit<'_> {
             Body::QuotaSet { scope, resource, policy, .. } => {
                 self.topmost_limit(*scope, *resource, |_| policy.clone())
             }
+            Body::QuotaReset { scope, resource, .. } => self.cancel_debt(*scope, *resource),
             Body::QuotaDeleted { scope, resource, .. } => {
+                self.cancel_debt(*scope, *resource)?;
                 self.topmost_limit(*scope, *resource, |old| old.with_limit(Limit::Inherit))
             }
             Body::QuotaScheduled { scope, resource, item, .. } => match &item.plan {
@@ -165,6 +167,16 @@ impl Permit<'_> {
             scope.path.parent().as_ref(),
             "moving or deleting a scope that has had credits",
         )
+    }
+
+    /// Cancelled debt is worth as much as a credit.
+    fn cancel_debt(self, scope: ScopeId, resource: ResourceId) -> Allowed {
+        let scope = self.state.scope(scope);
+        let meter = scope.quota(resource).and_then(|quota| quota.credits_at(self.now));
+        if meter.is_none_or(|meter| !meter.is_funded || meter.debt + meter.arrears == 0) {
+            return Ok(());
+        }
+        self.also(Permission::Credits, scope.path.parent().as_ref(), "cancelling debt")
     }
 
     fn reprice(self, scope: &Scope) -> Allowed {

@@ -47,7 +47,10 @@ impl<'a> Permit<'a> {
             self.side_effects(body.plain())?;
         }
         let overruns = match body.plain() {
-            _ if body.actual_of().is_some() => return Ok(()),
+            // An earlier part of a batch may have changed the scopes of the hold.
+            Body::Consumed(spend) if body.actual_of().is_some() => {
+                return self.whole(Permission::Actuals, "hold", spend.lines.iter().map(|line| &line.path));
+            }
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),
             Body::Consumed(spend) => &spend.overruns,
@@ -128,7 +131,7 @@ impl<'a> Permit<'a> {
     /// The lines lie at the scopes of the hold, which may have expired.
     pub(crate) fn actual(self, command: &CommitActual) -> Allowed {
         let expired =
-            self.state.unsettled.get(&command.hold).filter(|_| self.state.hold(command.hold).is_none());
+            self.state.unsettled.get(command.hold).filter(|_| self.state.hold(command.hold).is_none());
         let paths =
             || expired.iter().flat_map(|hold| &hold.scopes).filter_map(|scope| self.state.path_of(*scope));
         if paths().any(|path| self.rights.sees(path.as_str())) {
@@ -136,7 +139,13 @@ impl<'a> Permit<'a> {
         } else {
             self.hold(Permission::Settle, command.hold, &[])?;
         }
-        self.amounts(Permission::Actuals, &command.lines)
+        match self.state.sole_scope_of(command.hold) {
+            Some(path) if self.rights.sees(path.as_str()) => {
+                self.at(Permission::Actuals, std::iter::once(path))
+            }
+            Some(_) => Err(Rejection::UnknownHold(command.hold)),
+            None => self.amounts(Permission::Actuals, &command.lines),
+        }
     }
 
     /// From above, so that no tenant funds itself.

@@ -276,7 +276,7 @@ pub(crate) fn auto_create_for_batch(
         && create_all(Recorder::new(state, now, events), missing, resources)?)
 }
 
-/// Makes the `missing` scopes of a reserve, a spend or a credit with their quotas, all or none, and says whether it did.
+/// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
 #[cold]
 pub(crate) fn auto_create(
     state: &mut State,
@@ -289,7 +289,6 @@ pub(crate) fn auto_create(
         _ if state.automation.rules.is_empty() => return Ok(false),
         Command::Reserve(reserve) => reserve.lines().iter().map(|line| &line.resource).collect(),
         Command::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
-        Command::AddCredit(add) => [&add.credit.resource].into(),
         _ => return Ok(false),
     };
     create_all(Recorder::new(state, now, events), missing.iter().collect(), resources)

@@ -43,10 +43,9 @@ impl State {
             Some("a price, a rule, an alert, a grant or an API key")
         } else {
             let mut accounts = scope.accounts().iter();
-            accounts.find_map(|account| self.reason_to_keep_quota(scope, account, now)).or_else(|| {
-                let mut expired = self.unsettled.range(self.arrival_of(id)..);
-                expired.any(|(_, hold)| hold.scopes.contains(&id)).then_some("an expired hold to settle")
-            })
+            accounts
+                .find_map(|account| self.reason_to_keep_quota(scope, account, now))
+                .or_else(|| self.unsettled.is_awaited_at(id, now).then_some("an expired hold to settle"))
         }
     }
 

@@ -2,7 +2,7 @@
 
 use smallvec::SmallVec;
 
-use super::{Credit, CreditMeter, Phase};
+use super::{Credit, CreditMeter, NOT_REFILLED, Phase};
 use crate::booking::timeline::Place;
 use crate::bounds::MAX_TOTAL;
 use crate::event::Overrun;
@@ -23,6 +23,7 @@ pub(crate) struct Position {
     used: i128,
     /// With the cost that is accruing.
     pub(super) held: i128,
+    /// The start of the period; 0 while the lifetime total counts.
     period: LogTime,
 }
 
@@ -30,6 +31,17 @@ impl Position {
     /// Negative while some allowance is left.
     fn overage(&self) -> i128 {
         self.allowance.map_or(-MAX_TOTAL, |allowance| self.used - self.meter.paid - allowance)
+    }
+
+    /// A move or a change of period can lower the counted use, which cancels no debt.
+    fn fit_to_use(&mut self) {
+        self.meter.paid = self.meter.paid.min(self.used);
+        if !self.meter.is_funded {
+            self.meter.debt = self.meter.debt.min(self.overage()).max(0);
+        }
+        let uncounted = (self.meter.debt + self.meter.paid - self.used).max(0);
+        self.meter.debt -= uncounted;
+        self.meter.arrears = (self.meter.arrears + uncounted).min(MAX_TOTAL);
     }
 
     pub(super) fn held_above_allowance(&self) -> i128 {
@@ -123,18 +135,17 @@ impl State {
         let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
         let is_enforced = self.scope(place.0).quota(place.1).is_some_and(Quota::is_enforced);
 
+        let touched =
+            event.touched.iter().find(|touched| spends && (touched.scope, touched.resource) == place);
+        let total_change = touched.map_or(0, |touched| self.units_of(place.1, touched.used_change));
+
         let mut burn = Burn { state: self, place, position, paid: 0 };
-        if spent < 0 {
-            let cancelled = position.meter.debt.min(-spent);
-            burn.position.meter.debt -= cancelled;
-            burn.refill(
-                -spent - cancelled,
-                if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at },
-            );
-            // A credit that started after the spend has paid it as debt.
-            burn.refill(burn.position.meter.paid - position.used, at);
+        if spent < 0 || total_change < spent {
+            let spent_at = if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at };
+            burn.take_back((-spent).max(0), (spent - total_change).max(0), spent_at, at);
         }
-        burn.position.meter.paid = burn.position.meter.paid.min(position.used);
+        burn.position.fit_to_use();
+        let old_debt = burn.position.meter.debt;
         // Holds that move away may be the old ones.
         let hold = hold.or((freed > 0).then_some(0));
         let unpaid = burn.settle_pins(hold, spent.max(0), freed);
@@ -146,7 +157,7 @@ impl State {
             is_funded: true,
             balance: started.map(Credit::unspent).sum(),
             excess: position.overage().max(0),
-            debt: if is_enforced { position.meter.debt } else { 0 },
+            debt: if is_enforced { position.meter.debt } else { position.meter.debt.min(old_debt) },
             ..position.meter
         };
         self.change_account(place.0, place.1, |account| {
@@ -161,6 +172,35 @@ impl Burn<'_> {
     fn open(&self, wanted: impl Fn(Phase) -> bool) -> SmallVec<[u32; 8]> {
         let wallet = &self.state.wallets[&self.place];
         wallet.open.iter().copied().filter(|number| wanted(wallet.credits[*number as usize].phase)).collect()
+    }
+
+    /// A refund or a correction, of use that the quota still `counted` and of `earlier` use.
+    fn take_back(&mut self, mut counted: i128, mut earlier: i128, spent_at: LogTime, at: LogTime) {
+        let cancel = |owed: &mut i128, refunded: &mut i128| {
+            let units = (*owed).min(*refunded);
+            *owed -= units;
+            *refunded -= units;
+        };
+        let Position { meter, period, .. } = &mut self.position;
+        cancel(&mut meter.debt, &mut counted);
+        cancel(&mut meter.arrears, if *period == 0 { &mut counted } else { &mut earlier });
+        self.refill(counted, spent_at);
+        // A credit that started after the spend has paid it as debt.
+        self.refill(self.position.meter.paid - self.position.used, at);
+
+        let Position { used, allowance, .. } = self.position;
+        let unrefilled = counted + self.paid;
+        let was_above_allowance =
+            unrefilled > 0 && allowance.is_some_and(|allowance| used + unrefilled > allowance);
+        let (state, (scope, budget)) = (&mut *self.state, self.place);
+        if (earlier > 0 || was_above_allowance)
+            && state.credits(scope, budget).iter().any(|credit| credit.spent > 0)
+        {
+            state.note(
+                scope,
+                format!("{} {}: {NOT_REFILLED}", state.scope(scope).path, state.resource(budget).name),
+            );
+        }
     }
 
     /// Refills in reverse burn order. An ended credit forfeits its refill.
@@ -229,7 +269,8 @@ impl Burn<'_> {
     fn pay_debt(&mut self, spent: i128) {
         let (active, overage) = (self.open(|phase| phase == Phase::Active), self.position.overage());
         let Position { meter, period, .. } = &mut self.position;
-        meter.debt = (meter.debt + spent).min(overage).max(0);
+        // Use that is owed already takes nothing of a raised allowance.
+        meter.debt += spent.min(overage - meter.debt).max(0);
         for number in active {
             if meter.arrears + meter.debt == 0 {
                 break;

@@ -18,6 +18,9 @@ use crate::{Amount, HoldId, LogTime, Quota, ResourceId, ScopeId, State};
 /// Most credits of one quota that have something unspent.
 pub const MAX_OPEN: usize = 64;
 
+pub(crate) const NOT_REFILLED: &str = "no credit is refilled for a spend from before a new period, a reset, a change of \
+    policy or a move; if a credit paid for it, issue a new one";
+
 pub const CREDIT_EXISTS: &str = "CREDIT_EXISTS";
 pub const UNKNOWN_CREDIT: &str = "UNKNOWN_CREDIT";
 
@@ -109,9 +112,9 @@ pub struct CreditMeter {
     pub paid: i128,
     /// The use of this period that neither the allowance nor credits cover.
     pub excess: i128,
-    /// The part of `excess` that the next credit pays: overage, but not use that a lowered limit left over.
+    /// The use of this period that the next credit pays: overage, but not use that a lowered limit left over.
     pub debt: i128,
-    /// The debt of earlier periods.
+    /// The debt for use that is no longer counted, such as that of earlier periods.
     pub arrears: i128,
 }
 

@@ -4,19 +4,18 @@ use std::sync::Arc;
 
 use super::charge::{Admission, Change};
 use super::joint::Step;
+use super::overflow::uncountable;
 use super::settle::{Named, closed};
 use super::spend::{changes, find_lines_of_kind, spend};
 use super::{Context, Decided, Decision, Rejection, joint, precondition_failed};
-use crate::command::CommitActual;
+use crate::command::{CommitActual, HoldAmount};
 use crate::hold::{HoldLine, Tags};
-use crate::unsettled::Unsettled;
-use crate::{Body, HoldState, ResourceKind};
+use crate::{Body, HoldState, ResourceKind, State};
 
 pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
     let (state, id) = (cx.state, command.hold);
-    let mut lines = find_lines_of_kind(state, &command.lines, ResourceKind::Budget)?;
     let live = state.hold(id);
-    let call = match (state.unsettled.get(&id), live) {
+    let call = match (state.unsettled.get(id), live) {
         (Some(expired), _) => expired.clone(),
         (None, Some(hold)) if hold.state() == HoldState::Held => hold.into(),
         (None, Some(hold)) => {
@@ -24,6 +23,8 @@ pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
         }
         (None, None) => return Err(closed(state, id)),
     };
+    // After the hold, so that a repeat with a vacated path learns that the call was charged.
+    let mut lines = charged_lines(state, command)?;
     if let Some(line) = lines.iter().find(|line| !call.scopes.contains(&line.scope.id)) {
         let problem = format!(
             "hold {id} has no line at {}: actual use is charged to the scopes that were held",
@@ -32,7 +33,8 @@ pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
         return Err(precondition_failed("SCOPE_NOT_HELD", vec![problem]));
     }
     lines.retain(|line| !line.amount.is_zero());
-    let tags = Arc::new(tags(cx, command, &call, &lines)?);
+    let held = call.tags.as_deref().cloned().unwrap_or_default();
+    let tags = Arc::new(Tags { labels: held.labels.overlaid(&command.labels), ..held });
 
     let give_back = |line: &HoldLine| {
         let is_capacity = state.resource(line.resource).kind == ResourceKind::Capacity;
@@ -48,6 +50,7 @@ pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
         booking: state.booking_of(id),
         tags: Some(&tags),
         is_actual: true,
+        fallback_labels: Some(&held.labels).filter(|labels| **labels != tags.labels),
         ..Step::new(all.collect())
     };
     let hold = live.map(|_| id);
@@ -63,21 +66,23 @@ pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
     Ok(Decision { body, touched: admitted.touched })
 }
 
-/// The tags of the hold with the new labels, unless those lack a required price that the held labels have.
-fn tags(
-    cx: Context<'_>,
-    command: &CommitActual,
-    call: &Unsettled,
-    lines: &[Named<'_>],
-) -> Result<Tags, Rejection> {
-    let held = call.tags.as_deref().cloned().unwrap_or_default();
-    if command.labels.is_empty() {
-        return Ok(held);
-    }
-    let labels = held.labels.overlaid(&command.labels).map_err(Rejection::Malformed)?;
-    let loses_price = |line: &Named<'_>| {
-        let lacks = |labels| cx.state.lacks_price(line.scope.id, line.resource, labels, cx.now);
-        lacks(&labels) && !lacks(&held.labels)
+/// A hold with one scope is charged there whichever path a line names, since the scope may have moved during the call.
+fn charged_lines<'a>(state: &'a State, command: &CommitActual) -> Result<Vec<Named<'a>>, Rejection> {
+    let differs = |path: &_| command.lines.iter().any(|line| line.scope != *path);
+    let Some(path) = state.sole_scope_of(command.hold).filter(|path| differs(*path)) else {
+        return find_lines_of_kind(state, &command.lines, ResourceKind::Budget);
     };
-    Ok(if lines.iter().any(loses_price) { held } else { Tags { labels, ..held } })
+    let moved: Vec<_> =
+        command.lines.iter().map(|line| HoldAmount { scope: path.clone(), ..line.clone() }).collect();
+    let mut lines: Vec<Named<'_>> = Vec::new();
+    for line in find_lines_of_kind(state, &moved, ResourceKind::Budget)? {
+        match lines.iter_mut().find(|other| other.resource == line.resource) {
+            Some(other) => {
+                let sum = line.amount.of_units(line.amount.units() + other.amount.units());
+                other.amount = sum.ok_or_else(|| uncountable(state, (line.scope.id, line.resource)))?;
+            }
+            None => lines.push(line),
+        }
+    }
+    Ok(lines)
 }

@@ -83,8 +83,7 @@ fn through(
     for (key, units) in step.reversal.iter().flat_map(|reversal| &reversal.costs) {
         items.entry(*key).or_default().spent -= units;
     }
-    let spends =
-        add_spends(state, &mut items, &step.changes, &labels, admission.metering.spent_at.unwrap_or(time));
+    let spends = add_spends(state, &mut items, step, &labels, admission.metering.spent_at.unwrap_or(time));
     let mut invoice = itemize(state, &items, before, step.reversal, spends);
     let billable = || step.after.iter().filter(|line| state.is_billable(line));
     billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step.expires_at));
@@ -220,7 +219,7 @@ impl Countable {
 fn add_spends(
     state: &State,
     items: &mut Items,
-    changes: &[LineChange],
+    Step { changes, fallback_labels, .. }: &Step<'_>,
     labels: &Labels,
     time: LogTime,
 ) -> Vec<LineItem> {
@@ -232,6 +231,8 @@ fn add_spends(
             continue;
         }
         let quantity = Amount::zero(counted.decimals).clamped(used.abs());
+        let labels =
+            fallback_labels.filter(|_| state.lacks_price(scope, resource, labels, time)).unwrap_or(labels);
         for flow in state.tariff_for(labels).flows(scope, resource, quantity, time) {
             let mut units = flow.units;
             if used < 0 {

@@ -8,6 +8,7 @@ use super::{Context, Rejection, State, bill, booked, booking, charge, overflow};
 use crate::booking::Booking;
 use crate::hold::{Hold, HoldLine, Tags};
 use crate::itemization::ItemizedCost;
+use crate::labels::Labels;
 use crate::lots::Reversal;
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
@@ -29,6 +30,8 @@ pub(super) struct Step<'a> {
     pub(super) reversal: Option<&'a Reversal>,
     /// Whether it records use that has happened, which neither a lock nor a missing price refuses.
     pub(super) is_actual: bool,
+    /// They price a spend for which the labels of `tags` lack a required price.
+    pub(super) fallback_labels: Option<&'a Labels>,
 }
 
 impl Step<'_> {
@@ -42,6 +45,7 @@ impl Step<'_> {
             tags: None,
             reversal: None,
             is_actual: false,
+            fallback_labels: None,
         }
     }
 }

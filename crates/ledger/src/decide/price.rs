@@ -85,8 +85,9 @@ fn check_entry(
         );
         return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
     }
-    let Some(rival) =
-        step.amount.and_then(|_| list.ties(labels).find(|rival| !have_ended(&rival.steps, step.from)))
+    let Some(rival) = step
+        .amount
+        .and_then(|_| list.ties(labels).into_iter().find(|rival| !have_ended(&rival.steps, step.from)))
     else {
         return Ok(());
     };

@@ -18,6 +18,7 @@ use super::event::{Body, Cause, Event, Touched};
 use super::floors::Floors;
 use super::hold::HoldState;
 use super::itemization::CreditPayment;
+use super::lots::Reversal;
 use super::meter::Metering;
 use super::outcome::{Details, Grant, Granted};
 use super::quota::Quota;
@@ -83,10 +84,7 @@ impl State {
         let funded = self.funded_by(event, metering.at);
         self.fold_body(event, metering.at);
         for touched in &event.touched {
-            let offset = spends
-                .as_ref()
-                .and_then(|spends| spends.reversal.offsets.get(&(touched.scope, touched.resource)));
-            self.touch(touched, floors, metering, &settled, offset.copied().unwrap_or(0));
+            self.touch(touched, floors, metering, &settled, spends.as_ref().map(|spends| &spends.reversal));
         }
         if let Some(spends) = spends {
             self.record_spends(event, *spends, metering.spent_at.unwrap_or(event.time));
@@ -124,7 +122,7 @@ impl State {
         floors: Floors,
         metering: Metering,
         settled: &Settled,
-        offset: i128,
+        reversal: Option<&Reversal>,
     ) {
         let (scope, resource) = (touched.scope, touched.resource);
         let count = |account: &mut Account| {
@@ -153,7 +151,11 @@ impl State {
         self.changed.note(RowKey::Account(scope, resource));
         let accrued = settled.get(&(scope, resource)).copied().unwrap_or_default();
         let width = self.width();
-        let metering = self.metering_at((scope, resource), metering);
+        let offset = reversal.and_then(|it| it.offsets.get(&(scope, resource))).copied().unwrap_or(0);
+        let mut metering = self.metering_at((scope, resource), metering);
+        if let Some(&latest) = reversal.and_then(|it| it.spent_by.get(&resource)) {
+            metering.reversed_from = metering.reversed_from.map(|time| time.min(latest));
+        }
         let meter = |account: &mut Account| {
             let used = touched.used.units() - account.used.units();
             let growth = used + touched.held.units() - account.held.units() - accrued;

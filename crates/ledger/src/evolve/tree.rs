@@ -93,6 +93,7 @@ impl State {
         self.vacate(id, self.scope(id).parent);
         self.drop_path_history(id);
         self.rehome_keys(id);
+        self.rehome_unsettled(id);
         // Marked before the scope: put back after it.
         let resources: Vec<ResourceId> =
             self.scope(id).accounts.iter().map(|account| account.resource).collect();

@@ -31,7 +31,7 @@ pub struct Lot {
     /// Spent and not taken back.
     pub units: i128,
     pub paid: Option<Paid>,
-    /// The scopes whose period counted it, from its own up.
+    /// The scopes whose period counted it, or that had credits and no period, from its own up.
     pub meters: Vec<ScopeId>,
     /// Whether lots of different terms were merged into it, on the worst of them.
     pub is_merged: bool,
@@ -97,6 +97,12 @@ impl State {
         let quota = self.account(scope, budget)?.quota.as_ref()?;
         let period = quota.counting(now).filter(|_| !quota.has_turned(now))?;
         (1..=revision).contains(&quota.meter().first_spend).then_some(period.start)
+    }
+
+    /// Whether a quota has credits and no period. Lots name it, so that a refund after a move can point to it.
+    fn is_prepaid(&self, place @ (scope, budget): Place, now: LogTime) -> bool {
+        self.wallets.contains_key(&place)
+            && self.scope(scope).quota(budget).is_some_and(|quota| quota.counting(now).is_none())
     }
 
     /// Whether a principal other than this one has committed budget of a hold.

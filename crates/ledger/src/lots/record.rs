@@ -38,6 +38,7 @@ impl State {
             self.resource(resource).kind == ResourceKind::Budget
                 && (!self.lots.is_empty()
                     || !self.prices.is_empty()
+                    || self.wallets.contains_key(&(scope, resource))
                     || hold.is_some() && self.has_auth()
                     || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))
         };
@@ -81,7 +82,7 @@ impl State {
         Spends { lines, charges, reversal }
     }
 
-    fn units_of(&self, resource: ResourceId, number: Decimal) -> i128 {
+    pub(crate) fn units_of(&self, resource: ResourceId, number: Decimal) -> i128 {
         number.mantissa()
             * 10i128.pow(u32::from(self.resource(resource).decimals).saturating_sub(number.scale()))
     }
@@ -181,18 +182,23 @@ impl State {
         }
     }
 
-    /// The scopes whose period has just counted a spend.
+    /// The scopes whose period has just counted a spend, and the prepaid ones.
     fn enter_meters(&mut self, (scope, budget): Place, time: LogTime) -> Vec<crate::ScopeId> {
         let counts = |scope: &&Scope| {
             scope
                 .quota(budget)
                 .and_then(|quota| quota.counting(time))
                 .is_some_and(|period| period.start <= time)
+                || self.is_prepaid((scope.id, budget), time)
         };
         let meters: Vec<_> = self.path_up(scope).filter(counts).map(|scope| scope.id).collect();
         let revision = self.revision;
         for &scope in &meters {
-            if self.scope(scope).quota(budget).is_some_and(|quota| quota.meter().first_spend == 0) {
+            if self
+                .scope(scope)
+                .quota(budget)
+                .is_some_and(|quota| quota.meter().first_spend == 0 && quota.counting(time).is_some())
+            {
                 self.change_account(scope, budget, |account| {
                     account.quota.iter_mut().for_each(|quota| quota.meter_mut().first_spend = revision);
                 });
@@ -207,8 +213,10 @@ impl State {
         let terms = |lot: &Lot| lot.paid.map(|paid| (paid.budget, paid.price));
         let cost_lot = |lot: &Lot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
         for lot in &mut lots {
-            lot.meters
-                .retain(|meter| self.still_counts((*meter, budget), lot.revision, new.times.0).is_some());
+            lot.meters.retain(|meter| {
+                self.still_counts((*meter, budget), lot.revision, new.times.0).is_some()
+                    || self.is_prepaid((*meter, budget), new.times.0)
+            });
         }
         let merge = |later: &mut Lot, earlier: &mut Lot| {
             let are_alike = terms(later) == terms(earlier)

@@ -6,9 +6,10 @@ use super::{Claim, Lot, Paid, Receipt, spanning};
 use crate::billing::CostKey;
 use crate::booking::timeline::Place;
 use crate::bounds::MAX_TOTAL;
+use crate::credit::NOT_REFILLED;
 use crate::decide::spend::own_spend;
 use crate::price::COST;
-use crate::{Hold, Labels, LogTime, State};
+use crate::{Hold, Labels, LogTime, ResourceId, State};
 
 const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
 const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
@@ -32,6 +33,8 @@ pub(crate) struct Reversal {
     pub(crate) by_price: BTreeMap<(CostKey, rust_decimal::Decimal), (i128, i128)>,
     /// By meter: the change of its period, less the change of its lifetime total.
     pub(crate) offsets: BTreeMap<Place, i128>,
+    /// By budget: the earliest time at which a drawn lot ends. No later window of a cap is freed.
+    pub(crate) spent_by: BTreeMap<ResourceId, LogTime>,
     /// By line: the units that were unrecorded, or in a merged lot.
     pub(super) unknown: BTreeMap<Place, i128>,
     /// Other reasons for returning less.
@@ -177,8 +180,17 @@ impl Reversing<'_> {
         if lot.is_merged {
             *self.done.unknown.entry(place).or_default() += units;
         }
+        for budget in lot.paid.iter().map(|paid| paid.budget).chain([priced]) {
+            let time = self.done.spent_by.entry(budget).or_insert(LogTime::MAX);
+            *time = lot.times.1.min(*time);
+        }
         for meter in lot.meters.iter().map(|scope| (*scope, priced)) {
-            let Some(start) = state.still_counts(meter, lot.revision, self.now) else { continue };
+            let Some(start) = state.still_counts(meter, lot.revision, self.now) else {
+                if state.wallets.contains_key(&meter) && !state.is_within(scope, meter.0) {
+                    self.done.notes.insert(meter, NOT_REFILLED);
+                }
+                continue;
+            };
             if start <= self.spent_at {
                 *self.done.offsets.entry(meter).or_default() -= units;
             } else {

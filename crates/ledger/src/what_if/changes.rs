@@ -58,16 +58,7 @@ impl Replay {
             }
             Body::PriceSet { step, names, .. } => self.set_price(names, None, *step),
             Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
-            Body::Credit(_) => {
-                let path = &event.touched.first()?.path;
-                if self.fork.state.scope_at(path).is_none()
-                    && self.fork.auto_create(command, std::slice::from_ref(path))
-                {
-                    self.overlay.invalidate(path);
-                    self.settle();
-                }
-                self.force(command)
-            }
+            Body::Credit(_) => self.force(command),
             Body::DenialsCounted { counts } => {
                 self.report.counted_denials = counts
                     .iter()

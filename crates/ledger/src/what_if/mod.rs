@@ -153,7 +153,7 @@ impl Replay {
 
     fn forget(&mut self, event: &Event) {
         let closed = event.closed().map(|(hold, _)| hold).or(event.body.actual_of());
-        if let Some(hold) = closed.filter(|hold| !self.actual.unsettled.contains_key(hold)) {
+        if let Some(hold) = closed.filter(|hold| self.actual.unsettled.get(*hold).is_none()) {
             self.ids.remove(&hold);
         } else if let Body::BookingEnded { id, .. } = event.body.plain()
             && self.actual.booking(*id).is_err()

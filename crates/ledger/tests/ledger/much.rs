@@ -119,3 +119,17 @@ fn a_template_cannot_step_over_the_bound_of_a_plan_from_version_13_on() {
     let refused = verdict(Some(Command::UpgradeCluster(version::UpgradeCluster::to(13).expect("a version"))));
     assert!(format!("{:?}", refused.err()).contains("more than 8192 changes"));
 }
+
+#[test]
+fn the_hold_that_expired_first_is_forgotten_first() {
+    let mut ledger = super::driver::Ledger::at(14);
+    ledger.grant("quota acme api_calls unlimited");
+    let long = ledger.grant("reserve acme@api_calls=1 ttl=1h");
+    let short = ledger.command("reserve acme@api_calls=1 ttl=1s");
+    for count in [5_000; 20].into_iter().chain([1]) {
+        ledger.decide(vec![short.clone(); count]);
+        ledger.now += 3 * super::driver::MINUTE_MS;
+    }
+    let is_charged = |hold| ledger.ask(&format!("commit {hold} acme@api_calls=1 actual")).verdict.is_ok();
+    assert_eq!([long, long + 1, long + 2, long + 3].map(is_charged), [true, false, false, true]);
+}

@@ -35,6 +35,7 @@ fn a_what_if_without_changes_replays_credits_and_late_actual_use() {
     let (mut replay, mut last) = (Replay::new(&ledger.state, overlay), 0);
     for (line, is_granted) in [
         ("price api_calls 2 label.model=large", true),
+        ("scope acme/u", true),
         ("credit acme/u cost_usd paid 10", true),
         ("reserve acme/u@api_calls=2 label.model=large ttl=1s", true),
         ("commit LAST acme/u@api_calls=4 actual", true),

@@ -39,6 +39,7 @@ struct Oracle {
     in_window: u64,
     debt: u64,
     old_debt: u64,
+    in_earlier_periods: u64,
     credits: Vec<Credit>,
     /// Indices of credits, in the order in which they ended.
     ended: Vec<usize>,
@@ -155,6 +156,13 @@ impl Oracle {
         self.settle();
     }
 
+    fn refund_earlier(&mut self, units: u64) {
+        self.tally.count(format!("earlier use is refunded, owed {}", self.old_debt > 0));
+        self.in_earlier_periods -= units;
+        self.old_debt = self.old_debt.saturating_sub(units);
+        self.settle();
+    }
+
     fn end(&mut self, at: usize, is_voided: bool) {
         if self.ended.contains(&at) {
             return;
@@ -170,6 +178,7 @@ impl Oracle {
     fn tick(&mut self, now: u64) {
         if (now - START).is_multiple_of(PERIOD_MS) {
             self.old_debt += self.debt;
+            self.in_earlier_periods += self.in_period;
             (self.allowance, self.in_period, self.debt) = (self.limit, 0, 0);
             self.credits.iter_mut().for_each(|credit| credit.spent_in_period = 0);
         }
@@ -269,6 +278,10 @@ fn step(run: &mut Run, oracle: &mut Oracle) {
             run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
             oracle.refund(units);
         }
+        14..=18 if oracle.in_period == 0 && units <= oracle.in_earlier_periods => {
+            run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
+            oracle.refund_earlier(units);
+        }
         _ => {
             run.now += 1_000;
             run.tick();
@@ -323,6 +336,7 @@ fn credits_are_spent_pinned_and_refilled_as_if_unit_by_unit() {
         "a pin is lost",
         "a pin is spent",
         "old debt is paid",
+        "earlier use is refunded, owed true",
         "refilled, active true",
         "refilled, active false",
         "actual use, late true",
