@@ -16,6 +16,7 @@ use quorate_client::{Client, ClientError, ClientOptions};
 use quorate_config::{Config, DevArgs, HttpSettings, Settings};
 use quorate_engine::raft::identity::IdentityError;
 use quorate_server::server::ServerError;
+use tonic::Code;
 
 use crate::demo::Demo;
 
@@ -27,6 +28,9 @@ const FIRST_SESSION: &str = "  quorate scope create acme
   quorate reserve acme:memory_gb=16 --job train-1   # granted
   quorate reserve acme:memory_gb=16 --job train-2   # denied, short by 12: exit code 3
   quorate quota get acme memory_gb";
+
+const CLOSED: &str =
+    "Authentication is on: commands need a token, and `dev` neither upgrades the cluster nor runs a demo.";
 
 /// How long a call to the starting node may take; it may have a long log to replay.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(600);
@@ -51,8 +55,18 @@ async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: boo
     let (address, data_dir) = (settings.node.client.listen.clone(), settings.node.data_dir.clone());
     let signal = crate::stop_signal()?;
     let startup = async {
-        form(&address).await.map_err(|error| format!("form the cluster: {error}"))?;
-        let demo = match demo {
+        let is_closed = match form(&address).await {
+            Ok(()) => false,
+            // Only a formed cluster can have authentication on.
+            Err(ClientError::Rejected { status, .. })
+                if matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied) =>
+            {
+                true
+            }
+            Err(error) => return Err(format!("form the cluster: {error}")),
+        };
+        let greeting = if is_closed { format!("{CLOSED}\n{greeting}") } else { greeting };
+        let demo = match demo && !is_closed {
             true => Some(Demo::begin(&address).await.map_err(|error| format!("set up the demo: {error}"))?),
             false => None,
         };

@@ -126,6 +126,23 @@ async fn it_keeps_its_data_over_a_stop_and_a_kill_and_on_another_port() {
 }
 
 #[tokio::test]
+async fn it_starts_again_with_authentication_on() {
+    let data = Directory::new();
+    let first = Dev::on(data.path()).await;
+    let key: serde_json::Value =
+        serde_json::from_str(&first.verb("auth init --output json").await.stdout).unwrap();
+    first.stops_quietly_on("TERM").await;
+
+    let second = Dev::on(data.path()).await;
+    assert!(second.greeting.starts_with("Authentication is on"), "{}", second.greeting);
+    assert_eq!(second.verb("scope create acme").await.code, Some(6));
+    let token = key["token"].as_str().unwrap();
+    assert_eq!(second.verb(&format!("--token {token} scope create acme")).await.code, Some(0));
+    let listed = second.verb(&format!("--token {token} credit list acme")).await;
+    assert!(listed.stderr.contains("only the credits of acme itself"), "{listed:?}");
+}
+
+#[tokio::test]
 async fn its_data_is_in_the_data_home_of_the_user_whatever_a_real_node_is_told() {
     let directory = Directory::new();
     let home = directory.path().display();
