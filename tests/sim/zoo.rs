@@ -252,7 +252,7 @@ impl Keeper {
         }
         match command.command {
             Some(Command::Reserve(reserve)) if made && reserve.lines[0].scope == gateway::GATEWAY => {
-                self.calls.push(result.revision)
+                self.calls.push(result.revision);
             }
             Some(Command::Reserve(reserve))
                 if made

@@ -33,7 +33,7 @@ pub fn check(events: &[Event]) -> Verdict {
         }
         match &event.body {
             Some(Body::CreditAdded(credit)) if payments.insert(&credit.name) => {
-                issued += number(&credit.amount)
+                issued += number(&credit.amount);
             }
             Some(Body::CreditAdded(_)) => return wrong("a payment is credited twice"),
             Some(Body::Reserved(_)) if paid < used || paid + held > issued => {

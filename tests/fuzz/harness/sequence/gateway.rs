@@ -5,10 +5,10 @@ use quorate::ledger::command::{
     AddCredit, CommitActual, CreditName, HoldAmount, Line, Mode, NewPolicy, Reserve, SetPrice,
 };
 use quorate::ledger::hold::Tags;
-use quorate::ledger::pacing::{Cap, Pacing};
 use quorate::ledger::quota::PolicyField;
 use quorate::ledger::version::{NEWEST, UpgradeCluster};
 use quorate::ledger::{Command, Labels, Resource, ResourceKind, State};
+use quorate_ledger::pacing::{Cap, Pacing};
 use rust_decimal::Decimal;
 
 use super::steps::{Asker, name, path, set, span};
