@@ -100,6 +100,9 @@ pub(super) mod tests {
                 "limit" | "booked" | "holds" | "used" | "held" | "requested" | "shortfall" | "asked" | "live"
                 | "over_by",
             ) => Value::String("9".repeat(30)),
+            (Kind::String, "window") => {
+                Value::String(quorate_ledger::calendar::span_text(quorate_ledger::quota::MAX_DURATION_MS - 1))
+            }
             (Kind::String, _) => Value::String("𝄞".repeat(512)),
             (Kind::Uint64, _) => Value::U64(u64::MAX),
             (Kind::Message(inner), _) if inner.name() != "Rejection" => {
