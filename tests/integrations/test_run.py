@@ -18,7 +18,15 @@ from nodes import Nodes, execute
 GPUS = "acme/ml:concurrent_gpus=2"
 # Prints its process id, and ends with its input.
 IDLE = "echo $$; exec cat"
-STUBBORN = "trap 'echo term' TERM; echo $$; while read -r _ || (($? > 128)); do :; done"
+# Prints its process id and each SIGINT or SIGTERM; SIGUSR1 ends it. A trap of bash can lose an early signal.
+STUBBORN = f"""exec "{sys.executable}" -uc '
+import os, signal
+signals = [signal.SIGINT, signal.SIGTERM, signal.SIGUSR1]
+signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+print(os.getpid())
+while (received := signal.sigwait(signals)) != signal.SIGUSR1:
+    print(received.name)
+os._exit(9)'"""
 # Less than the minute after which a waiter checks without being woken.
 TIMEOUT = PATIENCE / 2
 
@@ -102,12 +110,12 @@ def test_streams_and_exit_codes_pass_through_and_our_failures_have_their_own(acm
 
 
 def test_signals_reach_the_command_and_its_daemons_end_with_it(acme: Nodes) -> None:
-    script = "trap 'echo int' INT; trap 'exit 9' TERM; (setsid sleep 60 & echo $!); while :; do read -rt 0.05 _; done"
-    with job(acme, GPUS, script) as run:
-        daemon = line(run.stdout)
-        run.send_signal(signal.SIGINT)
-        assert (line(run.stdout), len(holds(acme))) == ("int", 1)
-        run.terminate()
+    with job(acme, GPUS, f"(setsid sleep 60 & echo $!); {STUBBORN}") as run:
+        daemon, _ = line(run.stdout), line(run.stdout)
+        for sent in (signal.SIGINT, signal.SIGTERM):
+            run.send_signal(sent)
+            assert (line(run.stdout), len(holds(acme))) == (sent.name, 1)
+        run.send_signal(signal.SIGUSR1)
         assert run.wait(TIMEOUT) == 9
         is_gone(daemon)
     assert holds(acme) == []
@@ -185,7 +193,7 @@ def test_after_a_sigkill_the_command_is_stopped_and_the_hold_expires(acme: Nodes
     with job(acme, f"{GPUS} --ttl 4s", f"echo $PPID; {STUBBORN}") as run:
         supervisor, pid = line(run.stdout), line(run.stdout)
         os.kill(run.pid if victim == "launcher" else int(supervisor), signal.SIGKILL)
-        assert line(run.stdout) == "term"
+        assert line(run.stdout) == "SIGTERM"
         eventually(is_gone, pid)
         eventually(events, acme, "expired", 1)
 
@@ -195,7 +203,7 @@ def test_a_cluster_that_hangs_stops_the_command_although_no_call_has_timed_out(a
     with job(acme, f"{GPUS} --ttl 4s --timeout 1h", STUBBORN) as run:
         pid = line(run.stdout)
         acme.processes[1].send_signal(signal.SIGSTOP)
-        assert line(run.stdout) == "term"
+        assert line(run.stdout) == "SIGTERM"
         assert "not renewed in time" in line(run.stderr)
         is_gone(pid)
         acme.processes[1].send_signal(signal.SIGCONT)
