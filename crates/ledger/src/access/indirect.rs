@@ -172,8 +172,7 @@ impl Permit<'_> {
     /// Cancelled debt is worth as much as a credit.
     fn cancel_debt(self, scope: ScopeId, resource: ResourceId) -> Allowed {
         let scope = self.state.scope(scope);
-        let meter = scope.quota(resource).and_then(|quota| quota.credits_at(self.now));
-        if meter.is_none_or(|meter| !meter.is_funded || meter.debt + meter.arrears == 0) {
+        if !scope.quota(resource).is_some_and(|quota| quota.has_debt(self.now)) {
             return Ok(());
         }
         self.also(Permission::Credits, scope.path.parent().as_ref(), "cancelling debt")

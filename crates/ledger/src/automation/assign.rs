@@ -225,11 +225,12 @@ impl Recorder<'_> {
         source
     }
 
-    /// Whether the quota is gone. A lock or a schedule was put there by hand, and keeps it.
+    /// Whether the quota is gone. A lock or a schedule was put there by hand, and keeps it. So does debt, which a
+    /// relabel must not cancel.
     fn delete(&mut self, id: ScopeId, resource: ResourceId) -> bool {
         let scope = self.state.scope(id);
         let Some(quota) = scope.quota(resource) else { return true };
-        if quota.lock.is_some() || !quota.schedule().is_empty() {
+        if quota.lock.is_some() || !quota.schedule().is_empty() || quota.has_debt(self.context().now) {
             return false;
         }
         let resource = self.state.resource(resource).name.clone();

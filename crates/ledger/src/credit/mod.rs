@@ -127,6 +127,10 @@ impl CreditMeter {
 }
 
 impl Quota {
+    pub(crate) fn has_debt(&self, now: LogTime) -> bool {
+        self.credits_at(now).is_some_and(|meter| meter.is_funded && meter.debt + meter.arrears != 0)
+    }
+
     /// Its credits in the period that runs at a time.
     #[inline]
     #[doc(hidden)]
