@@ -12,7 +12,7 @@
 //!    └── outcome ──────────────┘◀────────────────────────────────────┴─▶ event block, one atomic write
 //! ```
 //!
-//! This crate has the command line, and re-exports the public API from the crates of the workspace. With
+//! This crate re-exports the public API from the crates of the workspace. With
 //! `default-features = false` it is [`client`] and [`proto`] alone, and needs no C or C++ compiler.
 
 // Only here and not in Cargo.toml: a test may unwrap, and its helpers are nobody's interface.
@@ -21,10 +21,11 @@
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 #[cfg(feature = "server")]
-pub mod cli;
-#[cfg(feature = "server")]
 mod released;
 
+#[cfg(feature = "server")]
+#[doc(inline)]
+pub use quorate_cli as cli;
 #[doc(inline)]
 pub use quorate_client as client;
 #[cfg(feature = "server")]

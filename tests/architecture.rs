@@ -39,7 +39,7 @@ const BANS: [(&str, &[&str], &str); 12] = [
         "it knows only the node",
     ),
     (
-        "src/cli",
+        "crates/cli/src",
         &["quorate_node", "quorate_server", "::raft", "::replica"],
         "it is a client, or works offline",
     ),

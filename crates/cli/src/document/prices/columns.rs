@@ -1,0 +1,107 @@
+//! The headings and units of a table of prices, as price lists spell them: `Input ($/1M tokens)`.
+
+use quorate_client::v1;
+use quorate_ledger::price::COST;
+
+use crate::price::unit::Per;
+
+/// The headings that a misspelled one is compared with.
+pub(super) const HEADINGS: [&str; 10] = [
+    "resource",
+    "price",
+    "model",
+    "labels",
+    "scope",
+    "input",
+    "output",
+    "input_tokens",
+    "output_tokens",
+    "cached_tokens",
+];
+
+const PRICE_WORDS: [&str; 5] = ["price", "cost", "amount", "rate", "usd"];
+const FILLERS: [&str; 8] = ["per", "in", "us", "1", "token", "tokens", "unit", "units"];
+
+#[derive(PartialEq)]
+pub(super) enum Column {
+    Resource,
+    /// Of this resource, or else of that of the row; with the unit that the heading names.
+    Price(Option<String>, Option<Per>),
+    Per,
+    Label(String),
+    Labels,
+    Scope,
+    Into,
+    Currency,
+}
+
+impl Column {
+    pub(super) fn of(heading: &str, resources: &[v1::Resource]) -> Option<Self> {
+        if let Some((word, key)) = heading.split_once(':')
+            && word.trim().eq_ignore_ascii_case("label")
+        {
+            return Some(Self::Label(key.trim().to_owned()));
+        }
+        let resource = |name: &str| {
+            let mut priced = resources.iter().filter(|known| known.name != COST);
+            priced.find(|known| known.name == heading || known.name == name).map(|known| known.name.clone())
+        };
+        let all = words(heading);
+        Some(match all.join("_").as_str() {
+            "resource" | "resource_name" => Self::Resource,
+            "per" | "unit" | "units" => Self::Per,
+            "model" | "model_name" | "model_id" => Self::Label("model".to_owned()),
+            "labels" | "label" => Self::Labels,
+            "scope" | "path" => Self::Scope,
+            "into" => Self::Into,
+            "currency" => Self::Currency,
+            name if resource(name).is_some() => Self::Price(resource(name), None),
+            _ => {
+                let (per, mut rest) = split_unit(&all);
+                let says_price = rest.iter().any(|word| PRICE_WORDS.contains(word));
+                rest.retain(|word| !PRICE_WORDS.contains(word));
+                let name = rest.join("_");
+                let priced =
+                    match (name.as_str(), resource(&name).or_else(|| resource(&format!("{name}_tokens")))) {
+                        ("", _) => return says_price.then_some(Self::Price(None, per)),
+                        (_, Some(known)) => known,
+                        ("input" | "prompt", _) => "input_tokens".to_owned(),
+                        ("output" | "completion", _) => "output_tokens".to_owned(),
+                        ("cached" | "cached_input" | "cache_read", _) => "cached_tokens".to_owned(),
+                        _ => return None,
+                    };
+                Self::Price(Some(priced), per)
+            }
+        })
+    }
+}
+
+/// A text that is only a unit: `million`, `1K tokens`.
+pub(super) fn unit(text: &str) -> Option<Per> {
+    let all = words(&format!("per {text}"));
+    let (per, rest) = split_unit(&all);
+    per.filter(|_| rest.iter().all(|word| ["and", "usd", "calls", "requests"].contains(word)))
+}
+
+/// Other currency signs than `$` stay words, so that their column is not taken for dollars.
+fn words(text: &str) -> Vec<String> {
+    let text = text.to_lowercase().replace(',', "").replace('/', " per ").replace('$', " usd ");
+    let words = text.split(|c: char| c.is_whitespace() || c.is_ascii_punctuation());
+    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+/// The unit among some words, and the other words that mean something.
+fn split_unit(words: &[String]) -> (Option<Per>, Vec<&str>) {
+    let (mut per, mut rest) = (None, Vec::new());
+    for word in words.iter().map(String::as_str).filter(|word| !FILLERS.contains(word)) {
+        match (per, word) {
+            (None, "million" | "1m" | "m" | "mtok" | "1000000") => per = Some(Per::Million),
+            (None, "thousand" | "1k" | "k" | "1000") => per = Some(Per::Thousand),
+            (None, "hour" | "hourly" | "hr" | "h") => per = Some(Per::Hour),
+            _ => rest.push(word),
+        }
+    }
+    let is_single =
+        words.windows(2).any(|pair| pair[0] == "per" && ["1", "token", "unit"].contains(&&*pair[1]));
+    (per.or(is_single.then_some(Per::Unit)), rest)
+}
