@@ -10,6 +10,7 @@ use super::key::KeyedCause;
 use super::outcome::{Grant, Outcome, Verdict};
 use super::rejection::{Malformed, Rejection};
 use super::request::{AHEAD_MS, Request};
+use super::sharing::Scheduler;
 use super::state::State;
 use super::sweep::{settle_first, sweep};
 use super::warm::{TOGETHER, warm};
@@ -79,6 +80,7 @@ pub struct Applying<'a> {
     events: Vec<Event>,
     ids: IdSpaces,
     reactor: Reactor,
+    scheduler: Scheduler,
 }
 
 impl<'a> Applying<'a> {
@@ -96,15 +98,25 @@ impl<'a> Applying<'a> {
             take(events);
             events.clear();
         };
+        let mut scheduler = Scheduler::new(state);
         sweep(state, now, stamp.refused, &mut events, &mut hand_over);
         let reactor = Reactor::begin(state, now, &mut events);
+        scheduler.begin(state, now, &mut events);
         hand_over(&mut events);
-        Self { state, now, outcomes: Vec::with_capacity(requests), events, ids: IdSpaces::default(), reactor }
+        Self {
+            state,
+            now,
+            outcomes: Vec::with_capacity(requests),
+            events,
+            ids: IdSpaces::default(),
+            reactor,
+            scheduler,
+        }
     }
 
     /// Decides the next requests, best [`TOGETHER`] of them, and returns all of their events.
     pub fn decide(&mut self, requests: &[Request]) -> &mut Vec<Event> {
-        let Self { state, now, outcomes, events, ids, reactor } = self;
+        let Self { state, now, outcomes, events, ids, reactor, scheduler } = self;
         events.clear();
         warm(state, requests);
         for request in requests {
@@ -137,6 +149,7 @@ impl<'a> Applying<'a> {
             let revision = state.revision();
             reactor.follow(state, *now, events, first);
             state.note_clamps(&mut verdict, &events[first..]);
+            scheduler.follow(state, *now, events);
             outcomes.push(Outcome { revision, replayed: false, verdict });
         }
         events
@@ -164,9 +177,7 @@ pub fn preview_with<T>(
     let changed = state.changed.mark();
     state.undo = Some(Vec::new());
     let now = time.max(state.time());
-    // What is due by then has happened before the request is decided.
-    sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
-    Reactor::begin(state, now, &mut Vec::new());
+    let mut scheduler = advance(state, now);
     let mut applied = Applied::default();
     let own = request.with_own_keys();
     let request = own.as_ref().unwrap_or(request);
@@ -180,10 +191,20 @@ pub fn preview_with<T>(
     applied.outcomes.push(outcome);
     Reactor::for_preview().follow(state, now, &mut applied.events, 0);
     state.note_clamps(&mut applied.outcomes[0].verdict, &applied.events);
+    scheduler.follow(state, now, &mut applied.events);
     let seen = look(state, &applied);
     state.roll_back();
     state.changed.truncate(changed);
     seen
+}
+
+/// Does what is due before a dry run.
+pub(super) fn advance(state: &mut State, now: LogTime) -> Scheduler {
+    let mut scheduler = Scheduler::new(state);
+    sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
+    Reactor::begin(state, now, &mut Vec::new());
+    scheduler.begin(state, now, &mut Vec::new());
+    scheduler
 }
 
 /// Decides a request and folds what happened into the state. What is done in several parts is done
@@ -244,8 +265,13 @@ pub(super) fn carry_out(
                     Err(rejection) => decided = Err(rejection),
                 }
             }
+            let permit = |asker: &Asker, body| {
+                let may = asker.permit(state, now)?;
+                may.decision(body)?;
+                may.undercut(Context { state, now, actor, places_later: false, force: false }, body)
+            };
             match decided {
-                Ok(decision) => match asker.map(|asker| asker.permit(state, now)?.decision(&decision.body)) {
+                Ok(decision) => match asker.map(|asker| permit(asker, &decision.body)) {
                     Some(Err(rejection)) => decide::rejected(request.command.verb(), rejection),
                     _ => decision,
                 },

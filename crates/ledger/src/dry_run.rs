@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use super::LogTime;
-use super::automation::{Reactor, auto_create};
+use super::apply::advance;
+use super::automation::auto_create;
 use super::command::{Command, Reserve};
 use super::decide::reserve::reserve_unexplained;
 use super::decide::{Context, Decided, Decision};
@@ -13,7 +14,6 @@ use super::event::{Cause, Event};
 use super::outcome::Verdict;
 use super::rejection::Rejection;
 use super::state::State;
-use super::sweep::sweep;
 
 /// The state in which a reservation was decided.
 #[derive(Clone, Copy)]
@@ -49,8 +49,7 @@ pub fn dry_run_each(
     let changed = state.changed.mark();
     state.undo = Some(Vec::new());
     let now = time.max(state.time());
-    sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
-    Reactor::begin(state, now, &mut Vec::new());
+    advance(state, now);
     let asker = state.asker(actor, now).map(|asker| asker.for_dry_run());
     let swept = state.undo.take();
     for reserve in reservations {

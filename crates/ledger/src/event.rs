@@ -28,6 +28,7 @@ use super::request::{Fingerprint, RequestId};
 use super::resource::{Raised, Resource, ResourceId};
 use super::scope::ScopeId;
 use super::settings::Settings;
+use super::sharing::{QueueEvent, QueueScanned};
 use super::template::Template;
 use super::tree::TreeRules;
 use super::version::Version;
@@ -547,6 +548,12 @@ pub enum Body {
     /// A price for labels was set, or the requirement of a price.
     #[doc(hidden)]
     PriceListed(Box<PriceListed>),
+    /// Of a waiter or a victim.
+    #[doc(hidden)]
+    Queue(Box<QueueEvent>),
+    /// The queue of a tree has work left for later, or no more.
+    #[doc(hidden)]
+    QueueScanned(Box<QueueScanned>),
 }
 
 /// A body with what prices and bookings add to it: at least one of these.

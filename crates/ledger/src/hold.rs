@@ -61,6 +61,17 @@ pub struct Origin {
     pub job: Option<Arc<str>>,
 }
 
+impl Origin {
+    #[inline]
+    pub(crate) fn of(actor: Arc<str>, tags: Option<&Tags>) -> Self {
+        Self {
+            actor,
+            consumer: tags.and_then(|tags| tags.consumer.clone()),
+            job: tags.and_then(|tags| tags.job.clone()),
+        }
+    }
+}
+
 /// What a client attached to a hold.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Tags {
@@ -161,12 +172,7 @@ impl Hold {
 
     /// Where it comes from.
     pub fn origin(&self) -> Origin {
-        let tags = self.tags.as_deref();
-        Origin {
-            actor: self.actor.clone(),
-            consumer: tags.and_then(|tags| tags.consumer.clone()),
-            job: tags.and_then(|tags| tags.job.clone()),
-        }
+        Origin::of(self.actor.clone(), self.tags.as_deref())
     }
 
     /// Whether what is held of it is dead at a time.

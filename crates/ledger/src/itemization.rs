@@ -1,9 +1,10 @@
-//! The invoice data of an event. Released structs cannot gain fields, so it wraps the body of an [`Annotated`].
+//! The invoice and queue data of an event. Released structs cannot gain fields, so it wraps the body of an [`Annotated`].
 
 use rust_decimal::Decimal;
 
 use crate::billing::{CostKey, Costing};
 use crate::event::Annotated;
+use crate::sharing::Scheduled;
 use crate::{Body, HoldId, ResourceId, ScopeId};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -12,6 +13,7 @@ pub struct Itemization {
     pub payments: Vec<CreditPayment>,
     /// The hold whose actual use the event records. It may have expired.
     pub actual_of: Option<HoldId>,
+    pub scheduled: Option<Scheduled>,
 }
 
 pub(crate) type ItemizedCost = (Costing, Vec<LineItem>);

@@ -36,6 +36,7 @@
 //! | `lots/` | the price and the periods of past spends, for refunds and corrections |
 //! | `notes` | side effects that a caller is told of |
 //! | `booking/` | capacity that is promised |
+//! | `sharing/` | guarantees, the queue and reclaim |
 //! | `automation/` | rules that assign quotas, autoscaling and alerts |
 //! | `evolve/` | the one place that changes state |
 //!
@@ -106,6 +107,8 @@ pub mod rollout;
 pub mod rows;
 pub mod scope;
 pub mod settings;
+#[doc(hidden)]
+pub mod sharing;
 pub mod state;
 mod sweep;
 pub mod template;

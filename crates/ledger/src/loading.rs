@@ -10,6 +10,7 @@ use super::name::{MAX_DEPTH, Path};
 use super::promise::limit_of;
 use super::rows::{BadRows, Row, RowKey};
 use super::scope::{Scope, ScopeId};
+use super::sharing::{PoolKey, PoolRow};
 use super::state::{Due, State};
 use super::version::{NEWEST, OLDEST};
 
@@ -20,6 +21,8 @@ pub struct Loading {
     state: State,
     last: Option<RowKey>,
     rest: Rest,
+    /// Indexed last, since they follow the paths of scopes.
+    pool: Vec<PoolRow>,
 }
 
 /// What there is to do with the scopes when all rows are there.
@@ -36,7 +39,7 @@ enum Rest {
 
 impl Default for Loading {
     fn default() -> Self {
-        Self { state: State::empty(), last: None, rest: Rest::Names { next: 0, told: 0 } }
+        Self { state: State::empty(), last: None, rest: Rest::Names { next: 0, told: 0 }, pool: Vec::new() }
     }
 }
 
@@ -51,7 +54,15 @@ impl Loading {
             return Err(BadRows(format!("{key:?} is out of order")));
         }
         self.last = Some(key);
-        self.state.load(row)
+        let is_waiting = |id| self.pool.binary_search_by_key(&PoolKey::Waiter(id), PoolRow::key).is_ok();
+        match row {
+            Row::Pool(row) => self.pool.push(row),
+            Row::HoldKey(id, _) if self.state.hold(id).is_none() && !is_waiting(id) => {
+                return Err(BadRows(format!("hold {id} has a key, and is not live")));
+            }
+            row => self.state.load(row)?,
+        }
+        Ok(())
     }
 
     /// When there are no more rows: goes on with about so many scopes, and gives the state when it is
@@ -91,6 +102,10 @@ impl Loading {
                     *next += 1;
                 }
                 Rest::Promises { .. } => {
+                    if let Some(row) = self.pool.pop() {
+                        state.load(Row::Pool(row))?;
+                        continue;
+                    }
                     state.index_billings_and_bookings()?;
                     return Ok(Some(std::mem::replace(state, State::empty())));
                 }
@@ -156,6 +171,7 @@ impl State {
                 return Err(BadRows(format!("a row is missing before {:?}", row.key())));
             }
             Row::Unsettled(id, hold) => self.unsettled.insert(id, hold),
+            Row::Pool(row) => self.load_pool_row(row)?,
             Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
             Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
                 self.holds.insert(hold.id, Box::new(hold));
@@ -174,8 +190,8 @@ impl State {
             }
             Row::Request(id, decided) => self.requests.load(id, decided),
             Row::HoldKey(id, key) => {
-                if self.hold(id).is_none() || self.hold_keys.named(key.key.hash()).is_some() {
-                    return Err(BadRows(format!("hold {id} has the key of another, or is not live")));
+                if self.hold_keys.named(key.key.hash()).is_some() {
+                    return Err(BadRows(format!("hold {id} has the key of another")));
                 }
                 self.hold_keys.insert(id, key);
             }
@@ -272,13 +288,15 @@ impl State {
         let promise_of = |state: &Self, account: usize| {
             let scope = state.scopes[number].as_deref()?;
             let account = scope.accounts.get(account)?;
-            Some((scope.parent, account.resource, limit_of(Some(account))))
+            Some((scope.id, scope.parent, account.resource, limit_of(Some(account))))
         };
         let mut account = 0;
-        while let Some((parent, resource, limit)) = promise_of(self, account) {
+        while let Some((id, parent, resource, limit)) = promise_of(self, account) {
             self.promise_more(parent, resource, &limit.unwrap_or_default(), 1);
+            self.invalidate_account((id, resource));
             account += 1;
         }
+        self.refresh_pool();
     }
 
     fn loaded_scope(&mut self, id: ScopeId) -> Result<&mut Scope, BadRows> {

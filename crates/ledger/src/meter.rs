@@ -157,7 +157,7 @@ impl Metering {
             .billing(hold.id)
             .and_then(|billing| billing.due)
             .filter(|due| state.is_exact() && *due <= now);
-        let spent_at = Some(hold.expires_at.map_or(now, |end| end.get() - 1));
+        let spent_at = Some(hold.expires_at.map_or(now, |end| now.min(end.get() - 1)));
         Self { spent_at, ..boundary.map_or(Self::passive(now), Self::accrued) }
     }
 

@@ -60,6 +60,13 @@ pub enum Granted {
     Done,
     /// A booking was made. As a part of a forced change of a limit: it no longer fits.
     Booking(super::booking::BookingId),
+    /// The request has a place in the queue.
+    Waiting {
+        /// Its hold will have this id.
+        hold: HoldId,
+        /// When it leaves the queue, in log time.
+        deadline: super::LogTime,
+    },
 }
 
 /// What most answers have nothing of.

@@ -3,6 +3,7 @@
 use crate::calendar::{Calendar, Every, Window};
 use crate::meter::Metering;
 use crate::scope::Account;
+use crate::sharing::Sharing;
 use crate::{Amount, LogTime, Malformed, Quota, ScopeId, State};
 
 pub const MAX_CAPS: usize = 4;
@@ -21,31 +22,39 @@ pub struct Pacing<A> {
     pub caps: Vec<Cap<A>>,
     /// Whether the unused part of a hold returns to the token bucket.
     pub rate_refund: bool,
+    pub sharing: Sharing<A>,
 }
 
 impl<A> Default for Pacing<A> {
     fn default() -> Self {
-        Self { caps: Vec::new(), rate_refund: false }
+        Self { caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE }
     }
 }
 
 impl<A: Copy> Pacing<A> {
     pub fn is_empty(&self) -> bool {
-        self.caps.is_empty() && !self.rate_refund
+        self.caps.is_empty() && !self.rate_refund && self.sharing.first_field().is_none()
     }
 
-    pub fn try_map<B, E>(&self, convert: impl Fn(A) -> Result<B, E>) -> Result<Pacing<B>, E> {
-        let caps = self.caps.iter().map(|cap| Ok(Cap { amount: convert(cap.amount)?, every: cap.every }));
-        Ok(Pacing { caps: caps.collect::<Result<_, E>>()?, rate_refund: self.rate_refund })
+    pub fn try_map<B, E>(&self, convert: impl Fn(&str, A) -> Result<B, E>) -> Result<Pacing<B>, E> {
+        let caps =
+            self.caps.iter().map(|cap| Ok(Cap { amount: convert("caps", cap.amount)?, every: cap.every }));
+        Ok(Pacing {
+            caps: caps.collect::<Result<_, E>>()?,
+            rate_refund: self.rate_refund,
+            sharing: self.sharing.try_map(&convert)?,
+        })
     }
 
     pub(crate) fn map<B>(&self, convert: impl Fn(A) -> B) -> Pacing<B> {
-        let Ok(mapped) = self.try_map(|amount| Ok::<_, std::convert::Infallible>(convert(amount)));
+        let Ok(mapped) = self.try_map(|_, amount| Ok::<_, std::convert::Infallible>(convert(amount)));
         mapped
     }
 
     /// Sorts the caps, so that equal policies have equal encodings.
-    pub(crate) fn checked(mut self, field: &str) -> Result<Self, Malformed> {
+    pub(crate) fn checked(mut self, prefix: &str) -> Result<Self, Malformed> {
+        self.sharing = self.sharing.checked(prefix)?;
+        let field = format!("{prefix}caps");
         if self.caps.len() > MAX_CAPS {
             return Err(Malformed::new(
                 field,

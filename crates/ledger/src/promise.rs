@@ -83,6 +83,7 @@ impl State {
 
     /// Updates the sums above a scope whose promise was `before`.
     pub(super) fn replace_promise(&mut self, scope: ScopeId, resource: ResourceId, before: &Promise) {
+        self.invalidate_account((scope, resource));
         let (parent, after) = (self.scope(scope).parent, self.promise(scope, resource));
         if after != *before {
             self.promise_more(parent, resource, &after, 1);

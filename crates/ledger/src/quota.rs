@@ -10,6 +10,7 @@ pub use super::bounds::{MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
 use super::credit::CreditMeter;
 use super::meter::{Bucket, Meter};
 use super::pacing::{CapUse, Pacing};
+use super::sharing::Sharing;
 use super::state::State;
 use super::timing::Timing;
 use super::{LogTime, Revision};
@@ -71,7 +72,7 @@ struct AllTerms {
 }
 
 static NO_TIMING: Timing<Amount> = Timing::NONE;
-static NO_PACING: Pacing<Amount> = Pacing { caps: Vec::new(), rate_refund: false };
+static NO_PACING: Pacing<Amount> = Pacing { caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE };
 
 /// What a policy may say besides its limit. The default says nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -180,6 +181,10 @@ impl Policy {
                 PolicyField::AllowTransfer => terms.allow_transfer = from.allow_transfer,
                 PolicyField::Caps => pacing.caps.clone_from(&new.pacing().caps),
                 PolicyField::RateRefund => pacing.rate_refund = new.pacing().rate_refund,
+                PolicyField::Guarantee => pacing.sharing.guarantee = new.sharing().guarantee,
+                PolicyField::Lend => pacing.sharing.lend = new.sharing().lend,
+                PolicyField::Weight => pacing.sharing.weight = new.sharing().weight,
+                PolicyField::Notice => pacing.sharing.notice_ms = new.sharing().notice_ms,
                 _ => timing.take(*field, new.timing()),
             }
         }
@@ -229,6 +234,10 @@ pub enum PolicyField {
     Autoscale,
     Caps,
     RateRefund,
+    Guarantee,
+    Lend,
+    Weight,
+    Notice,
 }
 
 impl PolicyField {
@@ -275,7 +284,14 @@ impl PolicyField {
     /// Every field with its name in the protocol.
     #[doc(hidden)]
     pub fn named() -> impl Iterator<Item = (Self, &'static str)> {
-        Self::WITH_TIMING.into_iter().chain([(Self::Caps, "caps"), (Self::RateRefund, "rate_refund")])
+        Self::WITH_TIMING.into_iter().chain([
+            (Self::Caps, "caps"),
+            (Self::RateRefund, "rate_refund"),
+            (Self::Guarantee, "guarantee"),
+            (Self::Lend, "lend"),
+            (Self::Weight, "weight"),
+            (Self::Notice, "notice_ms"),
+        ])
     }
 }
 

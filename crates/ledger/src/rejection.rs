@@ -339,6 +339,12 @@ pub enum Rule {
     Hidden,
     /// A further window on a budget.
     Cap,
+    /// The guarantees of others, which only a preemptible request may borrow.
+    Guaranteed,
+    /// The parts of idle guarantees that are not lent.
+    LendingLimit,
+    /// Room that is kept for a waiter.
+    Earmarked,
 }
 
 /// One (scope, resource) without room for what is asked of it.

@@ -27,6 +27,7 @@ use super::price_list::PriceEntry;
 use super::request::{Decided, RequestId};
 use super::resource::{Resource, ResourceId};
 use super::scope::{Account, Scope, ScopeId};
+use super::sharing::{PoolKey, PoolRow};
 use super::state::{Due, Globals, State};
 use super::template::Template;
 use super::transfer::Transfer;
@@ -79,6 +80,8 @@ pub enum RowKey {
     Credit(ScopeId, ResourceId, u32),
     #[doc(hidden)]
     Unsettled(HoldId),
+    #[doc(hidden)]
+    Pool(PoolKey),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -167,6 +170,8 @@ pub enum Row {
     Credit(ScopeId, ResourceId, u32, Box<Credit>),
     #[doc(hidden)]
     Unsettled(HoldId, Unsettled),
+    #[doc(hidden)]
+    Pool(PoolRow),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -200,6 +205,7 @@ impl Row {
             Self::PriceEntry(key, number, _) => RowKey::PriceEntry(*key, *number),
             Self::Credit(scope, resource, number, _) => RowKey::Credit(*scope, *resource, *number),
             Self::Unsettled(hold, _) => RowKey::Unsettled(*hold),
+            Self::Pool(row) => RowKey::Pool(row.key()),
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Principal(principal) => RowKey::Principal(principal.id),
             Self::PathHistory(at, _) => RowKey::PathHistory(*at),
@@ -269,6 +275,7 @@ impl State {
                 Some(Row::Credit(scope, resource, number, Box::new(credit.clone())))
             }
             RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.unsettled.get(id)?.clone())),
+            RowKey::Pool(key) => self.pool.row(key).map(Row::Pool),
             RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
@@ -315,6 +322,7 @@ impl State {
                     .flat_map(|at| (0..).map_while(|number| self.row(RowKey::Credit(at.0, at.1, number)))),
             )
             .chain(self.unsettled.iter().map(|(id, hold)| Row::Unsettled(*id, hold.clone())))
+            .chain(self.pool.rows().map(Row::Pool))
             .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
@@ -336,6 +344,7 @@ impl State {
         for (key, row) in undo.into_iter().rev() {
             self.put_back(key, row);
         }
+        self.refresh_pool();
     }
 
     /// Makes a row what it was. Rows come back in the reverse order of their changes, so that what
@@ -399,6 +408,8 @@ impl State {
             }
             (RowKey::Unsettled(id), None) => drop(self.unsettled.remove(id)),
             (_, Some(Row::Unsettled(id, hold))) => self.unsettled.insert(id, hold),
+            (RowKey::Pool(key), None) => self.set_pool_row(key, None),
+            (_, Some(Row::Pool(row))) => self.set_pool_row(row.key(), Some(row)),
             (RowKey::Booking(id), None) => self.set_booking(id, None),
             (RowKey::Booking(id), Some(Row::Booking(booking))) => self.set_booking(id, Some(booking)),
             (RowKey::HoldKey(id), None) => self.hold_keys.remove(id),

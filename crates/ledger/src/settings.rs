@@ -29,6 +29,10 @@ pub enum Setting {
     AccrualBatch,
     /// How far ahead a tenant's booking may end, in milliseconds; 0 for any time.
     BookingHorizon,
+    /// How many waiters a tenant's subtree may have.
+    WaiterLimit,
+    /// How long smaller requests may overtake the head of a queue, in milliseconds.
+    BackfillWindow,
 }
 
 /// A default is a rule: it never changes within a cluster version.
@@ -49,6 +53,8 @@ impl Setting {
         Self::HoldLimit,
         Self::AccrualBatch,
         Self::BookingHorizon,
+        Self::WaiterLimit,
+        Self::BackfillWindow,
     ];
 
     #[inline]
@@ -61,6 +67,8 @@ impl Setting {
             Self::HoldLimit => ("hold_limit", 0, 0, 1_000_000_000),
             Self::AccrualBatch => ("accrual_batch", 1, 8_192, 1_000_000_000),
             Self::BookingHorizon => ("booking_horizon_ms", 0, 0, 36_600 * DAY_MS),
+            Self::WaiterLimit => ("waiter_limit", 1, 10_000, 1_000_000_000),
+            Self::BackfillWindow => ("backfill_window_ms", 0, 300_000, 36_600 * DAY_MS),
         };
         Bounds { field, least, default, most }
     }
@@ -69,7 +77,11 @@ impl Setting {
     #[doc(hidden)]
     pub const fn since(self) -> Version {
         match self {
-            Self::HoldLimit | Self::AccrualBatch | Self::BookingHorizon => 14,
+            Self::HoldLimit
+            | Self::AccrualBatch
+            | Self::BookingHorizon
+            | Self::WaiterLimit
+            | Self::BackfillWindow => 14,
             _ => 13,
         }
     }

@@ -34,6 +34,7 @@ use super::rising::Rising;
 use super::rows::{Row, RowKey, TemplateId};
 use super::scope::{Account, Scope, ScopeId};
 use super::settings::Settings;
+use super::sharing::store::Pool;
 use super::template::Template;
 use super::transfer::Transfer;
 use super::tree::TreeRules;
@@ -81,6 +82,7 @@ pub struct State {
     pub(super) price_lists: BTreeMap<PriceKey, PriceList>,
     pub(super) wallets: BTreeMap<Place, Wallet>,
     pub(super) unsettled: UnsettledHolds,
+    pub(super) pool: Pool,
     pub(super) billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
     pub(super) burns: BTreeMap<Place, Burn>,
@@ -220,6 +222,7 @@ impl State {
             price_lists: BTreeMap::new(),
             wallets: BTreeMap::new(),
             unsettled: UnsettledHolds::default(),
+            pool: Pool::default(),
             billings: BTreeMap::new(),
             burns: BTreeMap::new(),
             lots: BTreeMap::new(),
@@ -294,7 +297,11 @@ impl State {
             .chain(self.cost_deadlines.first())
             .map(|(time, _)| *time);
         let hold = self.hold_deadlines.first().map(|((time, _), ())| time);
-        policy.chain(hold).chain(self.automation.next_deadline(self.time)).min()
+        policy
+            .chain(hold)
+            .chain(self.pool.next_deadline())
+            .chain(self.automation.next_deadline(self.time))
+            .min()
     }
 
     /// How many scopes there are.

@@ -47,6 +47,14 @@ pub(super) fn sweep(
     }
 }
 
+/// Ends a hold whose notice is over.
+pub(super) fn evict(state: &mut State, now: LogTime, hold: HoldId, events: &mut Vec<Event>) {
+    catch_up(state, now, hold, events);
+    if state.hold(hold).is_some() {
+        by_time(state, now, &Default::default(), events, |cx| decide::settle::evict(cx, hold));
+    }
+}
+
 /// Time cannot be refused. If a cost is uncountable, as one that cluster version 13 admitted can be, a rejection goes
 /// on record and the countable part is charged.
 fn by_time(

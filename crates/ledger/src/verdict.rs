@@ -4,6 +4,7 @@ use super::event::{Body, Event, OverrunReason, Reserved};
 use super::hold::{HoldId, HoldState};
 use super::outcome::{Details, Grant, Granted, Verdict};
 use super::rejection::Blocking;
+use super::sharing::QueueChange;
 
 impl Event {
     /// What the client is told of this event: it follows from the event alone. Of several events
@@ -11,6 +12,10 @@ impl Event {
     pub fn verdict(&self) -> Verdict {
         let what = match self.body.plain() {
             Body::BookingCreated { id, .. } => Granted::Booking(*id),
+            Body::Queue(queue) => match &queue.change {
+                QueueChange::Queued(terms) => Granted::Waiting { hold: queue.hold, deadline: terms.deadline },
+                _ => Granted::Done,
+            },
             Body::QuotaReset { version, .. } => Granted::Version(*version),
             Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
             Body::Reserved(Reserved { hold, expires_at, .. }) => {
@@ -60,6 +65,7 @@ impl Event {
             | Body::PriceSet { .. }
             | Body::PriceListed(_)
             | Body::Credit(_)
+            | Body::QueueScanned(_)
             | Body::Accrued { .. }
             | Body::BudgetExhausted { .. }
             | Body::BookingEnded { .. }

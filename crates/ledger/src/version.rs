@@ -137,7 +137,7 @@ impl Command {
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
                 if self.since() > 13 =>
             {
-                ("a cap or a rate refund".to_owned(), self.since())
+                ("a guarantee, a weight, a notice, a cap or a rate refund".to_owned(), self.since())
             }
             Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => {
                 ("committing a line of 0".to_owned(), self.since())
@@ -164,6 +164,7 @@ impl Command {
             }
             Self::CommitAndClose(_) => ("closing a hold by a commit".to_owned(), self.since()),
             Self::DeleteIdleScope(_) => ("deleting a scope if it is idle".to_owned(), self.since()),
+            Self::ReserveShared(_) => ("waiting, a priority or a preemptible hold".to_owned(), self.since()),
             Self::ReserveBooked(_) => ("drawing on a booking".to_owned(), self.since()),
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),
             Self::Keyed(keyed) if keyed.command().since() > 13 => {

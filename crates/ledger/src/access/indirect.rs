@@ -6,6 +6,7 @@ use crate::automation::AutomationEvent;
 use crate::command::Resize;
 use crate::price::COST;
 use crate::quota::Planned;
+use crate::sharing::QueueChange;
 use crate::{Body, Limit, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId};
 
 fn governs(scope: &Scope, resource: ResourceId) -> bool {
@@ -38,6 +39,9 @@ impl Permit<'_> {
         match body {
             Body::Reserved(reserved) => {
                 reserved.lines.iter().take(1).try_for_each(|line| self.check_hold_limit(&line.path, 1))
+            }
+            Body::Queue(queue) if matches!(queue.change, QueueChange::Queued(_)) => {
+                self.new_waiter(&queue.lines[0].path)
             }
             Body::BookingCreated { lines, windows, .. } => self.new_booking(lines, windows),
             Body::QuotaSet { scope, resource, policy, .. } => {

@@ -23,6 +23,7 @@ mod origin;
 mod own_ids;
 mod permission;
 mod permit;
+mod queue;
 mod rights;
 mod tenant_limits;
 

@@ -123,8 +123,8 @@ impl<'a> Permit<'a> {
         if !self.rights.sees_hold(self.state, id) {
             return Err(Rejection::UnknownHold(id));
         }
-        let lines = self.state.hold(id).into_iter().flat_map(|hold| self.state.lines_of(hold));
-        self.whole(permission, "hold", lines.map(|(_, path)| path))?;
+        let lines = self.state.lines_named(id).unwrap_or_default();
+        self.whole(permission, "hold", lines.iter().filter_map(|line| self.state.path_of(line.scope)))?;
         self.sees(named.iter().map(|line| &line.scope))
     }
 

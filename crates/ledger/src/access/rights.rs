@@ -137,9 +137,9 @@ impl Rights {
     /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
     pub fn sees_hold(&self, state: &State, id: HoldId) -> bool {
         let sees = |scope| state.path_of(scope).is_some_and(|path| self.sees(path.as_str()));
-        match state.hold(id) {
+        match state.lines_named(id) {
             _ if !self.is_confined() => true,
-            Some(hold) => hold.lines.iter().any(|line| sees(line.scope)),
+            Some(lines) => lines.iter().any(|line| sees(line.scope)),
             None => state.closed.scope_of(id).is_some_and(sees),
         }
     }

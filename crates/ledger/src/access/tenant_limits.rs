@@ -10,7 +10,7 @@ use crate::{Command, Path, Rejection, Scope, State};
 
 impl<'a> Permit<'a> {
     /// The subtree whose bounds apply at a path; `None` with a grant at the top.
-    fn tenant_scope(self, rights: &Rights, path: &Path) -> Option<&'a Scope> {
+    pub(super) fn tenant_scope(self, rights: &Rights, path: &Path) -> Option<&'a Scope> {
         let (root, _) =
             rights.subtrees().iter().find(|(root, _)| rights.is_confined() && path.is_within(root))?;
         Some(self.state.scope(self.state.tenant_root(self.principal, self.state.scope_at(root)?.id)))

@@ -216,6 +216,11 @@ impl Recorder<'_> {
             Some(clamped) => (clamped, Source::Clamped),
             None => (wanted, Source::Rule),
         };
+        // A guarantee that no longer fits must not leave the scope without its limit.
+        let (policy, source) = match decide::guarantee::check_raise(state, (id, resource), &policy) {
+            Ok(()) => (policy, source),
+            Err(_) => (policy.with_guarantee(state.sharing_at((id, resource)).guarantee), Source::Clamped),
+        };
         if scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
             let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
                 return Source::Blocked;
@@ -289,6 +294,7 @@ pub(crate) fn auto_create(
     let resources: BTreeSet<&Name> = match command.unkeyed() {
         _ if state.automation.rules.is_empty() => return Ok(false),
         Command::Reserve(reserve) => reserve.lines().iter().map(|line| &line.resource).collect(),
+        Command::ReserveShared(shared) => shared.reserve.lines().iter().map(|line| &line.resource).collect(),
         Command::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
         _ => return Ok(false),
     };

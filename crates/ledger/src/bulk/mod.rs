@@ -17,6 +17,7 @@ use super::command::{
     NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource, UpdateScope,
 };
 use super::cost::Cost;
+use super::decide::guarantee::Baseline;
 use super::decide::{Context, Decision, check_tree, resolve};
 use super::event::{Body, Cause, Event, Part};
 use super::name::{Name, Path};
@@ -96,6 +97,7 @@ pub(super) fn parts_up_to(
         has_reshaped: false,
         force,
         places: Vec::new(),
+        guarantees: Baseline::default(),
         oversubscribed: BTreeSet::new(),
         events: Vec::new(),
         touched: 0,
@@ -153,6 +155,7 @@ struct Parts<'a> {
     /// Of a template: the limits below and bookings give way.
     force: bool,
     places: Vec<Place>,
+    guarantees: Baseline,
     oversubscribed: BTreeSet<(ScopeId, ResourceId)>,
     events: Vec<Event>,
     /// How many accounts they touched, and scopes they moved along with others.
@@ -197,6 +200,7 @@ impl Parts<'_> {
             self.permit(|may| command.permit(may))?;
         }
         self.permit(|may| may.decision(&decision.body))?;
+        self.check_guarantees(&decision.body)?;
         if self.has_reshaped {
             self.state.check_rules_applied(&decision)?;
         }
@@ -224,6 +228,18 @@ impl Parts<'_> {
         // Rules add their events to the same entry. A plan that goes in parts has many entries.
         self.touched +=
             reshaped.filter(|_| self.most == MAX_BATCH).map_or(0, |scope| self.state.assignment_cost(scope));
+        Ok(())
+    }
+
+    fn check_guarantees(&mut self, body: &Body) -> Done {
+        if !self.context().places_later {
+            let asker = self.state.has_auth().then(|| self.state.asker(self.signed, self.now)).flatten();
+            return asker
+                .map_or(Ok(()), |asker| asker.permit(self.state, self.now)?.undercut(self.context(), body));
+        }
+        let mut baseline = std::mem::take(&mut self.guarantees);
+        baseline.note(self.context(), body);
+        self.guarantees = baseline;
         Ok(())
     }
 
@@ -313,7 +329,8 @@ impl Parts<'_> {
         std::mem::take(&mut self.places).iter().try_for_each(|place| match place {
             Place::Quota(scope, resource, trend) => self.check_nesting(*scope, *resource, *trend),
             Place::Tree(root, rules) => check_tree(self.state, *root, *rules),
-        })
+        })?;
+        self.guarantees.check(self.context())
     }
 
     fn batch(&mut self, batch: &Batch) -> Done {

@@ -4,8 +4,8 @@ use super::{
     AddCredit, AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule,
     Commit, CommitActual, Consume, CountDenials, CreateBooking, CreateScope, CreditName, DeleteQuota,
     DeleteScope, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate,
-    Refund, Release, Renew, Reserve, ReserveBooked, ResetQuota, Resize, SetPrice, SetQuota, TransferQuota,
-    UnlockQuota, UpdateResource, UpdateScope,
+    Refund, Release, Renew, Reserve, ReserveBooked, ReserveShared, ResetQuota, Resize, SetPrice, SetQuota,
+    TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
 };
 use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
 use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
@@ -447,6 +447,15 @@ commands! {
         cost: Cost::Small,
         grows: Grows::Always,
         decide: decide::reserve::reserve_booked,
+    }
+    /// A reservation that may wait, or be preempted.
+    ReserveShared(command: Box<ReserveShared>) {
+        since: 14,
+        subject: Subject::Lines(command.reserve.lines()),
+        permit: |may| may.reserve_shared(command),
+        cost: Cost::Small,
+        grows: Grows::Always,
+        decide: decide::queue::reserve,
     }
     /// A command that limits and bookings do not stop.
     Forced(forced: Box<Forced>) {

@@ -123,7 +123,7 @@ impl Command {
             Self::Access(change) => change.name(),
             Self::Automation(change) => change.name(),
             Self::ApplyWithGrants(command) => command.plan().name(),
-            Self::ReserveBooked(_) => "Reserve",
+            Self::ReserveBooked(_) | Self::ReserveShared(_) => "Reserve",
             Self::DeleteIdleScope(_) => "DeleteScope",
             command => command.name(),
         }

@@ -20,6 +20,7 @@ pub mod hold;
 mod keyed;
 pub mod plan;
 pub mod policy;
+mod queue;
 mod resource;
 mod spend;
 mod supplement;
@@ -37,6 +38,7 @@ pub use policy::{
     AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, NewLimit, NewPolicy, OverrideQuota, SetQuota,
     TransferQuota, UnlockQuota,
 };
+pub use queue::ReserveShared;
 pub use resource::UpdateResource;
 pub use spend::{Consume, CountDenials, MAX_COUNTED, Refund, ResetQuota, SetPrice};
 pub use supplement::Supplement;
@@ -74,6 +76,15 @@ impl Batch {
         if let Some(position) = commands.iter().position(|command| matches!(command, Command::Keyed(_))) {
             let problem = "has a key, which is for commands on their own; an atomic batch has one for all";
             return Err(Malformed::new(format!("commands[{position}]"), problem));
+        }
+        if let Some(position) = commands
+            .iter()
+            .position(|command| matches!(command, Command::ReserveShared(shared) if shared.wait_ms.is_some()))
+        {
+            return Err(Malformed::new(
+                format!("commands[{position}]"),
+                "cannot wait in an atomic batch; put all lines into one reservation",
+            ));
         }
         let composed = |command: &Command| {
             let command = if let Command::Forced(forced) = command { forced.command() } else { command };

@@ -102,7 +102,7 @@ impl NewPolicy {
             number => Ok(number),
         })?;
         self.pacing =
-            self.pacing.try_map(|number| check_limit(&field("caps"), number))?.checked(&field("caps"))?;
+            self.pacing.try_map(|name, number| check_limit(&field(name), number))?.checked(prefix)?;
         let durations = [
             ("rate", self.timing.rate.map(|rate| rate.per_ms)),
             ("grace_ms", self.grace_ms),

@@ -3,7 +3,7 @@
 use super::place::Limits;
 use super::quota::change_policy;
 use super::transfer::most;
-use super::{Context, Decided, booked, policy};
+use super::{Context, Decided, booked, guarantee, policy};
 use crate::access::Permission;
 use crate::quota::Terms;
 use crate::tree::ChildPolicy;
@@ -11,7 +11,9 @@ use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
 
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;
-    booked::guard(cx, change_policy(cx, scope, resource, new)?)
+    let decision = change_policy(cx, scope, resource, new)?;
+    guarantee::guard(cx, &decision.body, || false)?;
+    booked::guard(cx, decision)
 }
 
 /// As [`set`], but the limits below give way: a tenant must not hold up its own downgrade.

@@ -228,17 +228,18 @@ pub(super) fn join(
 }
 
 /// A quota after a decision, and what becomes of its loans.
-struct Changed {
-    place: Place,
-    quota: Quota,
-
-    returned: Option<Revision>,
+pub(super) struct Changed {
+    pub(super) place: Place,
+    pub(super) quota: Quota,
+    pub(super) returned: Option<Revision>,
 }
 
-/// The quota whose limit a decision may lower, if something is booked there.
-fn changed(state: &State, body: &Body) -> Option<Changed> {
+/// The quota whose limit a decision may lower, if its place is guarded.
+pub(super) fn changed(state: &State, body: &Body, is_guarded: impl Fn(Place) -> bool) -> Option<Changed> {
     let of = |scope: ScopeId, resource: ResourceId, change: &dyn Fn(&mut Quota)| {
-        state.timelines.get(&(scope, resource))?;
+        if !is_guarded((scope, resource)) {
+            return None;
+        }
         let mut quota = state.scope(scope).quota(resource).cloned().unwrap_or_else(Quota::inheriting);
         change(&mut quota);
         Some(Changed { place: (scope, resource), quota, returned: None })
@@ -267,7 +268,9 @@ fn changed(state: &State, body: &Body) -> Option<Changed> {
 /// Refuses a decision that lowers a limit below what is booked; a forced one names the bookings instead.
 pub(super) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let state = cx.state;
-    let Some(Changed { place, quota, returned }) = changed(state, &decision.body) else {
+    let Some(Changed { place, quota, returned }) =
+        changed(state, &decision.body, |place| state.timelines.contains_key(&place))
+    else {
         return Ok(decision);
     };
     let loans =

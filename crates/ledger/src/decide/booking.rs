@@ -42,6 +42,8 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
             return Err(Rejection::Unbookable { conflicts, earliest: earliest(&outlooks, *window) });
         }
     }
+    let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
+    super::firm::check_booking(cx, &demand, &windows)?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });

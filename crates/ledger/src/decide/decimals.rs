@@ -69,7 +69,8 @@ impl Finer<'_> {
         let accounts = scopes().filter_map(|scope| {
             Some(format!("{} {}", scope.path, self.account_problem(scope, scope.account(self.id)?)?))
         });
-        let obstacles: Vec<_> = templates.chain(accounts).take(MOST_NAMED).collect();
+        let obstacles: Vec<_> =
+            templates.chain(accounts).chain(state.waiters_for(self.id)).take(MOST_NAMED).collect();
         if !obstacles.is_empty() {
             return obstacles;
         }
@@ -153,7 +154,10 @@ impl Finer<'_> {
 
     fn policy_problem(&self, policy: &Policy) -> Option<String> {
         let terms = policy.terms();
-        let amounts = [policy.effective(), terms.soft, terms.burst].into_iter().flatten();
+        let amounts =
+            [policy.effective(), terms.soft, terms.burst, policy.sharing().guarantee, policy.sharing().lend]
+                .into_iter()
+                .flatten();
         let caps = policy.pacing().caps.iter().map(|cap| cap.amount);
         self.too_large(amounts.chain(caps).chain(policy.timing().amounts())).or_else(|| {
             if !policy.timing().map(|amount| self.amount(amount)).is_countable() {

@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::charge::{Admission, Admitted, Change};
-use super::{Context, Rejection, State, bill, booked, booking, charge, overflow};
+use super::{Context, Rejection, State, bill, booked, booking, charge, overflow, shared};
 use crate::booking::Booking;
 use crate::hold::{Hold, HoldLine, Tags};
 use crate::itemization::ItemizedCost;
@@ -12,6 +12,7 @@ use crate::labels::Labels;
 use crate::lots::Reversal;
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
+use crate::sharing::Waiter;
 
 /// What changes at the scope of a line, and so at all its ancestors.
 pub(super) type LineChange = (ScopeId, ResourceId, Change);
@@ -32,6 +33,9 @@ pub(super) struct Step<'a> {
     pub(super) is_actual: bool,
     /// They price a spend for which the labels of `tags` lack a required price.
     pub(super) fallback_labels: Option<&'a Labels>,
+    /// Of a new hold.
+    pub(super) preemptible: bool,
+    pub(super) waiter: Option<&'a Waiter>,
 }
 
 impl Step<'_> {
@@ -46,6 +50,8 @@ impl Step<'_> {
             reversal: None,
             is_actual: false,
             fallback_labels: None,
+            preemptible: false,
+            waiter: None,
         }
     }
 }
@@ -66,7 +72,8 @@ pub(super) fn admit(
     admission: Admission,
 ) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
     let state = cx.state;
-    if !state.has_prices_or_bookings() && step.reversal.is_none() {
+    let is_pooled = step.after.iter().any(|line| state.is_pooled((line.scope, line.resource)));
+    if !state.has_prices_or_bookings() && !is_pooled && step.reversal.is_none() {
         let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
         return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));
     }
@@ -78,7 +85,10 @@ pub(super) fn admit(
     if is_refusable && !state.price_lists.is_empty() {
         super::price::check_priced(cx, &step, bill.as_ref().map(|bill| &bill.costing.0))?;
     }
-    let intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
+    let mut intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
+    if is_pooled && admission.metering.takes_tokens {
+        intrusions.extend(shared::intrusions(cx, &step));
+    }
     let mut cost = None;
     if let Some(bill) = bill {
         if is_refusable {

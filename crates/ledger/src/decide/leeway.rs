@@ -13,6 +13,11 @@ impl State {
     #[doc(hidden)]
     pub fn leeway_down(&self, scope: &Scope, resource: ResourceId) -> Decimal {
         let mut units = Limits { state: self, resource, replaced: &[] }.least_for_below(scope);
+        if self.is_shared((scope.id, resource)) {
+            units = units
+                .max(self.sharing_at((scope.id, resource)).guaranteed())
+                .max(self.load_at((scope.id, resource), crate::sharing::load::View::Firm));
+        }
         if self.timelines.contains_key(&(scope.id, resource)) {
             let limit = scope.quota(resource).and_then(|quota| quota.policy.effective());
             units = units.max(limit.map_or(i128::MAX, Amount::units));

@@ -22,6 +22,8 @@
 //! | `joint` | limits, rates, cost and bookings in one step |
 //! | `reserve`, `settle`, `actual` | holds, and what becomes of them |
 //! | `credit` | credits |
+//! | `shared`, `firm`, `guarantee` | admission to a pool; of firm holds and bookings; of changes to its policies |
+//! | `queue`, `reclaim` | waiters; their victims |
 //!
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
@@ -34,6 +36,8 @@ mod charge;
 pub(super) mod credit;
 pub(super) mod decimals;
 mod explain;
+mod firm;
+pub(super) mod guarantee;
 mod joint;
 mod lasting;
 mod leeway;
@@ -42,11 +46,14 @@ pub(super) mod pending;
 mod place;
 mod policy;
 pub(super) mod price;
+pub(super) mod queue;
 pub(super) mod quota;
+pub(super) mod reclaim;
 pub(super) mod reserve;
 pub(super) mod schedule;
 pub(super) mod settings;
 pub(super) mod settle;
+pub(super) mod shared;
 pub(super) mod spend;
 pub(super) mod template;
 pub(super) mod transfer;
@@ -58,7 +65,7 @@ pub(super) use place::{check_tree, check_where_it_is, exceeded_limits};
 pub(super) use policy::resolve;
 pub(super) use template::applied;
 
-use super::command::{AuditedOperation, ByHoldKey, Command, Forced, Keyed};
+use super::command::{AuditedOperation, ByHoldKey, Command, Forced, Keyed, MoveScope};
 use super::event::{Body, Touched};
 use super::name::{Name, Path};
 use super::rejection::{Malformed, QuotaName, Rejection};
@@ -96,13 +103,25 @@ impl Decision {
 
 pub(super) type Decided = Result<Decision, Rejection>;
 
-/// Decides a command. Bookings are guarded here, so that no way to lower a limit can forget them.
+/// Decides a command. Bookings and guarantees are guarded here, so that no way to lower a limit can forget them.
 #[inline]
 pub(super) fn command(cx: Context<'_>, command: &Command) -> Decided {
-    if cx.state.timelines.is_empty() {
+    if matches!(command, Command::Reserve(_) | Command::Commit(_) | Command::Release(_) | Command::Consume(_))
+    {
         return command.decide(cx);
     }
-    booked::guard(cx, command.decide(cx)?)
+    let decision = command.decide(cx)?;
+    if !cx.places_later {
+        let is_forced = || {
+            cx.force
+                || matches!(
+                    command.unkeyed(),
+                    Command::Forced(_) | Command::MoveScope(MoveScope { force: true, .. })
+                )
+        };
+        guarantee::guard(cx, &decision.body, is_forced)?;
+    }
+    if cx.state.timelines.is_empty() { Ok(decision) } else { booked::guard(cx, decision) }
 }
 
 pub(super) fn forced(cx: Context<'_>, forced: &Forced) -> Decided {

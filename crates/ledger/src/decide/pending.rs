@@ -34,6 +34,10 @@ pub(super) fn outcome(
         }
         _ => new,
     };
+    let new = match super::guarantee::check_raise(state, (scope.id, resource), &new) {
+        Err(_) if is_binding => new.with_guarantee(state.sharing_at((scope.id, resource)).guarantee),
+        checked => checked.map(|()| new)?,
+    };
     check_combination(state, scope, resource, &new)?;
     if !is_binding {
         Limits { state, resource, replaced: &[(scope.id, Some(&new))] }.check(scope)?;

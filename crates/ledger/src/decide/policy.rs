@@ -31,7 +31,14 @@ pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> 
     let timing =
         new.timing.try_map(|name, number| at_scale_of(state, resource, &format!("policy.{name}"), number))?;
     let counted = state.resource(resource);
-    let pacing = new.pacing.try_map(|number| at_scale_of(state, resource, "policy.caps", number))?;
+    let pacing =
+        new.pacing.try_map(|name, number| at_scale_of(state, resource, &format!("policy.{name}"), number))?;
+    if let Some(field) = pacing.sharing.first_field().filter(|_| counted.kind == ResourceKind::Budget) {
+        return Err(Malformed::new(
+            format!("policy.{field}"),
+            format!("is for capacities, and {} is a budget", counted.name),
+        ));
+    }
     let of_budgets = [
         ("period", timing.period.is_some()),
         ("caps", !pacing.caps.is_empty()),
@@ -109,6 +116,9 @@ pub(super) fn check(policy: &Policy) -> Result<(), Malformed> {
     }
     if terms.overcommit.is_some() && effective.is_none() {
         return wrong("overcommit", "is for a limit that is an amount".into());
+    }
+    if policy.sharing().lend.is_some() && policy.sharing().guarantee.is_none() {
+        return wrong("lend", "is for a guarantee, and there is none".into());
     }
     policy.timing().check(policy.pacing())?;
     policy.check_autoscale()?;

@@ -7,7 +7,7 @@ use super::charge::{Admission, Change, Charge, admit, charges, check_locks};
 use super::joint::Step;
 use super::transfer::most;
 use super::{Context, Decided, Decision, Rejection, State, booking, joint, quota_name};
-use crate::amount::Amount;
+use crate::amount::{Amount, MAX_AMOUNT};
 use crate::booking::Booking;
 use crate::command::{Line, Mode, Reserve, ReserveBooked};
 use crate::event::{Annotated, Body, EventLine, Reserved};
@@ -16,6 +16,7 @@ use crate::quota::Quota;
 use crate::rejection::{Malformed, Mismatch};
 use crate::resource::ResourceId;
 use crate::scope::{Scope, ScopeId};
+use crate::sharing::Waiter;
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]
@@ -28,21 +29,40 @@ struct Found<'a> {
     minimum: Amount,
 }
 
+/// How a reservation is decided, beyond its command.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'a> {
+    pub(super) booking: Option<u64>,
+    pub(super) explains: bool,
+    pub(super) preemptible: bool,
+    pub(super) waiter: Option<&'a Waiter>,
+}
+
+impl Request<'_> {
+    pub(super) const PLAIN: Self = Self { booking: None, explains: true, preemptible: false, waiter: None };
+
+    #[inline]
+    fn hold(self, state: &State) -> u64 {
+        self.waiter.map_or_else(|| state.next_hold(), |waiter| waiter.id)
+    }
+}
+
 pub(crate) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
-    reserve_from(cx, command, None, true)
+    reserve_from(cx, command, Request::PLAIN)
 }
 
 /// As [`reserve`], but a denial does not look for the time at which it would fit.
 pub(crate) fn reserve_unexplained(cx: Context<'_>, command: &Reserve) -> Decided {
-    reserve_from(cx, command, None, false)
+    reserve_from(cx, command, Request { explains: false, ..Request::PLAIN })
 }
 
 pub(crate) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {
-    reserve_from(cx, &command.reserve, Some(command.booking), true)
+    reserve_from(cx, &command.reserve, Request { booking: Some(command.booking), ..Request::PLAIN })
 }
 
 #[inline]
-fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>, explains: bool) -> Decided {
+pub(super) fn reserve_from(cx: Context<'_>, command: &Reserve, request: Request<'_>) -> Decided {
+    let Request { booking, explains, .. } = request;
     let mut lines = find_lines(cx.state, command.lines())?;
     let booking = booking.map(|id| booking::open(cx, id, &hold_lines(&lines, command.commit))).transpose()?;
     let mut charged = charges_of(cx.state, &lines, command.commit);
@@ -66,8 +86,10 @@ fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>, explai
         true => None,
         false => expiry(cx, charged.iter().filter_map(quota_of), command.ttl_ms)?,
     };
-    if cx.state.has_prices_or_bookings() {
-        return reserve_jointly(cx, command, lines, expires_at, booking, explains);
+    if cx.state.has_prices_or_bookings()
+        || lines.iter().any(|found| cx.state.is_pooled((found.scope.id, found.resource)))
+    {
+        return reserve_jointly(cx, command, lines, expires_at, booking, request);
     }
     let mut granted = None;
     if command.mode == Mode::Partial && cut(cx, &mut lines) {
@@ -77,7 +99,7 @@ fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>, explai
     let force = command.mode == Mode::Force;
     let admitted = admit(cx, &charged, Admission { explains, ..Admission::new(cx.now, force) })?;
     let reserved = Reserved {
-        hold: cx.state.next_hold(),
+        hold: request.hold(cx.state),
         lines: event_lines(lines, command.commit),
         committed: command.commit,
         forced: force,
@@ -89,14 +111,14 @@ fn reserve_from(cx: Context<'_>, command: &Reserve, booking: Option<u64>, explai
     Ok(Decision { body: Body::Reserved(reserved), touched: admitted.touched })
 }
 
-/// The rest of a reservation where something is priced or booked.
+/// The rest of a reservation where something is priced, booked or shared.
 fn reserve_jointly(
     cx: Context<'_>,
     command: &Reserve,
     mut lines: Vec<Found<'_>>,
     expires_at: Option<NonZeroU64>,
     booking: Option<&Booking>,
-    explains: bool,
+    request: Request<'_>,
 ) -> Decided {
     let window_end =
         booking.filter(|_| !command.commit).and_then(|booking| NonZeroU64::new(booking.windows[0].end));
@@ -112,6 +134,8 @@ fn reserve_jointly(
             expires_at,
             booking,
             tags: command.tags.as_ref(),
+            preemptible: request.preemptible,
+            waiter: request.waiter,
             ..Step::new(changes.collect())
         };
         joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })
@@ -131,9 +155,9 @@ fn reserve_jointly(
         }
         granted = Some(lines.iter().map(|found| found.amount.number()).collect());
     }
-    let (admitted, cost) = attempt(&lines, explains)?;
+    let (admitted, cost) = attempt(&lines, request.explains)?;
     let reserved = Reserved {
-        hold: cx.state.next_hold(),
+        hold: request.hold(cx.state),
         lines: event_lines(lines, command.commit),
         committed: command.commit,
         forced,
@@ -150,6 +174,15 @@ fn reserve_jointly(
         broken: Vec::new(),
     };
     Ok(Decision { body: annotated.into_body().with_items(items), touched: admitted.touched })
+}
+
+/// The lines of a waiter; `None` if those of one quota add up to more than a request may name.
+pub(super) fn held_lines(state: &State, command: &Reserve) -> Result<Option<Vec<EventLine>>, Rejection> {
+    let lines = event_lines(find_lines(state, command.lines())?, false);
+    let is_amount = |line: &EventLine| {
+        line.held.of_units(line.held.units()).is_some_and(|held| held.number() <= MAX_AMOUNT)
+    };
+    Ok(lines.iter().all(is_amount).then_some(lines))
 }
 
 /// As the hold would have them. A sum that cannot be counted is refused with the charges.

@@ -10,7 +10,9 @@ use super::joint::Step;
 use super::overflow::uncountable;
 use super::reserve::{check_governed, check_known, expiry, push_once, resource_at};
 use super::spend::own_spend;
-use super::{Context, Decided, Decision, Rejection, State, joint, quota_name, unchanged};
+use super::{
+    Context, Decided, Decision, Rejection, State, joint, precondition_failed, queue, quota_name, unchanged,
+};
 use crate::amount::Amount;
 use crate::billing::Costing;
 use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
@@ -22,6 +24,7 @@ use crate::meter::Metering;
 use crate::rejection::{Malformed, QuotaName, TooSmall};
 use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::Scope;
+use crate::sharing::{QueueChange, WaitEnd};
 use crate::version::Version;
 
 /// The first cluster version at which a resize corrects committed budget.
@@ -127,6 +130,9 @@ pub(crate) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
 }
 
 pub(crate) fn release(cx: Context<'_>, command: &Release) -> Decided {
+    if command.lines.is_empty() && cx.state.waiter(command.hold).is_some() {
+        return Ok(queue::event(cx.state, command.hold, QueueChange::Dequeued(WaitEnd::Cancelled)));
+    }
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     if named.is_empty() {
@@ -152,6 +158,11 @@ pub(crate) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
         .iter()
         .filter_map(|charge| charge.quota().map(|quota| (charge.scope, charge.resource, quota)));
     let expires_at = expiry(cx, quotas, Some(command.ttl_ms))?.expect("a time to live has an end");
+    let notice =
+        cx.state.preemptible(hold.id).filter(|terms| !terms.confirm_release).and_then(|terms| terms.notice);
+    let expires_at = notice
+        .and_then(|notice| std::num::NonZeroU64::new(notice.until.max(cx.now + 1)))
+        .map_or(expires_at, |until| until.min(expires_at));
     let step = Step {
         before: Some(hold),
         after: &hold.lines,
@@ -205,8 +216,17 @@ pub(crate) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
 
 /// What is held goes back, since its time is up.
 pub(crate) fn expire(cx: Context<'_>, id: HoldId) -> Decided {
+    expire_to(cx, id, |line| line.used.units())
+}
+
+/// At the end of a notice, committed capacity goes back too.
+pub(crate) fn evict(cx: Context<'_>, id: HoldId) -> Decided {
+    expire_to(cx, id, |_| 0)
+}
+
+fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decided {
     let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
-    let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, ..Part::of(line) }).collect();
+    let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, used: used(line) }).collect();
     let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Expired)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
@@ -229,6 +249,9 @@ fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a Hold, Vec<Part>), Rejec
 
 /// The rejection for a hold that is not live.
 pub(super) fn closed(state: &State, hold: HoldId) -> Rejection {
+    if state.waiter(hold).is_some() {
+        return queue::still_waiting(hold);
+    }
     state.closing(hold).map_or(Rejection::UnknownHold(hold), |closing| Rejection::HoldClosed {
         hold,
         state: closing.state,
@@ -347,6 +370,17 @@ fn check_growth(
     let growing: Vec<_> = changes.iter().copied().filter(|(.., change)| change.growth() > 0).collect();
     let is_checked = !growing.is_empty();
     if is_checked {
+        let is_victim = cx.state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some());
+        if is_victim
+            && growing
+                .iter()
+                .any(|(_, resource, _)| cx.state.resource(*resource).kind == ResourceKind::Capacity)
+        {
+            return Err(precondition_failed(
+                "HOLD_PREEMPTED",
+                vec![format!("hold {} is preempted, and cannot grow", hold.id)],
+            ));
+        }
         let lines = growing.iter().map(|(scope, resource, _)| (cx.state.scope(*scope), *resource));
         check_governed(cx.state, lines)?;
         // Before all are added up: what another line gives back opens no lock above both.

@@ -290,6 +290,10 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
         );
         return Err(super::precondition_failed("HAS_CREDITS", vec![problem]));
     }
+    if state.subtree(scope.id).any(|gone| state.is_awaited(gone.id)) {
+        let problem = format!("{0} has waiters: release them first; see: quorate queue list {0}", scope.path);
+        return Err(precondition_failed("HAS_WAITERS", vec![problem]));
+    }
     check_unbooked(state, scope)?;
     Ok(Decision::plain(Body::ScopeDeleted {
         scope: scope.id,
@@ -389,8 +393,14 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
         .into_iter()
         .filter(|(refers, _)| *refers);
     let timed = timed.map(|(_, what)| format!("{what} names {name}"));
-    let violations: Vec<_> =
-        templates.chain(quotas).chain(taken).chain(holds).chain(timed).take(MOST_REFERENCES).collect();
+    let violations: Vec<_> = templates
+        .chain(quotas)
+        .chain(taken)
+        .chain(holds)
+        .chain(timed)
+        .chain(state.waiters_for(id))
+        .take(MOST_REFERENCES)
+        .collect();
     if !violations.is_empty() {
         return Err(Rejection::PreconditionFailed { reason: "RESOURCE_IN_USE".into(), violations });
     }

@@ -7,14 +7,19 @@ use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState};
 use crate::name::MAX_DEPTH;
 use crate::rows::RowKey;
 use crate::scope::{Scope, ScopeId};
+use crate::sharing::PoolKey;
 use crate::state::State;
 
 impl State {
     pub(super) fn reserve(&mut self, event: &Event, reserved: &Reserved) {
-        let Some((.., actor)) = event.cause.request() else {
-            unreachable!("nothing is reserved by time");
+        let scheduled = event.body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
+        let actor = match scheduled.and_then(|scheduled| scheduled.queued.as_ref()) {
+            Some((_, actor)) => actor.clone(),
+            None => self.plain_actor(event.cause.request().expect("time grants only waiters").2),
         };
-        let actor = self.plain_actor(actor);
+        if let Some(scheduled) = scheduled {
+            self.fold_scheduled(reserved.hold, scheduled);
+        }
         self.mark(RowKey::Hold(reserved.hold));
         self.put_hold(Hold {
             id: reserved.hold,
@@ -56,19 +61,24 @@ impl State {
         if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
             self.drop_hold(id);
         }
+        self.drop_pool_row(PoolKey::Preemptible(id));
+        self.remember_closed(id, closed, within);
+    }
+
+    pub(crate) fn remember_closed(&mut self, id: HoldId, closed: HoldState, within: Option<ScopeId>) {
         self.drop_hold_key(id);
         if let Some(forgotten) = self.closed.next_forgotten() {
             self.mark(RowKey::Closed(forgotten));
             self.closed.remove(forgotten);
         }
-        self.mark(RowKey::Closed(event.revision));
-        self.closed.insert(Closing { hold: id, state: closed, revision: event.revision }, within);
+        self.mark(RowKey::Closed(self.revision));
+        self.closed.insert(Closing { hold: id, state: closed, revision: self.revision }, within);
     }
 
-    /// The lowest scope that all lines of a live hold are within; they are in one tree.
-    fn common_scope(&self, id: HoldId) -> Option<ScopeId> {
-        let hold = self.hold(id)?;
-        let scopes = || self.lines_of(hold).map(|(line, _)| line.scope);
+    /// The lowest scope that all lines of a hold or a waiter are within; they are in one tree.
+    pub(crate) fn common_scope(&self, id: HoldId) -> Option<ScopeId> {
+        let lines = self.lines_named(id)?;
+        let scopes = || lines.iter().map(|line| line.scope).filter(|scope| self.find_scope(*scope).is_some());
         let is_common = |above: &ScopeId| scopes().skip(1).all(|scope| self.is_within(scope, *above));
         self.path_up(scopes().next()?).map(|scope| scope.id).find(is_common)
     }
@@ -78,6 +88,7 @@ impl State {
             self.mark(RowKey::Hold(id));
         }
         self.add_to_timelines(id, -1);
+        self.index_preemptible(id, false);
         let hold = self.holds.get_mut(id).expect("a changed hold is live");
         let (before, home) = (hold.expires_at, home_of(hold));
         let indexed = self.hold_index.before_change(hold);
@@ -92,6 +103,7 @@ impl State {
             self.count_holds(new_home, 1);
         }
         self.add_to_timelines(id, 1);
+        self.index_preemptible(id, true);
         if before != after {
             if let Some(before) = before {
                 self.hold_deadlines.remove((before.get(), id));
@@ -111,10 +123,12 @@ impl State {
         let id = hold.id;
         self.holds.insert(id, Box::new(hold));
         self.add_to_timelines(id, 1);
+        self.index_preemptible(id, true);
     }
 
     pub(crate) fn drop_hold(&mut self, id: HoldId) {
         self.add_to_timelines(id, -1);
+        self.index_preemptible(id, false);
         let hold = self.holds.remove(id).expect("a closed hold was live");
         self.hold_index.set(&self.scopes, &hold, false);
         self.count_holds(home_of(&hold), -1);
@@ -144,7 +158,7 @@ fn home_of(hold: &Hold) -> Option<ScopeId> {
     hold.lines.first().map(|line| line.scope)
 }
 
-fn lines(lines: &[EventLine]) -> HoldLines {
+pub(crate) fn lines(lines: &[EventLine]) -> HoldLines {
     lines
         .iter()
         .map(|line| HoldLine { scope: line.scope, resource: line.resource, held: line.held, used: line.used })

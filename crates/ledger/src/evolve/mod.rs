@@ -11,6 +11,7 @@ mod policy;
 mod time;
 mod tree;
 
+pub(crate) use self::hold::lines as hold_lines;
 pub(crate) use self::time::{Settled, hold_of};
 use super::access::IdSpaces;
 use super::epoch::Epoch;
@@ -95,6 +96,7 @@ impl State {
             .collect();
         self.fold_exhaustion(event, metering);
         self.note_for_automation(event);
+        self.note_for_pool(event);
         self.note_minute();
         payments
     }
@@ -337,6 +339,8 @@ impl State {
             Body::AccessChanged(change) => {
                 self.fold_access(change, event.cause.request().map_or("", |(.., signed)| signed));
             }
+            Body::Queue(queue) => self.fold_queue(event, queue),
+            Body::QueueScanned(scanned) => self.fold_scanned(scanned),
             Body::Automation(automation) => self.fold_automation(automation),
             Body::TimeRefused { .. }
             | Body::Rejected { .. }

@@ -51,6 +51,7 @@ impl State {
         let above = path.parent().map(|above| self.scope_at(&above).expect("the new parent is there").id);
         assert_eq!(parent.is_some(), above.is_some(), "a root stays a root, and nothing else becomes one");
         let moved = if parent == above { Vec::new() } else { self.timed_holds_within(id) };
+        self.invalidate_scope(id);
         self.add_timed_holds(&moved, -1);
         self.promise_all(id, parent, -1);
         self.children_mut(parent).remove(name.as_str());
@@ -108,6 +109,7 @@ impl State {
     }
 
     pub(crate) fn drop_scope(&mut self, id: ScopeId) {
+        self.invalidate_scope(id);
         self.hold_index.scope_deleted(id);
         // Orphans count nowhere. The scope keeps their number, for a rollback.
         self.count_holds(self.scope(id).parent, -self.hold_count(id));

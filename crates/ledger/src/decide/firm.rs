@@ -1,0 +1,172 @@
+//! Firm holds and bookings cannot be reclaimed, so they must leave every guarantee its room at all times.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
+
+use super::joint::Step;
+use super::shared::overrun;
+use super::{Context, Rejection, State};
+use crate::booking::Booking;
+use crate::booking::timeline::{Jump, Place};
+use crate::calendar::Window;
+use crate::event::Overrun;
+use crate::hold::HoldLine;
+use crate::rejection::Rule;
+use crate::sharing::Waiter;
+use crate::sharing::load::{Demand, Loads, View};
+use crate::{Hold, LogTime};
+
+/// Holds beyond so many deadlines count as lasting.
+const MAX_EXPIRIES: usize = 16_384;
+
+/// The bound on the firm load of a place with guarantees below it.
+pub(super) fn ceiling(state: &State, place: Place) -> Option<i128> {
+    state.quota_at(place)?.assured().filter(|_| state.load_at(place, View::Promised) > 0)
+}
+
+pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overrun> {
+    let state = cx.state;
+    let mut loads = Loads::new(state, View::Firm);
+    if step.waiter.is_some_and(Waiter::is_claimant) {
+        loads.add_all(demand, -1);
+    }
+    let is_booked =
+        |line: &HoldLine| state.timelines.contains_key(&(state.root_of(line.scope), line.resource));
+    let mut jumps: Vec<Jump> = demand.iter().map(|(place, units)| (*place, cx.now, *units)).collect();
+    if step.after.iter().any(is_booked) {
+        jumps = span(cx, step.after, step.expires_at, step.booking).collect();
+        let before =
+            step.before.into_iter().flat_map(|hold| span(cx, &hold.lines, hold.expires_at, step.booking));
+        jumps.extend(before.map(|(place, time, units)| (place, time, -units)));
+    }
+    intrusions(cx, &loads, jumps, step.before)
+}
+
+pub(super) fn check_booking(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Result<(), Rejection> {
+    let jumps = demand.iter().flat_map(|&(place, units)| {
+        windows.iter().flat_map(move |window| [(place, window.start, units), (place, window.end, -units)])
+    });
+    let found = intrusions(cx, &Loads::new(cx.state, View::Firm), jumps.collect(), None);
+    let Some(Overrun { blocking, .. }) = found.first() else { return Ok(()) };
+    let problem = format!(
+        "a booking is firm, and this one would take {} guaranteed to others; book less, or another time",
+        blocking.quota.resource
+    );
+    Err(super::precondition_failed("BOOKING_OVER_GUARANTEE", vec![problem]))
+}
+
+/// When the lines of a hold count. A drawn line counts as its booking until the window ends.
+fn span(
+    cx: Context<'_>,
+    lines: &[HoldLine],
+    expires_at: Option<NonZeroU64>,
+    booking: Option<&Booking>,
+) -> impl Iterator<Item = Jump> {
+    lines.iter().flat_map(move |line| {
+        let drawn = booking.filter(|booking| cx.state.line_drawn_on(booking, line).is_some());
+        let (place, start) =
+            ((line.scope, line.resource), drawn.map_or(cx.now, |booking| booking.windows[0].end));
+        let end = expires_at.map(|end| (place, end.get().max(start), -line.held.units()));
+        std::iter::once((place, start, line.live().units())).chain(end)
+    })
+}
+
+fn expiry(cx: Context<'_>, hold: &Hold) -> impl Iterator<Item = Jump> {
+    span(cx, &hold.lines, hold.expires_at, cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
+}
+
+/// The undrawn parts of the bookings at or below a place, which start before a time.
+fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Jump> {
+    let mut jumps = Vec::new();
+    for booking in cx.state.bookings_at(scope, resource).filter(|booking| booking.windows[0].start < until) {
+        for (line, drawn) in
+            booking.lines.iter().zip(cx.state.drawn(booking)).filter(|(line, _)| line.resource == resource)
+        {
+            for (index, window) in
+                booking.windows.iter().take_while(|window| window.start < until).enumerate()
+            {
+                let units = if index == 0 { line.amount.saturating_sub(drawn) } else { line.amount }.units();
+                jumps.extend([
+                    ((line.scope, resource), window.start.max(cx.now), units),
+                    ((line.scope, resource), window.end, -units),
+                ]);
+            }
+        }
+    }
+    jumps
+}
+
+/// The expiries of firm holds, up to the last of some jumps that adds load.
+fn expiries<'a>(cx: Context<'_>, jumps: impl Iterator<Item = &'a Jump>, except: Option<&Hold>) -> Vec<Jump> {
+    let state = cx.state;
+    let last =
+        jumps.filter(|jump| jump.2 > 0).map(|jump| jump.1).max().filter(|last| *last > cx.now).unwrap_or(0);
+    let due = state.hold_deadlines.iter().take_while(|((time, _), ())| *time <= last).take(MAX_EXPIRIES);
+    let firm = due
+        .map(|((_, id), ())| id)
+        .filter(|id| state.preemptible(*id).is_none() && except.is_none_or(|hold| hold.id != *id));
+    firm.filter_map(|id| state.hold(id))
+        .flat_map(|hold| expiry(cx, hold))
+        .filter(|jump| jump.1 > cx.now && state.is_shared(jump.0))
+        .collect()
+}
+
+/// The highest firm load of a place from now on.
+pub(super) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 {
+    let mut jumps = bookings(cx, place, LogTime::MAX);
+    jumps.extend(expiries(cx, jumps.iter(), None));
+    jumps.sort_by_key(|&(_, time, units)| (time, units));
+    jumps.into_iter().fold(loads.at(place), |peak, (line, _, units)| {
+        loads.add(line, units);
+        peak.max(loads.at(place))
+    })
+}
+
+fn intrusions(cx: Context<'_>, loads: &Loads<'_>, mut own: Vec<Jump>, hold: Option<&Hold>) -> Vec<Overrun> {
+    let state = cx.state;
+    own.retain(|jump| state.is_shared(jump.0));
+    if own.iter().all(|jump| jump.2 <= 0) {
+        return Vec::new();
+    }
+    let mut lasting = BTreeMap::<Place, i128>::new();
+    own.iter().for_each(|(place, _, units)| *lasting.entry(*place).or_default() += units);
+    let until = own.iter().map(|jump| jump.1).max().filter(|_| lasting.values().all(|units| *units <= 0));
+    let tops: BTreeSet<Place> = lasting.keys().map(|place| (state.root_of(place.0), place.1)).collect();
+    let mut others: Vec<Jump> =
+        tops.into_iter().flat_map(|top| bookings(cx, top, until.unwrap_or(LogTime::MAX))).collect();
+    others.extend(hold.into_iter().flat_map(|hold| expiry(cx, hold)));
+    // Most requests fit without the search for expiries.
+    if first_intrusions(state, loads, &own, &others).is_empty() {
+        return Vec::new();
+    }
+    others.extend(expiries(cx, own.iter().chain(&others), hold));
+    first_intrusions(state, loads, &own, &others)
+}
+
+fn first_intrusions(state: &State, loads: &Loads<'_>, own: &[Jump], others: &[Jump]) -> Vec<Overrun> {
+    let mut jumps: Vec<_> =
+        own.iter().map(|jump| (jump, true)).chain(others.iter().map(|jump| (jump, false))).collect();
+    jumps.sort_by_key(|(jump, _)| jump.1);
+    let (mut with, mut without, mut lines) = (loads.clone(), loads.clone(), BTreeMap::<Place, i128>::new());
+    for moment in jumps.chunk_by(|one, other| one.0.1 == other.0.1) {
+        for &(&(place, _, units), is_own) in moment {
+            with.add(place, units);
+            if is_own { *lines.entry(place).or_default() += units } else { without.add(place, units) }
+        }
+        let demand: Demand = lines.iter().map(|(place, units)| (*place, *units)).collect();
+        let found = state.spread(&demand).into_iter().filter_map(|(place, asked)| {
+            let bound = ceiling(state, place)?;
+            let shortfall = with.at(place) - bound.max(without.at(place));
+            (shortfall > 0).then(|| {
+                let alone = Loads::new(state, View::Promised).with(&demand, 1);
+                let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
+                overrun(state, place, Rule::Guaranteed, asked.max(shortfall), shortfall, can_fit)
+            })
+        });
+        let found: Vec<_> = found.collect();
+        if !found.is_empty() {
+            return found;
+        }
+    }
+    Vec::new()
+}

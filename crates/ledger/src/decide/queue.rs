@@ -1,0 +1,155 @@
+//! Taking a place in the queue, and leaving it.
+
+use super::reserve::{Request, held_lines, reserve_from};
+use super::{Context, Decided, Decision, Rejection, State, precondition_failed};
+use crate::command::{Line, Mode, Reserve, ReserveShared};
+use crate::event::EventLine;
+use crate::hold::{HoldLine, Origin};
+use crate::rejection::{Blocking, Malformed, Rule};
+use crate::sharing::{QueueChange, QueueEvent, Scheduled, WaitTerms, Waiter};
+use crate::{Body, HoldId, LogTime, ResourceKind};
+
+pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
+    let ReserveShared { reserve, scheduling, wait_ms } = command;
+    let is_budget = |line: &Line| {
+        cx.state
+            .resource_id(&line.resource)
+            .is_some_and(|id| cx.state.resource(id).kind == ResourceKind::Budget)
+    };
+    if scheduling.preemptible && reserve.lines().iter().all(is_budget) {
+        return Err(Rejection::Malformed(Malformed::new(
+            "preemptible",
+            "is for capacities, and all lines are of budgets",
+        )));
+    }
+    let rejection =
+        match reserve_from(cx, reserve, Request { preemptible: scheduling.preemptible, ..Request::PLAIN }) {
+            Ok(decision) if scheduling.preemptible => {
+                return Ok(with_scheduled(decision, Scheduled { scheduling: *scheduling, queued: None }));
+            }
+            Ok(decision) => return Ok(decision),
+            Err(rejection) => rejection,
+        };
+    let can_fit = match &rejection {
+        Rejection::Denied(blocking) => blocking.iter().all(|blocking| blocking.waiting_can_help),
+        rejection => matches!(rejection, Rejection::Locked(_)),
+    };
+    let Some(wait_ms) = wait_ms.filter(|_| can_fit) else { return Err(rejection) };
+    let lines = held_lines(cx.state, reserve)?.ok_or(rejection)?;
+    let tags = reserve.tags.clone();
+    let origin = Origin::of(cx.actor.clone(), tags.as_deref());
+    let terms = WaitTerms {
+        deadline: cx.now.saturating_add(wait_ms),
+        scheduling: *scheduling,
+        commit: reserve.commit,
+        ttl_ms: reserve.ttl_ms,
+        tags,
+    };
+    Ok(Decision::plain(Body::Queue(Box::new(QueueEvent {
+        hold: cx.state.next_hold(),
+        origin,
+        lines,
+        change: QueueChange::Queued(terms),
+    }))))
+}
+
+fn with_scheduled(mut decision: Decision, scheduled: Scheduled) -> Decision {
+    decision.body.itemization_mut().scheduled = Some(scheduled);
+    decision
+}
+
+/// Decides the reservation of a waiter anew.
+pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided {
+    let WaitTerms { scheduling, commit, ttl_ms, tags, .. } = waiter.terms.clone();
+    let lines = event_lines(cx.state, &waiter.lines).map(|line| Line {
+        scope: line.path,
+        resource: line.name,
+        amount: line.held.number(),
+        minimum: None,
+        if_sequence: None,
+    });
+    let reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
+        .map_err(Rejection::Malformed)?;
+    let decision = reserve_from(
+        cx,
+        &reserve,
+        Request { booking: None, explains, preemptible: scheduling.preemptible, waiter: Some(waiter) },
+    )?;
+    Ok(with_scheduled(
+        decision,
+        Scheduled { scheduling, queued: Some((waiter.queued_at, waiter.origin().actor)) },
+    ))
+}
+
+fn event_lines(state: &State, lines: &[HoldLine]) -> impl Iterator<Item = EventLine> {
+    lines.iter().map(|&HoldLine { scope, resource, held, used }| EventLine {
+        scope,
+        path: state.scope(scope).path.clone(),
+        resource,
+        name: state.resource(resource).name.clone(),
+        held,
+        used,
+    })
+}
+
+/// A change of a waiter or of a victim.
+pub(crate) fn event(state: &State, id: HoldId, change: QueueChange) -> Decision {
+    let origin = state.waiter(id).map(Waiter::origin).or_else(|| Some(state.hold(id)?.origin()));
+    let (origin, lines) = origin.zip(state.lines_named(id)).expect("it waits or is live");
+    Decision::plain(Body::Queue(Box::new(QueueEvent {
+        hold: id,
+        origin,
+        lines: event_lines(state, lines).collect(),
+        change,
+    })))
+}
+
+pub(super) fn still_waiting(id: HoldId) -> Rejection {
+    precondition_failed(
+        "HOLD_WAITING",
+        vec![format!(
+            "hold {id} is still waiting, and can only be released whole; see: quorate queue explain {id}"
+        )],
+    )
+}
+
+/// Whether the end of other holds would lift an obstacle.
+pub(crate) fn lacks_room(state: &State, blocking: &Blocking) -> bool {
+    let is_capacity = state
+        .resource_id(&blocking.quota.resource)
+        .is_some_and(|id| state.resource(id).kind == ResourceKind::Capacity);
+    is_capacity
+        && match blocking.rule {
+            Rule::Rate => false,
+            Rule::Booked => blocking.requested <= blocking.limit,
+            _ => blocking.waiting_can_help,
+        }
+}
+
+/// A rate refills, a period turns and a price starts without an event.
+pub(crate) fn retry_at(cx: Context<'_>, waiter: &Waiter, blocking: &[Blocking]) -> Option<LogTime> {
+    let Context { state, now, .. } = cx;
+    let turn = |blocking: &Blocking| {
+        let quota =
+            state.scope_at(&blocking.quota.scope)?.quota(state.resource_id(&blocking.quota.resource)?)?;
+        Some(quota.period_at(now)?.end)
+    };
+    let times = blocking.iter().filter_map(|blocking| blocking.fits_at.or_else(|| turn(blocking)));
+    let prices = waiter
+        .lines
+        .iter()
+        .filter_map(|line| state.tariff().next_change(line.scope, line.resource, now.saturating_add(1)));
+    times.chain(prices).filter(|time| *time > now && *time < LogTime::MAX).min()
+}
+
+impl State {
+    /// The waiters in the way of a change to a resource.
+    pub(super) fn waiters_for(&self, resource: crate::ResourceId) -> impl Iterator<Item = String> {
+        let waiting = self
+            .waiters_from(0)
+            .filter(move |waiter| waiter.lines.iter().any(|line| line.resource == resource));
+        waiting.map(move |waiter| {
+            format!("hold {} waits for {}: release it first", waiter.id, self.resource(resource).name)
+        })
+    }
+}

@@ -1,0 +1,253 @@
+//! Choosing victims: candidates are removed until the waiter fits, and then put back in reverse while it still does.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+use super::joint::Step;
+use super::{Context, booked, reserve, shared};
+use crate::booking::timeline::{Jump, Place};
+use crate::hold::HoldLine;
+use crate::sharing::load::{Demand, Loads, View};
+use crate::sharing::store::{FIRST_VICTIM, VictimOrder};
+use crate::sharing::{Earmark, Waiter};
+use crate::{Hold, HoldId, LogTime, ScopeId};
+
+/// Most holds that one search removes.
+const MAX_CANDIDATES: usize = 1024;
+
+/// Most borrowing scopes that one search visits.
+const MAX_BORROWERS: usize = 4096;
+
+pub(crate) struct Claim {
+    /// With the ends of their notices.
+    pub(crate) victims: Vec<(HoldId, LogTime)>,
+    pub(crate) earmark: Earmark,
+}
+
+/// Those of other scopes come first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    is_own: bool,
+    order: VictimOrder,
+    place: Place,
+}
+
+struct Search<'a> {
+    cx: Context<'a>,
+    waiter: &'a Waiter,
+    demand: Demand,
+    ceilings: Vec<(Place, i128)>,
+    /// Projected, with the waiter and without the victims.
+    loads: Loads<'a>,
+    /// The waiter's, if a booking blocks it.
+    jumps: Vec<Jump>,
+    victims: Vec<(Candidate, &'a Hold)>,
+    examined: usize,
+}
+
+fn ceilings(cx: Context<'_>, demand: &Demand) -> Vec<(Place, i128)> {
+    cx.state
+        .spread(demand)
+        .into_keys()
+        .filter_map(|place| Some((place, cx.state.enforced_ceiling(place, cx.now)?)))
+        .collect()
+}
+
+fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)]) -> bool {
+    ceilings
+        .iter()
+        .any(|(place, _)| cx.state.load_at(*place, View::Projected) < cx.state.load_at(*place, View::Claimed))
+}
+
+/// Whether the victims of others will make the room of a claimant.
+pub(crate) fn is_room_coming(cx: Context<'_>, claimant: &Waiter) -> bool {
+    let ceilings = ceilings(cx, &cx.state.demand(&claimant.lines));
+    has_notices(cx, &ceilings)
+        && ceilings.iter().all(|(place, ceiling)| cx.state.load_at(*place, View::Projected) <= *ceiling)
+}
+
+/// The claim of a waiter that lacks only room, and the number of holds and scopes that were examined.
+pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Option<Claim>, usize) {
+    let demand = cx.state.demand(&waiter.lines);
+    let mut search = Search {
+        cx,
+        waiter,
+        ceilings: ceilings(cx, &demand),
+        loads: Loads::new(cx.state, View::Projected).with(&demand, 1),
+        demand,
+        jumps: if is_booked { jumps_of(cx, waiter) } else { Vec::new() },
+        victims: Vec::new(),
+        examined: 0,
+    };
+    (search.run(), search.examined)
+}
+
+fn jumps_of(cx: Context<'_>, Waiter { lines, terms, .. }: &Waiter) -> Vec<Jump> {
+    let quotas = |&HoldLine { scope, resource, .. }| {
+        cx.state.path_up(scope).filter_map(move |above| Some((above, resource, above.quota(resource)?)))
+    };
+    // A time to live that is too long has ended the waiter already.
+    let expires_at = reserve::expiry(cx, lines.iter().flat_map(quotas), terms.ttl_ms)
+        .unwrap_or_default()
+        .filter(|_| !terms.commit);
+    booked::jumps_of(cx.state, &Step { after: lines, expires_at, ..Step::new(Vec::new()) })
+}
+
+impl<'a> Search<'a> {
+    fn run(&mut self) -> Option<Claim> {
+        let state = self.cx.state;
+        let anchors = shared::anchors(state, &self.demand, Some(self.waiter));
+        let mut short = self.short();
+        if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings)) {
+            return None;
+        }
+        let mut next = anchors.map(|anchors| self.borrowers(&anchors, &short)).unwrap_or_default();
+        if self.demand.iter().all(|(place, _)| place.0 == self.waiter.home()) {
+            next.extend(self.demand.iter().filter_map(|(place, _)| self.candidate(*place, true, None)));
+        }
+        while !short.is_empty() {
+            let candidate @ Candidate { is_own, order, place } =
+                next.pop_first().filter(|_| self.victims.len() < MAX_CANDIDATES)?;
+            self.examined += 1;
+            let is_eligible = match is_own {
+                true => order.0 < self.waiter.terms.scheduling.priority,
+                false => {
+                    self.side(place).all(|above| self.loads.at(above) > state.sharing_at(above).guaranteed())
+                }
+            };
+            if !is_eligible || !short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
+            {
+                continue;
+            }
+            next.extend(self.candidate(place, is_own, Some(order)));
+            let hold = state.hold(order.2.0).expect("a candidate is live");
+            if self.victims.iter().all(|(_, victim)| victim.id != hold.id) {
+                self.mark(self.victims.len(), (candidate, hold));
+                short = self.short();
+            }
+        }
+        for position in (0..self.victims.len()).rev() {
+            let spared = self.victims.remove(position);
+            self.loads.add_all(&state.demand(&spared.1.lines), 1);
+            if !self.short().is_empty() {
+                self.mark(position, spared);
+            }
+        }
+        let victims = self
+            .victims
+            .iter()
+            .map(|(candidate, hold)| (hold.id, self.notice_end(candidate.place)))
+            .collect();
+        Some(Claim {
+            victims,
+            earmark: if self.is_independent() { Earmark::Claim } else { Earmark::DependentClaim },
+        })
+    }
+
+    fn mark(&mut self, position: usize, victim: (Candidate, &'a Hold)) {
+        self.loads.add_all(&self.cx.state.demand(&victim.1.lines), -1);
+        self.victims.insert(position, victim);
+    }
+
+    /// The places at which the victims so far make too little room.
+    fn short(&self) -> Vec<Place> {
+        let state = self.cx.state;
+        let mut short: Vec<Place> = self
+            .ceilings
+            .iter()
+            .filter(|(place, ceiling)| self.loads.at(*place) > *ceiling)
+            .map(|(place, _)| *place)
+            .collect();
+        // A scope that borrowed more by priority would be reclaimed from, in a loop.
+        if self.victims.last().is_some_and(|(candidate, _)| candidate.is_own) {
+            let borrows_more = |place: &Place| {
+                state.is_shared(*place)
+                    && self.loads.change(*place) > 0
+                    && self.loads.at(*place) > state.guarantee_at(*place)
+            };
+            short.extend(self.demand.iter().map(|(place, _)| *place).filter(borrows_more));
+        }
+        if !self.jumps.is_empty() {
+            let freed = self.victims.iter().flat_map(|(_, hold)| {
+                booked::jumps_of(state, &Step { before: Some(hold), ..Step::new(Vec::new()) })
+            });
+            let intrusions = booked::intrusions(self.cx, freed.chain(self.jumps.iter().copied()).collect());
+            short.extend(intrusions.iter().map(|overrun| (overrun.scope, overrun.resource)));
+        }
+        short
+    }
+
+    /// The path of a place, below its common ancestor with the waiter.
+    fn side(&self, (scope, resource): Place) -> impl Iterator<Item = Place> {
+        let state = self.cx.state;
+        let is_foreign = move |above: &Place| {
+            !self.demand.iter().any(|(line, _)| line.1 == resource && state.is_within(line.0, above.0))
+        };
+        state.path_up(scope).map(move |above| (above.id, resource)).take_while(is_foreign)
+    }
+
+    /// A borrower can shorten the notice below it, but not lengthen it.
+    fn notice_end(&self, place: Place) -> LogTime {
+        let state = self.cx.state;
+        self.cx.now.saturating_add(
+            state.notice_at(place).min(state.notice_at(self.side(place).last().unwrap_or(place))),
+        )
+    }
+
+    fn candidate(&self, place: Place, is_own: bool, after: Option<VictimOrder>) -> Option<Candidate> {
+        let from =
+            after.map_or(Bound::Included((place, FIRST_VICTIM)), |order| Bound::Excluded((place, order)));
+        let &(found, order) = self.cx.state.pool.candidates.range((from, Bound::Unbounded)).next()?;
+        (found == place).then_some(Candidate { is_own, order, place })
+    }
+
+    /// The first candidate of each borrowing scope outside the anchors.
+    fn borrowers(&mut self, anchors: &[ScopeId], short: &[Place]) -> BTreeSet<Candidate> {
+        let state = self.cx.state;
+        let own = state.spread(&self.demand);
+        let is_contested = |place: &Place| {
+            state.is_shared(*place)
+                && short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
+        };
+        let is_outside = |place: &Place| anchors.iter().all(|anchor| !state.is_within(place.0, *anchor));
+        let mut places: Vec<Place> = own.keys().copied().filter(is_contested).filter(is_outside).collect();
+        let mut visited = 0;
+        while let Some(&place) = places.get(visited) {
+            let children = state
+                .pool
+                .borrowers
+                .range((place, ScopeId(0))..=(place, ScopeId(u32::MAX)))
+                .map(|(_, child)| (*child, place.1));
+            places.extend(
+                children
+                    .filter(|child| !own.contains_key(child))
+                    .take(MAX_BORROWERS.saturating_sub(places.len())),
+            );
+            visited += 1;
+        }
+        self.examined += visited;
+        places.into_iter().filter_map(|place| self.candidate(place, false, None)).collect()
+    }
+
+    /// Whether the waiter fits after its own victims, in whichever order other claims complete.
+    fn is_independent(&mut self) -> bool {
+        let state = self.cx.state;
+        let completed = |waiter: &Waiter, victims: &[&Hold]| {
+            let loads = Loads::new(state, View::Current).with(&state.demand(&waiter.lines), 1);
+            victims.iter().fold(loads, |loads, hold| loads.with(&state.demand(&hold.lines), -1))
+        };
+        let own = completed(self.waiter, &self.victims.iter().map(|(_, hold)| *hold).collect::<Vec<_>>());
+        let growing = self.ceilings.iter().filter(|(place, _)| own.change(*place) > 0);
+        let mut rooms: Vec<_> = growing.map(|(place, ceiling)| (*place, ceiling - own.at(*place))).collect();
+        let mut others = state.pool.claimants(state.root_of(self.waiter.home()));
+        let most = self.examined + MAX_CANDIDATES;
+        while self.examined < most && rooms.iter().all(|(_, room)| *room >= 0) {
+            let Some(other) = others.next().filter(|_| !rooms.is_empty()) else { return true };
+            let victims: Vec<_> = state.victims_of(other.id).filter_map(|id| state.hold(id)).collect();
+            self.examined += 1 + victims.len();
+            let loads = completed(other, &victims);
+            rooms.iter_mut().for_each(|(place, room)| *room -= loads.change(*place).max(0));
+        }
+        false
+    }
+}
