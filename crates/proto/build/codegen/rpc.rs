@@ -5,7 +5,7 @@ use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MethodDescriptor};
 use super::{oneof_fields, rust_path, snake_case, type_of};
 
 /// An RPC that begins with one of these words has no side effects.
-const QUERY_VERBS: [&str; 5] = ["get", "list", "export", "check", "status"];
+const QUERY_VERBS: [&str; 6] = ["get", "list", "explain", "export", "check", "status"];
 
 pub enum Kind {
     /// Its request is this field of `BatchCommand` and has a `request_id`: the log decides it.
