@@ -183,5 +183,6 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemizatio
         items: message.items.iter().map(item).collect::<Result<_, Corrupt>>()?,
         payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
         actual_of: Some(message.hold_id).filter(|id| *id > 0),
+        scheduled: None,
     })
 }

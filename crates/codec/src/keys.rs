@@ -35,6 +35,8 @@
 //! | 6 | lots, credit | 255, then 7 or 10; scope and resource, 4 bytes each; the number of the credit, 4 bytes |
 //! | 6 | receipt, expired hold | 255, then 8 or 11; the id of the hold, 8 bytes |
 //! | 6 | prices for labels | 255, 9; as for prices; the number of the entry, 4 bytes |
+//! | 6 | preemptible hold, waiter | 255, then 12 or 13; its id, 8 bytes |
+//! | 6 | progress of a queue | 255, 14; the root, 4 bytes |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -52,6 +54,7 @@ use quorate_ledger::automation::EntryKey;
 use quorate_ledger::key::KeySlot;
 use quorate_ledger::price::PriceKey;
 use quorate_ledger::rows::RowKey;
+use quorate_ledger::sharing::PoolKey;
 use quorate_ledger::{HoldId, RequestId, Revision};
 
 /// Who this node is.
@@ -144,6 +147,9 @@ pub fn record(key: RowKey) -> Vec<u8> {
             (6, &[&[0xFF, 10], &scope.0.to_be_bytes(), &resource.0.to_be_bytes(), &number.to_be_bytes()])
         }
         RowKey::Unsettled(id) => (6, &[&[0xFF, 11], &id.to_be_bytes()]),
+        RowKey::Pool(PoolKey::Preemptible(id)) => (6, &[&[0xFF, 12], &id.to_be_bytes()]),
+        RowKey::Pool(PoolKey::Waiter(id)) => (6, &[&[0xFF, 13], &id.to_be_bytes()]),
+        RowKey::Pool(PoolKey::Progress(root)) => (6, &[&[0xFF, 14], &root.0.to_be_bytes()]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),
@@ -265,6 +271,10 @@ mod tests {
             RowKey::Credit(ScopeId(1), ResourceId(2), 1),
             RowKey::Credit(ScopeId(1), ResourceId(2), 256),
             RowKey::Unsettled(1),
+            RowKey::Pool(PoolKey::Preemptible(256)),
+            RowKey::Pool(PoolKey::Waiter(1)),
+            RowKey::Pool(PoolKey::Waiter(256)),
+            RowKey::Pool(PoolKey::Progress(ScopeId(0))),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
             RowKey::Hold(u64::MAX),

@@ -41,6 +41,7 @@ pub mod rejection;
 pub mod rows;
 pub mod settings;
 pub mod sha256;
+mod sharing;
 pub mod sum;
 #[cfg(test)]
 mod tests;

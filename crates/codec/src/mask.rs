@@ -55,6 +55,10 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::CountDenials => policy.count_denials = said.count_denials,
             PolicyField::Caps => policy.caps.clone_from(&said.caps),
             PolicyField::RateRefund => policy.rate_refund = said.rate_refund,
+            PolicyField::Guarantee => policy.guarantee.clone_from(&said.guarantee),
+            PolicyField::Lend => policy.lend.clone_from(&said.lend),
+            PolicyField::Weight => policy.weight.clone_from(&said.weight),
+            PolicyField::Notice => policy.notice_ms = said.notice_ms,
             PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
         }
     }

@@ -131,7 +131,7 @@ pub(super) fn decode(
         limit,
         terms,
         said.timing.try_map(|_, number| amount(number))?,
-        said.pacing.try_map(amount)?,
+        said.pacing.try_map(|_, number| amount(number))?,
     ))
 }
 

@@ -423,6 +423,9 @@ pub(super) fn encode_rule(rule: Rule) -> v1::Rule {
         Rule::Booked => v1::Rule::Booked,
         Rule::Hidden => v1::Rule::Hidden,
         Rule::Cap => v1::Rule::Cap,
+        Rule::Guaranteed => v1::Rule::Guaranteed,
+        Rule::LendingLimit => v1::Rule::LendingLimit,
+        Rule::Earmarked => v1::Rule::Earmarked,
     }
 }
 
@@ -436,6 +439,9 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
         Ok(v1::Rule::Rate) => Ok(Rule::Rate),
         Ok(v1::Rule::Cap) => Ok(Rule::Cap),
         Ok(v1::Rule::Booked) => Ok(Rule::Booked),
+        Ok(v1::Rule::Guaranteed) => Ok(Rule::Guaranteed),
+        Ok(v1::Rule::LendingLimit) => Ok(Rule::LendingLimit),
+        Ok(v1::Rule::Earmarked) => Ok(Rule::Earmarked),
         Ok(v1::Rule::Unspecified | v1::Rule::Hidden) | Err(_) => {
             Err(Corrupt::new(WHAT, format!("{rule} is no rule")))
         }
@@ -444,7 +450,11 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
 
 /// The message of a (scope, resource) without room. Holders are added by who answers.
 pub fn encode_blocking(blocking: &Blocking) -> v1::Blocking {
-    let figure = |figure| if blocking.rule == Rule::Hidden { String::new() } else { number::write(figure) };
+    // A redacted guarantee keeps its rule, which tells a tenant that a preemptible request would fit.
+    let figures = [blocking.limit, blocking.used, blocking.held, blocking.shortfall];
+    let is_redacted = blocking.rule == Rule::Hidden
+        || (blocking.rule == Rule::Guaranteed && figures.iter().all(Decimal::is_zero));
+    let figure = |figure| if is_redacted { String::new() } else { number::write(figure) };
     v1::Blocking {
         scope: blocking.quota.scope.to_string(),
         resource: blocking.quota.resource.to_string(),
@@ -462,14 +472,19 @@ pub fn encode_blocking(blocking: &Blocking) -> v1::Blocking {
 
 /// A (scope, resource) without room from its message.
 pub(super) fn decode_blocking(message: &v1::Blocking) -> Result<Blocking, Corrupt> {
+    let rule = decode_rule(message.rule)?;
+    let figure = |text: &str| match (rule, text) {
+        (Rule::Guaranteed, "") => Ok(Decimal::ZERO),
+        _ => decode_number(text),
+    };
     Ok(Blocking {
         quota: QuotaName { scope: decode_path(&message.scope)?, resource: decode_name(&message.resource)? },
-        rule: decode_rule(message.rule)?,
-        limit: decode_number(&message.limit)?,
-        used: decode_number(&message.used)?,
-        held: decode_number(&message.held)?,
+        rule,
+        limit: figure(&message.limit)?,
+        used: figure(&message.used)?,
+        held: figure(&message.held)?,
         requested: decode_number(&message.requested)?,
-        shortfall: decode_number(&message.shortfall)?,
+        shortfall: figure(&message.shortfall)?,
         waiting_can_help: message.waiting_can_help,
         fits_at: (message.fits_at_ms != 0).then_some(message.fits_at_ms),
     })

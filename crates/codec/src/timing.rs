@@ -1,10 +1,11 @@
-//! The period and the rate of a policy, and what a quota counts of them.
+//! The period, the rate and the guarantee of a policy, and the meters of a quota.
 
 use quorate_ledger::bounds::MAX_DEFICIT;
 use quorate_ledger::calendar::{Anchor, Every, Window, Zone, parse_span, span_text};
 use quorate_ledger::command::NewPolicy;
 use quorate_ledger::meter::{Bucket, Meter, PeriodUse};
 use quorate_ledger::pacing::{Cap, CapUse, Pacing};
+use quorate_ledger::sharing::Sharing;
 use quorate_ledger::timing::{Rate, Timing};
 use quorate_ledger::{Malformed, ResourceId};
 use quorate_proto::storage::v1 as storage;
@@ -60,9 +61,18 @@ pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<
                 .map_err(|problem| Malformed::new(&field, format!("has a window that {problem}")))?,
         })
     };
+    let decimal = |name: &str, text: &str| {
+        said(text).map(|text| number::parse_of(|| format!("{field}.{name}"), text)).transpose()
+    };
     Ok(Pacing {
         caps: message.caps.iter().enumerate().map(cap).collect::<Result<_, Malformed>>()?,
         rate_refund: message.rate_refund,
+        sharing: Sharing {
+            guarantee: decimal("guarantee", &message.guarantee)?,
+            lend: decimal("lend", &message.lend)?,
+            weight: decimal("weight", &message.weight)?,
+            notice_ms: message.notice_ms,
+        },
     })
 }
 
@@ -91,6 +101,10 @@ pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy
         count_denials: timing.count_denials,
         caps: pacing.caps.iter().map(|cap| format!("{}/{}", number::write(cap.amount), cap.every)).collect(),
         rate_refund: pacing.rate_refund,
+        guarantee: pacing.sharing.guarantee.map(number::write).unwrap_or_default(),
+        lend: pacing.sharing.lend.map(number::write).unwrap_or_default(),
+        weight: pacing.sharing.weight.map(number::write).unwrap_or_default(),
+        notice_ms: pacing.sharing.notice_ms,
         autoscale: timing.autoscale.as_deref().map(encode_autoscale).map(Box::new),
         ..Default::default()
     }

@@ -54,6 +54,7 @@ pub fn decode(message: storage::Verdict) -> Result<Verdict, Corrupt> {
 fn encode_grant(grant: &Grant) -> storage::Verdict {
     let (what, expires_at_ms) = match grant.what {
         Granted::Hold { hold, expires_at } => (Message::HoldId(hold), expires_at.map_or(0, NonZeroU64::get)),
+        Granted::Waiting { hold, deadline } => (Message::WaiterId(hold), deadline),
         Granted::Version(version) => (Message::Version(version), 0),
         Granted::Booking(id) => (Message::BookingId(id), 0),
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
@@ -77,6 +78,7 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
 fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
     let what = match required(message.verdict, WHAT, "the verdict")? {
         Message::HoldId(hold) => Granted::Hold { hold, expires_at: NonZeroU64::new(message.expires_at_ms) },
+        Message::WaiterId(hold) => Granted::Waiting { hold, deadline: message.expires_at_ms },
         Message::Version(version) => Granted::Version(version),
         Message::BookingId(id) => Granted::Booking(id),
         Message::Done(_) => Granted::Done,

@@ -4,18 +4,22 @@ use std::num::NonZeroU64;
 
 use quorate_ledger::booking::Booking;
 use quorate_ledger::drift::Drift;
-use quorate_ledger::hold::Closing;
+use quorate_ledger::hold::{Closing, HoldLine};
 use quorate_ledger::holders::Holder;
 use quorate_ledger::meter::Standing;
 use quorate_ledger::price::{PriceKey, PriceStep};
 use quorate_ledger::quota::{Ceiling, ClockKind};
+use quorate_ledger::sharing::{Scheduling, Waiter};
 use quorate_ledger::template::Template;
-use quorate_ledger::{Hold, Limit, LogTime, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, State};
+use quorate_ledger::{
+    Hold, HoldId, Limit, LogTime, Path, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, ScopeId,
+    State,
+};
 use quorate_proto::v1;
 
 use super::command::{encode_child_policy, encode_labels, encode_resource};
 use super::headroom::Headroom;
-use super::{hold, number, policy, rejection};
+use super::{hold, number, policy, rejection, sharing};
 
 /// A resource.
 pub fn resource(resource: &Resource) -> v1::Resource {
@@ -74,6 +78,7 @@ pub fn quota_for(
         version: account.version,
         sequence: account.sequence,
         lock: quota.lock.as_deref().map(policy::encode_lock),
+        share: share(state, scope.id, resource, is_visible(scope.path.tree())),
         counters: Some(counters(
             &standing,
             ceiling(state, quota, now),
@@ -111,6 +116,20 @@ pub fn quota_for(
             paid: amount(credits.paid),
             debt: amount(credits.debt + credits.arrears),
         }),
+    })
+}
+
+/// The part of a scope in a pool. The fair share would reveal the limit above to a reader that may not view it.
+#[doc(hidden)]
+pub fn share(state: &State, scope: ScopeId, resource: ResourceId, sees_root: bool) -> Option<v1::Share> {
+    state.pool_share(scope, resource).map(|share| v1::Share {
+        guaranteed: share.guaranteed.to_string(),
+        borrowed: share.borrowed.to_string(),
+        idle: share.idle.to_string(),
+        preemptible: share.preemptible.to_string(),
+        earmarked: share.earmarked.to_string(),
+        share_per_mille: sees_root.then_some(share.share_per_mille),
+        notice_ms: share.notice_ms,
     })
 }
 
@@ -155,18 +174,28 @@ fn loans(state: &State, scope: &Scope, resource: ResourceId) -> Vec<v1::Loan> {
     state.loans(scope.id, resource).map(loan).collect()
 }
 
-/// A live hold.
-pub fn hold(state: &State, live: &Hold) -> v1::Hold {
-    let lines = state.lines_of(live).map(|(line, path)| v1::HoldLine {
+fn hold_line(state: &State, line: &HoldLine, path: &Path) -> v1::HoldLine {
+    v1::HoldLine {
         scope: path.to_string(),
         resource: state.resource(line.resource).name.to_string(),
         held: line.held.to_string(),
         used: line.used.to_string(),
-    });
+    }
+}
+
+fn hold_key(state: &State, id: HoldId) -> String {
+    state.hold_key(id).map(|named| named.key.as_str().to_owned()).unwrap_or_default()
+}
+
+/// A live hold.
+pub fn hold(state: &State, live: &Hold) -> v1::Hold {
+    let lines = state.lines_of(live).map(|(line, path)| hold_line(state, line, path));
+    let terms = state.preemptible(live.id);
+    let notice = terms.and_then(|terms| terms.notice);
     let (job, consumer, labels) = hold::encode_tags(live.tags.as_deref());
     v1::Hold {
         hold_id: live.id,
-        key: state.hold_key(live.id).map(|named| named.key.as_str().to_owned()).unwrap_or_default(),
+        key: hold_key(state, live.id),
         state: hold::encode_state(live.state()).into(),
         lines: lines.collect(),
         created_at_ms: live.created_at,
@@ -176,6 +205,48 @@ pub fn hold(state: &State, live: &Hold) -> v1::Hold {
         job,
         consumer,
         labels,
+        priority: terms.map_or(0, |terms| terms.priority),
+        preemptible: terms.is_some(),
+        confirm_release: terms.is_some_and(|terms| terms.confirm_release),
+        notice_ends_at_ms: notice.map_or(0, |notice| notice.until),
+        overdue: notice.is_some_and(|notice| notice.is_overdue),
+        deadline_ms: 0,
+    }
+}
+
+/// A waiter as a hold in the state `WAITING`.
+#[doc(hidden)]
+pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
+    let lines = waiter.lines.iter().map(|line| hold_line(state, line, &state.scope(line.scope).path));
+    let Scheduling { priority, preemptible, confirm_release } = waiter.terms.scheduling;
+    let (job, consumer, labels) = hold::encode_tags(waiter.terms.tags.as_deref());
+    v1::Hold {
+        hold_id: waiter.id,
+        key: hold_key(state, waiter.id),
+        state: v1::HoldState::Waiting.into(),
+        lines: lines.collect(),
+        created_at_ms: waiter.queued_at,
+        revision: waiter.revision,
+        actor: waiter.origin().actor.to_string(),
+        job,
+        consumer,
+        labels,
+        priority,
+        preemptible,
+        confirm_release,
+        deadline_ms: waiter.terms.deadline,
+        ..Default::default()
+    }
+}
+
+/// A waiter with its standing in the queue.
+#[doc(hidden)]
+pub fn queue_entry(state: &State, waiting: &Waiter, position: u64) -> v1::Waiter {
+    v1::Waiter {
+        hold: Some(waiter(state, waiting)),
+        position,
+        entitled: state.is_entitled(waiting),
+        earmark: sharing::encode_earmark(waiting.earmark),
     }
 }
 

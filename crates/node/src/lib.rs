@@ -596,6 +596,12 @@ impl Node {
         self.membership.status.security.get_or_init(|| report);
     }
 
+    /// Passes the events that this node applies from now on to an observer.
+    #[doc(hidden)]
+    pub fn observe_events(&self, observer: quorate_engine::replica::EventObserver) {
+        self.context.replica.observe_events(observer);
+    }
+
     /// Adds the problems of channels to this node's status.
     #[doc(hidden)]
     pub fn report_channels(&self, report: membership::ChannelReport) {

@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use super::{choice, named, number_of, optional_name, required};
 use crate::command::{name, path};
 
-const KINDS: [AlertKind; 7] = [
+const KINDS: [AlertKind; 8] = [
     AlertKind::Utilization,
     AlertKind::Budget,
     AlertKind::Grace,
@@ -15,6 +15,7 @@ const KINDS: [AlertKind; 7] = [
     AlertKind::Forecast,
     AlertKind::Anomaly,
     AlertKind::Balance,
+    AlertKind::Overdue,
 ];
 
 pub(super) fn decode_alert(message: &v1::Alert) -> Result<(Named, Alert), Malformed> {

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use quorate_ledger::command::{
-    Commit, CommitActual, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked, Resize,
+    Commit, CommitActual, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked, ReserveShared,
+    Resize,
 };
 use quorate_ledger::hold::Tags;
+use quorate_ledger::sharing::Scheduling;
 use quorate_ledger::{Command, Malformed, Name, Path};
 use quorate_proto::v1;
 
@@ -39,10 +41,34 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
     let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?;
-    Ok(match message.booking_id {
-        0 => Command::Reserve(reserve),
-        booking => Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking })),
-    })
+    let scheduling = Scheduling {
+        priority: message.priority,
+        preemptible: message.preemptible,
+        confirm_release: message.confirm_release,
+    };
+    let is_shared = message.wait_ms.is_some() || scheduling != Scheduling::default();
+    match (message.booking_id, is_shared) {
+        (0, false) => Ok(Command::Reserve(reserve)),
+        (0, true) => {
+            ReserveShared::new(reserve, scheduling, message.wait_ms).map(Box::new).map(Command::ReserveShared)
+        }
+        (booking, false) => Ok(Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking }))),
+        (_, true) => Err(Malformed::new(
+            "booking_id",
+            "is for a reservation that does not wait, has no priority and is not preemptible",
+        )),
+    }
+}
+
+pub(super) fn encode_shared(command: &ReserveShared) -> v1::ReserveRequest {
+    let Scheduling { priority, preemptible, confirm_release } = command.scheduling;
+    v1::ReserveRequest {
+        wait_ms: command.wait_ms,
+        priority,
+        preemptible,
+        confirm_release,
+        ..encode_reserve(&command.reserve)
+    }
 }
 
 pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {

@@ -24,7 +24,7 @@ pub(crate) mod timed;
 pub(super) mod tree;
 
 pub(super) use plain::{read_plain_reserve, write_plain_reserve};
-use quorate_ledger::command::{Batch, Forced, MAX_BATCH, UpdateResource};
+use quorate_ledger::command::{Batch, ExtendBooking, Forced, MAX_BATCH, UpdateResource};
 use quorate_ledger::version::{UnusedIds, UpgradeCluster};
 use quorate_ledger::{Command, Labels, LogTime, Malformed, Name, Path, RequestId};
 pub(super) use quorate_proto::storage::v1::request::Command as Logged;
@@ -177,6 +177,9 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::VoidCredit(message) => credit::decode_void(&message),
         Message::CreateBooking(message) => timed::create_booking(&message),
         Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)),
+        Message::ExtendBooking(message) => {
+            ExtendBooking::new(message.booking_id, message.end_ms).map(Command::ExtendBooking)
+        }
         Message::CountDenials(message) => timed::count_denials(&message),
         Message::InitAuth(message) => access_change(&Change::InitAuth(message)),
         Message::CreateApiKey(message) => access_change(&Change::CreateApiKey(message)),
@@ -321,6 +324,11 @@ pub fn encode(command: &Command) -> Message {
         Command::CancelBooking(id) => {
             Message::CancelBooking(v1::CancelBookingRequest { booking_id: *id, ..Default::default() })
         }
+        Command::ExtendBooking(command) => Message::ExtendBooking(v1::ExtendBookingRequest {
+            booking_id: command.booking,
+            end_ms: command.end,
+            ..Default::default()
+        }),
         Command::CountDenials(command) => {
             Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) })
         }
@@ -334,6 +342,7 @@ pub fn encode(command: &Command) -> Message {
             booking_id: command.booking,
             ..hold::encode_reserve(&command.reserve)
         }),
+        Command::ReserveShared(command) => Message::Reserve(hold::encode_shared(command)),
         Command::Forced(forced) => {
             let mut message = encode(forced.command());
             *force_mut(&mut message).expect("only these are forced") = true;

@@ -243,10 +243,13 @@ mod tests {
             with_length(behind(&[label("a", "1"), label("a", "2")].concat())),
             of(v1::ReserveRequest { largest_holders: 1, ..Default::default() }),
             of(v1::ReserveRequest { request_id: "one".into(), ..Default::default() }),
+            of(v1::ReserveRequest { wait_ms: Some(1), ..Default::default() }),
+            of(v1::ReserveRequest { priority: -1, ..Default::default() }),
+            of(v1::ReserveRequest { preemptible: true, ..Default::default() }),
             // A tag, the reservation once more, a field of a newer version, and a mode of more than 32 bits.
             behind(&[8, 1]),
             behind(&plain),
-            with_length(behind(&[0x70, 1])),
+            with_length(behind(&[0xF8, 0x07, 1])),
             with_length(behind(&[0x18, 0x82, 0x80, 0x80, 0x80, 0x10])),
         ];
         for bytes in unusual {

@@ -99,16 +99,16 @@ enum Asked<'a> {
     Batch(v1::BatchRequest),
 }
 
-/// A batch has as many commands as events; a plan and a template are one command.
+/// A batch has as many commands as events; a plan, a template and an extension are one command.
 fn in_parts<'a>(event: &Stored<'_>, commands: &[&'a [u8]], of: u32) -> Result<Asked<'a>, Corrupt> {
-    use v1::batch_command::Command::{ApplyAndPrune, ApplyPlan, ApplyTemplate};
+    use v1::batch_command::Command::{ApplyAndPrune, ApplyPlan, ApplyTemplate, ExtendBooking};
     let messages = commands.iter().map(|command| message(event, command));
     let messages: Vec<v1::BatchCommand> = messages.collect::<Result<_, _>>()?;
-    let is_document = |command: &v1::BatchCommand| {
-        matches!(command.command, Some(ApplyPlan(_) | ApplyAndPrune(_) | ApplyTemplate(_)))
+    let has_parts = |command: &v1::BatchCommand| {
+        matches!(command.command, Some(ApplyPlan(_) | ApplyAndPrune(_) | ApplyTemplate(_) | ExtendBooking(_)))
     };
     Ok(match *commands {
-        [command] if of > 1 || messages.iter().all(is_document) => Asked::One(command),
+        [command] if of > 1 || messages.iter().all(has_parts) => Asked::One(command),
         _ => {
             let key =
                 std::str::from_utf8(event.key).map_err(|error| at(event, &error.to_string()))?.to_owned();

@@ -105,7 +105,7 @@ impl Filter {
         // The cheap questions first.
         event.log_time_ms >= self.from_ms
             && (self.to_ms == 0 || event.log_time_ms < self.to_ms)
-            && is(&self.actor, &event.actor)
+            && is(&self.actor, requester(event))
             && is(&self.principal, &event.principal)
             && is(&self.request_id, &event.request_id)
             && (self.kinds.is_empty()
@@ -134,6 +134,14 @@ impl Filter {
             })
         };
         self.resource.as_ref().is_none_or(names_resource) && self.scope.as_ref().is_none_or(names_scope)
+    }
+}
+
+/// The grant of a waiter has no request of its own.
+fn requester(event: &v1::Event) -> &str {
+    match &event.body {
+        Some(Body::Reserved(reserved)) if reserved.queued_at_ms.is_some() => &reserved.actor,
+        _ => &event.actor,
     }
 }
 
@@ -326,6 +334,27 @@ mod tests {
         let closed = Reason::HoldClosed(v1::rejection::HoldClosed { hold_id: 7, ..Default::default() });
         let rejection = Some(v1::Rejection { reason: Some(closed), omitted: 0 });
         assert!(body(Body::Rejected(v1::Rejected { command: "Commit".into(), rejection })));
+    }
+
+    #[test]
+    fn a_grant_from_the_queue_is_found_by_the_actor_that_waited() {
+        let grant = v1::Reserved { queued_at_ms: Some(0), actor: "alice".into(), ..Default::default() };
+        let grant = with_body(Body::Reserved(grant));
+        let by = |actor: &str| filter(v1::EventFilter { actor: actor.into(), ..Default::default() });
+        assert!(by("alice").passes(&grant) && !by("bob").passes(&grant));
+    }
+
+    #[test]
+    fn a_preemption_concerns_its_victim_and_not_its_claimant() {
+        let lines = vec![line("acme/ml", "gpu")];
+        let event = with_body(Body::Preempted(v1::Preempted {
+            hold_id: 7,
+            claimant_id: 8,
+            lines,
+            ..Default::default()
+        }));
+        assert!(hold(7).passes(&event) && scope("acme/ml").passes(&event) && resource("gpu").passes(&event));
+        assert!(!hold(8).passes(&event) && !scope("acme/web").passes(&event));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::num::NonZeroU64;
 
 use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Reserved};
 use quorate_ledger::hold::Origin;
+use quorate_ledger::sharing::{Scheduled, Scheduling};
 use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
 use quorate_proto::v1;
 
@@ -13,8 +14,11 @@ use crate::hold::{decode_tags, encode_tags};
 use crate::{Corrupt, number, rejection, required};
 
 pub(super) fn encode(body: &Body) -> Message {
-    match body {
-        Body::Reserved(reserved) => Message::Reserved(encode_reserved(reserved)),
+    match body.plain() {
+        Body::Reserved(reserved) => {
+            let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
+            Message::Reserved(encode_reserved(reserved, scheduled))
+        }
         Body::Committed { hold, origin, after, overruns } => Message::Committed(v1::Committed {
             hold_id: *hold,
             after: after.as_ref().map(encode_after),
@@ -81,7 +85,10 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
     })
 }
 
-fn encode_reserved(reserved: &Reserved) -> v1::Reserved {
+fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Reserved {
+    let Scheduling { priority, preemptible, confirm_release } =
+        scheduled.map(|scheduled| scheduled.scheduling).unwrap_or_default();
+    let queued = scheduled.and_then(|scheduled| scheduled.queued.as_ref());
     let (job, consumer, labels) = encode_tags(reserved.tags.as_deref());
     let granted = reserved.granted.iter().flatten().map(|amount| number::write(*amount));
     v1::Reserved {
@@ -95,7 +102,21 @@ fn encode_reserved(reserved: &Reserved) -> v1::Reserved {
         labels,
         granted: granted.collect(),
         overruns: encode_overruns(&reserved.overruns),
+        priority,
+        preemptible,
+        confirm_release,
+        queued_at_ms: queued.map(|(time, _)| *time),
+        actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
+}
+
+/// `None` for a firm hold that did not wait.
+pub(super) fn decode_scheduled(message: &v1::Reserved) -> Option<Scheduled> {
+    let &v1::Reserved { priority, preemptible, confirm_release, queued_at_ms, .. } = message;
+    (preemptible || queued_at_ms.is_some()).then(|| Scheduled {
+        scheduling: Scheduling { priority, preemptible, confirm_release },
+        queued: queued_at_ms.map(|time| (time, message.actor.as_str().into())),
+    })
 }
 
 fn decode_reserved(
@@ -103,7 +124,7 @@ fn decode_reserved(
     revision: Revision,
     decimals: Decimals<'_>,
 ) -> Result<Reserved, Corrupt> {
-    if message.hold_id < revision {
+    if message.hold_id < revision && message.queued_at_ms.is_none() {
         return Err(Corrupt::new(WHAT, "the id of a hold is below its revision"));
     }
     let lines = message.lines.iter().map(|line| decode_line(line, decimals));

@@ -5,6 +5,7 @@
 //! | `tree` | what happened to scopes, resources and templates |
 //! | `policy` | what happened to quotas |
 //! | `hold` | what happened to holds |
+//! | `queue` | what happened to waiters and victims |
 //! | `timed` | what was spent, priced and booked |
 //! | `write` | the events of one log entry, with what was asked, in full: what is proven |
 //! | `abridged` | the same as a node keeps them |
@@ -19,6 +20,7 @@ mod hold;
 mod kinds;
 mod names;
 mod policy;
+mod queue;
 pub mod stored;
 mod timed;
 mod tree;
@@ -147,6 +149,10 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
             Cause::Keyed(Arc::new(KeyedCause::from_fields(id, fingerprint, actor, key, key_fingerprint)))
         }
     };
+    let scheduled = match &message.body {
+        Some(Message::Reserved(reserved)) => hold::decode_scheduled(reserved),
+        _ => None,
+    };
     let annotated = Annotated {
         body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?,
         cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?,
@@ -156,6 +162,9 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
     let mut body = annotated.into_body();
     if let Some(itemization) = &message.itemization {
         *body.itemization_mut() = cost::decode_itemization(itemization)?;
+    }
+    if scheduled.is_some() {
+        body.itemization_mut().scheduled = scheduled;
     }
     let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
     Ok(Event {
@@ -182,7 +191,10 @@ fn encode_body(event: &Event) -> Message {
         | Body::Accrued { .. }
         | Body::BudgetExhausted { .. }
         | Body::BookingCreated { .. }
+        | Body::BookingExtended { .. }
         | Body::BookingEnded { .. } => timed::encode(body),
+        Body::Queue(event) => queue::encode(event),
+        Body::QueueScanned(scanned) => queue::encode_scanned(scanned),
         Body::ScopeCreated { .. }
         | Body::ScopeUpdated { .. }
         | Body::ScopeMoved { .. }
@@ -206,7 +218,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Released { .. }
         | Body::Expired { .. }
         | Body::Renewed { .. }
-        | Body::Resized { .. } => hold::encode(body),
+        | Body::Resized { .. } => hold::encode(&event.body),
         Body::Automation(event) => automation::encode_event(event),
         Body::AccessChanged(change) => {
             Message::AccessChanged(v1::AccessChanged { change: Some(access::encode(change)) })
@@ -286,7 +298,14 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Accrued(_)
         | Message::BudgetExhausted(_)
         | Message::BookingCreated(_)
+        | Message::BookingExtended(_)
         | Message::BookingEnded(_) => timed::decode(message, decimals),
+        Message::Queued(_)
+        | Message::Earmarked(_)
+        | Message::Dequeued(_)
+        | Message::Preempted(_)
+        | Message::PreemptionOverdue(_) => queue::decode(message, decimals),
+        Message::QueueScanned(body) => queue::decode_scanned(&body),
         Message::RulePut(_)
         | Message::RuleDeleted(_)
         | Message::RuleApplied(_)

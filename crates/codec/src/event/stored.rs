@@ -141,18 +141,22 @@ pub struct Gist<'a> {
 }
 
 impl<'a> Gist<'a> {
-    /// Where the hold comes from that it made.
-    fn reserved(&self, body: &'a [u8]) -> Result<Origin<'a>, Corrupt> {
+    /// The grant of a waiter is a change: its `queued` event made the id.
+    fn reserved(&self, body: &'a [u8]) -> Result<Happened<'a>, Corrupt> {
+        let (mut hold, mut has_waited) = (0, false);
         let mut origin = Origin { actor: self.actor, ..Origin::default() };
         let mut fields = Fields::new(WHAT, body);
         while let Some(field) = fields.next()? {
             match field {
+                1 => hold = fields.number()?,
                 6 => origin.job = fields.bytes()?,
                 7 => origin.consumer = fields.bytes()?,
+                14 => has_waited = true,
+                15 => origin.actor = fields.bytes()?,
                 _ => {}
             }
         }
-        Ok(origin)
+        Ok(if has_waited { Happened::Changed(hold, origin) } else { Happened::Reserved(origin) })
     }
 
     /// What was decided.
@@ -163,7 +167,10 @@ impl<'a> Gist<'a> {
             Body::SCOPE_MOVED => Happened::ScopeMoved(Box::decode(body).map_err(message)?),
             Body::SCOPE_DELETED => Happened::ScopeDeleted(Box::decode(body).map_err(message)?),
             Body::RESOURCE_REGISTERED => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
-            Body::RESERVED => Happened::Reserved(self.reserved(body)?),
+            Body::RESERVED => self.reserved(body)?,
+            Body::QUEUED => Happened::Reserved(hold_and_origin(body)?.1),
+            Body::DEQUEUED => hold_and_origin(body).map(|(hold, origin)| Happened::Closed(hold, origin))?,
+            Body::EARMARKED | Body::PREEMPTED | Body::PREEMPTION_OVERDUE => changed(body, false)?,
             Body::COMMITTED | Body::RENEWED | Body::RESIZED | Body::ACCRUED => changed(body, false)?,
             Body::RELEASED | Body::EXPIRED => changed(body, true)?,
             Body::CONSUMED | Body::REFUNDED => spent(body)?,
@@ -206,6 +213,11 @@ fn changed(body: &[u8], gives_back: bool) -> Result<Happened<'_>, Corrupt> {
 
 /// A spend or a refund, which closes its hold if it has one.
 fn spent(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
+    let (hold, origin) = hold_and_origin(body)?;
+    Ok(if hold == 0 { Happened::Spent(origin) } else { Happened::Closed(hold, origin) })
+}
+
+fn hold_and_origin(body: &[u8]) -> Result<(HoldId, Origin<'_>), Corrupt> {
     let (mut hold, mut origin) = (0, Origin::default());
     let mut fields = Fields::new(WHAT, body);
     while let Some(field) = fields.next()? {
@@ -215,7 +227,7 @@ fn spent(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
             _ => {}
         }
     }
-    Ok(if hold == 0 { Happened::Spent(origin) } else { Happened::Closed(hold, origin) })
+    Ok((hold, origin))
 }
 
 /// What was decided, as far as a fold asks for it.
@@ -225,9 +237,9 @@ pub enum Happened<'a> {
     ScopeMoved(Box<v1::ScopeMoved>),
     /// A resource was added.
     ResourceRegistered(Box<v1::ResourceRegistered>),
-    /// A hold was made.
+    /// A hold was made, or queued.
     Reserved(Origin<'a>),
-    /// Something became of a hold: it was committed, renewed, resized, charged, or given back in part.
+    /// A hold was committed, renewed, resized, charged, preempted or given back in part, or a waiter earmarked or granted.
     Changed(HoldId, Origin<'a>),
     /// Nothing is left of a hold: this is its last event.
     Closed(HoldId, Origin<'a>),

@@ -1,7 +1,9 @@
 //! What was spent, priced and booked.
 
 use quorate_ledger::booking::BookingEnd;
+use quorate_ledger::calendar::Window;
 use quorate_ledger::event::{EventLine, Spend};
+use quorate_ledger::itemization::Itemization;
 use quorate_ledger::price::{PriceKey, PriceStep};
 use quorate_ledger::price_list::PriceListed;
 use quorate_ledger::{Body, Name, Path, ResourceId, ScopeId};
@@ -19,11 +21,29 @@ pub(super) fn encode_annotations(body: &Body) -> v1::Event {
     let Body::Annotated(annotated) = body else { return v1::Event::default() };
     v1::Event {
         cost: annotated.cost.as_ref().map(cost::encode),
-        itemization: body.itemization().map(cost::encode_itemization),
+        itemization: body
+            .itemization()
+            .filter(|itemization| !is_only_scheduled(itemization))
+            .map(cost::encode_itemization),
         booking_id: annotated.booking.unwrap_or_default(),
         broken_booking_ids: annotated.broken.clone(),
         ..Default::default()
     }
+}
+
+/// Whether [`encode_annotations`] adds no field.
+#[inline]
+pub(super) fn has_no_annotations(body: &Body) -> bool {
+    let Body::Annotated(annotated) = body else { return true };
+    annotated.cost.is_none()
+        && annotated.booking.is_none()
+        && annotated.broken.is_empty()
+        && body.itemization().is_none_or(is_only_scheduled)
+}
+
+/// The queue data is encoded in `Reserved`.
+fn is_only_scheduled(Itemization { items, payments, actual_of, scheduled }: &Itemization) -> bool {
+    scheduled.is_some() && items.is_empty() && payments.is_empty() && actual_of.is_none()
 }
 
 pub(super) fn encode(body: &Body) -> Message {
@@ -76,6 +96,15 @@ pub(super) fn encode(body: &Body) -> Message {
                 windows: booking::encode_windows(windows),
                 purpose: purpose.to_string(),
                 lapse_after_ms: lapse_after_ms.unwrap_or_default(),
+            })
+        }
+        Body::BookingExtended { id, lines: booked, window, previous_end } => {
+            Message::BookingExtended(v1::BookingExtended {
+                booking_id: *id,
+                lines: lines(booked),
+                start_ms: window.start,
+                end_ms: window.end,
+                previous_end_ms: *previous_end,
             })
         }
         Body::BookingEnded { id, cause, lines: booked, windows_left } => {
@@ -152,6 +181,12 @@ pub(super) fn decode(message: Message, decimals: Decimals<'_>) -> Result<Body, C
             windows: booking::decode_windows(&body.windows)?,
             purpose: body.purpose.into(),
             lapse_after_ms: Some(body.lapse_after_ms).filter(|ms| *ms > 0),
+        },
+        Message::BookingExtended(body) => Body::BookingExtended {
+            id: body.booking_id,
+            lines: lines(&body.lines)?,
+            window: Window { start: body.start_ms, end: body.end_ms },
+            previous_end: body.previous_end_ms,
         },
         Message::BookingEnded(body) => {
             let cause = match body.cause() {

@@ -4,6 +4,7 @@
 mod abridged;
 mod idempotency;
 mod lots;
+mod pool;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use quorate_ledger::quota::{Clocks, Live};
 use quorate_ledger::request::Decided;
 use quorate_ledger::rows::{Count, PathHistory, Row, RowKey, TemplateId};
 use quorate_ledger::scope::Account;
+use quorate_ledger::sharing::PoolRow;
 use quorate_ledger::state::Globals;
 use quorate_ledger::transfer::Transfer;
 use quorate_ledger::unsettled::Unsettled;
@@ -35,7 +37,7 @@ use super::hold::write_tags;
 use super::keys::FORMAT;
 use super::{
     Corrupt, access, array, automation, booking, cost, credit, hold, keys, local, policy, required, settings,
-    timing, verdict,
+    sharing, timing, verdict,
 };
 
 const WHAT: &str = "rows of the state";
@@ -213,6 +215,7 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             Message::Credit(credit::encode_row(*scope, *resource, *number, one))
         }
         Row::Unsettled(id, expired) => Message::Unsettled(encode_unsettled(*id, expired)),
+        Row::Pool(row) => pool::encode(row),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
         Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
         Row::Automation(entry) => Message::Automation(automation::encode_entry(entry)),
@@ -303,6 +306,11 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::PriceEntry(row) => cost::decode_entry(row, decimals)?,
         Message::Credit(row) => credit::decode_row(row, decimals)?,
         Message::Unsettled(row) => decode_unsettled(row)?,
+        Message::Preemptible(row) => Row::Pool(pool::decode_preemptible(row)),
+        Message::Waiter(row) => Row::Pool(pool::decode_waiter(row, decimals)?),
+        Message::QueueProgress(row) => {
+            Row::Pool(PoolRow::Progress(ScopeId(row.scope_id), sharing::decode_progress(&row)))
+        }
         Message::Booking(row) => Row::Booking(booking::decode_row(row, decimals)?),
         Message::Hold(row) => Row::Hold(decode_hold(row, decimals)?),
         Message::Principal(row) => Row::Principal(access::decode_row(row)?),
@@ -497,16 +505,18 @@ fn write_hold_texts(bytes: &mut Writer<'_>, hold: &Hold) {
     write_tags(bytes, 7, hold.tags.as_deref());
 }
 
+fn decode_hold_line(line: &storage::HoldLine, decimals: Decimals<'_>) -> Result<HoldLine, Corrupt> {
+    let resource = ResourceId(line.resource_id);
+    Ok(HoldLine {
+        scope: ScopeId(line.scope_id),
+        resource,
+        held: decode_amount(WHAT, &line.held, resource, decimals)?,
+        used: decode_amount(WHAT, &line.used, resource, decimals)?,
+    })
+}
+
 fn decode_hold(row: storage::HoldRow, decimals: Decimals<'_>) -> Result<Hold, Corrupt> {
-    let lines = row.lines.iter().map(|line| {
-        let resource = ResourceId(line.resource_id);
-        Ok(HoldLine {
-            scope: ScopeId(line.scope_id),
-            resource,
-            held: decode_amount(WHAT, &line.held, resource, decimals)?,
-            used: decode_amount(WHAT, &line.used, resource, decimals)?,
-        })
-    });
+    let lines = row.lines.iter().map(|line| decode_hold_line(line, decimals));
     Ok(Hold {
         id: row.hold_id,
         lines: lines.collect::<Result<_, Corrupt>>()?,

@@ -5,7 +5,7 @@ use quorate_codec::Corrupt;
 use quorate_codec::batch::{Decoded, Reader};
 use quorate_codec::event::Position;
 use quorate_codec::event::abridged::AbridgedEntry;
-use quorate_ledger::{Applying, Outcome, Stamp, State};
+use quorate_ledger::{Applying, Event, Outcome, Stamp, State};
 
 #[cfg(test)]
 thread_local! {
@@ -31,18 +31,35 @@ pub struct Decided {
 pub fn decide(
     state: &mut State,
     stamp: Stamp,
+    reader: Reader<'_>,
+    position: Position,
+) -> Result<Decided, Corrupt> {
+    decide_observed(state, stamp, reader, position, &|_| {})
+}
+
+/// As [`decide`], and passes all events to `observe`, a few at a time.
+pub(super) fn decide_observed(
+    state: &mut State,
+    stamp: Stamp,
     mut reader: Reader<'_>,
     position: Position,
+    observe: &(dyn Fn(&[Event]) + Sync),
 ) -> Result<Decided, Corrupt> {
     let count = reader.requests();
     let mut events = AbridgedEntry::new(count, position).with_hold_offset(state.epoch().hold_offset());
     // An entry without requests is made because something is due, which may be much.
-    let mut applying =
-        aside_if(count == 0, || Applying::begin(state, stamp, count, &mut |due| events.add_due(due)));
+    let mut applying = aside_if(count == 0, || {
+        Applying::begin(state, stamp, count, &mut |due| {
+            observe(due);
+            events.add_due(due);
+        })
+    });
     loop {
         let Decoded { requests, commands, .. } = reader.part();
         aside_if(requests.iter().any(|request| request.command.may_take_long()), || {
-            events.add(applying.decide(requests), requests, commands);
+            let decided = applying.decide(requests);
+            observe(decided);
+            events.add(decided, requests, commands);
         });
         if !reader.go_on()? {
             let outcomes = applying.outcomes();

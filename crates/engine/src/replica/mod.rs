@@ -45,7 +45,7 @@ mod write_behind;
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
 use quorate_base::long_work::{aside, wait_aside};
@@ -54,12 +54,12 @@ use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Reader;
 use quorate_codec::{batch, counted, event, keys, local};
 use quorate_ledger::rows::{Changes, RowKey};
-use quorate_ledger::{LogTime, Outcome, Revision, State};
+use quorate_ledger::{Event, LogTime, Outcome, Revision, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{Batch, Received, Snapshot, Space, StateStore, StoreError};
 use tokio::sync::watch;
 
-use self::decide::decide;
+use self::decide::decide_observed;
 use self::entry::{EntryBody, EntryId, LogPosition};
 use self::events::visit_blocks;
 use self::recent_events::{Fresh, FreshEvents};
@@ -97,6 +97,10 @@ pub enum Written {
     Gone,
 }
 
+/// Sees applied events under the lock of the state, so it must be quick and must not read the replica.
+#[doc(hidden)]
+pub type EventObserver = Box<dyn Fn(&[Event]) + Send + Sync>;
+
 /// What has been applied on this node; shared by the state machine, which alone writes, and
 /// everyone who reads.
 pub struct Replica {
@@ -126,10 +130,11 @@ pub struct Replica {
     rows: tokio::sync::RwLock<()>,
     /// Held by whoever makes a keyframe.
     keyframing: tokio::sync::Mutex<()>,
+    observer: OnceLock<EventObserver>,
     /// The clock of this node, which applying must not know of.
     #[cfg(feature = "planted-bugs")]
     #[doc(hidden)]
-    pub local_clock: std::sync::OnceLock<Arc<dyn quorate_base::clock::Clock>>,
+    pub local_clock: OnceLock<Arc<dyn quorate_base::clock::Clock>>,
 }
 
 impl Replica {
@@ -150,6 +155,7 @@ impl Replica {
             is_broken: AtomicBool::new(false),
             rows: tokio::sync::RwLock::new(()),
             keyframing: tokio::sync::Mutex::new(()),
+            observer: OnceLock::new(),
             #[cfg(feature = "planted-bugs")]
             local_clock: Default::default(),
         };
@@ -177,6 +183,12 @@ impl Replica {
     /// Tells of every step forward.
     pub fn progress(&self) -> watch::Receiver<Progress> {
         self.progress.subscribe()
+    }
+
+    /// Passes the events of later entries to an observer. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn observe_events(&self, observer: EventObserver) {
+        self.observer.get_or_init(|| observer);
     }
 
     /// Where received snapshots go.
@@ -382,7 +394,14 @@ impl Replica {
             let position = event::Position { term: id.term, index: id.index };
             // A part of it may have been decided then, of which no event is stored: no row of that must be.
             let broken = |_: &_| self.is_broken.store(true, Ordering::SeqCst);
-            let decided = self.or_stop(id, payload, || decide(&mut current.state, stamp, reader, position));
+            let observe = |events: &[Event]| {
+                if let Some(observer) = self.observer.get() {
+                    observer(events);
+                }
+            };
+            let decided = self.or_stop(id, payload, || {
+                decide_observed(&mut current.state, stamp, reader, position, &observe)
+            });
             let decided = decided.inspect_err(broken)?;
             outcomes = decided.outcomes;
             if let Some(block) = decided.block.map(Bytes::from) {

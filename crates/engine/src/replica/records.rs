@@ -39,6 +39,7 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::PriceEntry(..)
         | RowKey::Credit(..)
         | RowKey::Unsettled(_)
+        | RowKey::Pool(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }

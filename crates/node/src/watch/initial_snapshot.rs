@@ -34,6 +34,7 @@ enum Next {
     /// Scopes with their quotas, the next one last; and the next resource of that one, if a part ended within it.
     Scopes(Vec<ScopeId>, Option<ResourceId>),
     Holds(HoldId),
+    Waiters(HoldId),
     Done,
 }
 
@@ -99,6 +100,26 @@ impl Part {
         }
         None
     }
+
+    /// Adds the waiters from an id on. Returns the first for which there was no room.
+    fn add_waiters(&mut self, state: &State, from: HoldId, filter: &Filter) -> Option<HoldId> {
+        for waiter in state.waiters_from(from) {
+            if self.is_full() {
+                return Some(waiter.id);
+            }
+            self.looked_at += 1;
+            let is_wanted = waiter.lines.iter().any(|line| {
+                filter.wants_scope(&state.scope(line.scope).path)
+                    && filter.wants_resource(state.resource(line.resource).name.as_str())
+            });
+            if is_wanted {
+                let waiter = view::waiter(state, waiter);
+                self.count(&waiter);
+                self.snapshot.waiters.push(waiter);
+            }
+        }
+        None
+    }
 }
 
 impl InitialSnapshot {
@@ -140,6 +161,7 @@ impl InitialSnapshot {
                 self.next = if left.is_empty() { Next::Holds(0) } else { Next::Scopes(left, rest) };
             }
             Next::Holds(from) => {
+                self.next = state.waiters_from(0).next().map_or(Next::Done, |first| Next::Waiters(first.id));
                 for hold in state.holds_from(from) {
                     if part.is_full() {
                         self.next = Next::Holds(hold.id);
@@ -156,6 +178,9 @@ impl InitialSnapshot {
                         part.snapshot.holds.push(hold);
                     }
                 }
+            }
+            Next::Waiters(from) => {
+                self.next = part.add_waiters(&state, from, filter).map_or(Next::Done, Next::Waiters)
             }
             Next::Done => return Ok(None),
         }

@@ -123,6 +123,7 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
                 Command::CommitActual(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
                 Command::DeleteIdleScope(path) => shape(&Command::DeleteScope(quorate_ledger::command::DeleteScope {{ path: path.clone(), recursive: false }})),
                 Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
+                Command::ReserveShared(shared) => shape(&Command::Reserve(shared.reserve.clone())),
                 Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
         }} }}\n"
     )

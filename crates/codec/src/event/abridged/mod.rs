@@ -23,6 +23,8 @@
 //! | lines of a new hold | count, 0 for other events; then for each its index in the event's accounts, `held`, `used` |
 //! | body | its field of `Event`; for a new hold, without the id and the lines |
 //!
+//! A hold that is preemptible or has waited is stored like other events: with 0 lines, and its whole body.
+//!
 //! An account reference n > 0 is the n-th entry of the table. The reference 0 appends an entry, possibly for an account
 //! that already has one. It is followed by *bytes* of fields 1 to 4 of the account's `Touched`, its decimals, and
 //! `used`, `held` and `sequence` before the event. The cut offset is the position at which the path of the last account

@@ -7,7 +7,7 @@ use rust_decimal::Decimal;
 
 use super::{ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, WITH_HOLD_OFFSET};
 use crate::event::write::{Answered, Unwritten};
-use crate::event::{Position, write};
+use crate::event::{Position, timed, write};
 use crate::fields::Writer;
 
 /// About so many bytes a reservation takes, at an account that is not known yet.
@@ -191,17 +191,19 @@ impl Known {
 /// Whether such events come by the thousand. None of them may change what an account is called: names are told once.
 fn is_usual(body: &Body) -> bool {
     use Body::{Committed, Expired, Rejected, Released, Renewed, Reserved, Resized};
-    matches!(
-        body,
-        Reserved(_)
-            | Committed { .. }
-            | Released { .. }
-            | Expired { .. }
-            | Renewed { .. }
-            | Resized { .. }
-            | Body::Consumed(_)
-            | Rejected { .. }
-    )
+    timed::has_no_annotations(body)
+        && matches!(
+            body.plain(),
+            Reserved(_)
+                | Committed { .. }
+                | Released { .. }
+                | Expired { .. }
+                | Renewed { .. }
+                | Resized { .. }
+                | Body::Consumed(_)
+                | Body::Queue(_)
+                | Rejected { .. }
+        )
 }
 
 fn units(amount: Amount) -> Option<i64> {
