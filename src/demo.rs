@@ -9,6 +9,8 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 const ROOT: &str = "demo";
 
+const POOL: &str = "demo-pool";
+
 const GPUS: &str = "concurrent_gpus";
 const VCPUS: &str = "vcpus";
 const MEMORY: &str = "memory_gb";
@@ -42,6 +44,20 @@ const TEAMS: [Team; 8] = [
     Team { path: "platform/data", limits: [8, 384, 2_048], job: ("etl", [0, 16, 128]) },
 ];
 
+/// The teams of the pool, with their guarantees of GPUs.
+const GUARANTEES: [(&str, u32); 3] = [("training", 32), ("inference", 16), ("notebooks", 16)];
+
+/// Team, job, GPUs, and whether it is preemptible. The last two wait until the user releases a hold.
+const POOL_JOBS: [(&str, &str, u32, bool); 6] = [
+    ("training", "pretrain", 32, false),
+    ("training", "sweep", 12, true),
+    ("inference", "serve", 12, false),
+    ("notebooks", "explore", 4, false),
+    ("training", "ablation", 8, true),
+    ("inference", "batch-score", 8, true),
+];
+const POOL_WAIT_MS: u64 = 30 * 86_400_000;
+
 /// Between two jobs of the whole organization. With their lifetimes, a team runs about 17 at a time.
 const PAUSE: Duration = Duration::from_millis(250);
 const LIFETIME_MS: std::ops::Range<u64> = 10_000..80_000;
@@ -72,6 +88,14 @@ fn plan() -> v1::Plan {
         labels: Some(v1::Labels { labels: [("simulated".to_owned(), "true".to_owned())].into() }),
         ..scope(ROOT.to_owned(), [160, 2_400, 9_600])
     }];
+    let pooled = |path: String, guarantee: String| {
+        let mut gpus = quota(GPUS, GUARANTEES.iter().map(|(_, gpus)| gpus).sum());
+        gpus.policy.get_or_insert_default().guarantee = guarantee;
+        v1::PlannedScope { path, quotas: vec![gpus], ..Default::default() }
+    };
+    let labels = scopes[0].labels.clone();
+    scopes.push(v1::PlannedScope { labels, ..pooled(POOL.to_owned(), String::new()) });
+    scopes.extend(GUARANTEES.map(|(team, gpus)| pooled(format!("{POOL}/{team}"), gpus.to_string())));
     let below = DEPARTMENTS.into_iter().chain(TEAMS.iter().map(|team| (team.path, team.limits)));
     scopes.extend(below.map(|(path, limits)| scope(format!("{ROOT}/{path}"), limits)));
     for scope in &mut scopes {
@@ -115,6 +139,17 @@ fn service(team: &Team) -> v1::ReserveRequest {
     }
 }
 
+fn pool_job((team, job, gpus, preemptible): (&str, &str, u32, bool)) -> v1::ReserveRequest {
+    let (scope, resource) = (format!("{POOL}/{team}"), GPUS.to_owned());
+    v1::ReserveRequest {
+        lines: vec![v1::Line { scope, resource, amount: gpus.to_string(), ..Default::default() }],
+        job: job.to_owned(),
+        preemptible,
+        wait_ms: Some(POOL_WAIT_MS),
+        ..Default::default()
+    }
+}
+
 /// Simulates the schedulers of the organization.
 pub struct Demo {
     client: Client,
@@ -144,8 +179,8 @@ impl Demo {
                 reason: "Driver upgrade on this team's GPU nodes".to_owned(),
                 ..Default::default()
             };
-            for team in &TEAMS {
-                client.reserve(new_request_id(), service(team)).await?;
+            for request in TEAMS.iter().map(service).chain(POOL_JOBS.map(pool_job)) {
+                client.reserve(new_request_id(), request).await?;
             }
             client.lock_quota(new_request_id(), lock).await?;
         }

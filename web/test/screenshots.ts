@@ -50,12 +50,24 @@ try {
   const job = await card(page, "Recent denials").locator("article strong a").first().getAttribute("href");
 
   await visit("job", job?.slice(2) ?? "jobs");
+  await visit("pool", `quota/${quotas.find(({ share }) => share)?.id ?? ""}`);
   await visit("overview", "");
   await visit("scope", "tree?scope=demo");
   await visit("tree", "tree");
   await page.getByRole("button", { name: "Children of demo/" }).first().click();
   await shoot("tree");
-  for (const name of ["quotas", "cost", "bookings", "insight", "alerts", "rules", "events", "templates", "cluster"])
+  for (const name of [
+    "quotas",
+    "queue",
+    "cost",
+    "bookings",
+    "insight",
+    "alerts",
+    "rules",
+    "events",
+    "templates",
+    "cluster",
+  ])
     await visit(name, name);
   await initAuth(node);
   await visit("sign-in", "");

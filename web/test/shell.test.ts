@@ -126,6 +126,7 @@ scenario(
       "Tree",
       "Quotas",
       "Jobs",
+      "Queue",
       "Cost",
       "Bookings",
       "Insight",

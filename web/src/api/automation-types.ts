@@ -2,7 +2,7 @@
 import type { Amount, Policy, Time } from "./types";
 
 export type QuotaSource = "rule" | "clamped" | "blocked" | "manual";
-export type AlertKind = "utilization" | "budget" | "grace" | "denials" | "forecast" | "anomaly" | "balance";
+export type AlertKind = "utilization" | "budget" | "grace" | "denials" | "forecast" | "anomaly" | "balance" | "overdue";
 export type Severity = "info" | "warning" | "critical";
 
 /** The identity of a rule or an alert. */

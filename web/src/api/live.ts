@@ -99,7 +99,10 @@ function connect(): void {
   const scope = filter?.scope || home("view");
   if (!may("view", scope)) return connection.set("polling");
   const polling = performance.now() < pollingUntil;
-  const types = filter && !polling ? ["usage_updated", "quota_exceeded", "quota_changed", "bookmark"] : ["bookmark"];
+  const types =
+    filter && !polling
+      ? ["usage_updated", "quota_exceeded", "quota_changed", "queue_changed", "bookmark"]
+      : ["bookmark"];
   const url = apiUrl("/quotas/live") + queryString({ ...filter, scope, types, coalesce_ms: 500 });
   const current = new WebSocket(location.origin.replace(/^http/, "ws") + url, subprotocols());
   let second = -1;

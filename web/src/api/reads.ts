@@ -39,6 +39,11 @@ export const fullest = (filter: { scope: string; resource: string }) =>
 
 export const holds = (filter: { scope?: string; job?: string }) => pager<api.Hold>("/holds", "holds", filter);
 
+export const queue = (filter: api.QuotaName) => pager<api.Waiter>("/queue", "waiters", { ...filter });
+
+export const explainWaiter = (id: number, signal: AbortSignal) =>
+  read<api.ExplainWaiterResponse>(`/queue/${id}`, {}, signal);
+
 export const history = (of: api.QuotaName | { job: string }) =>
   pager<api.Event>("/history", "events", { ...of, newest_first: true });
 
@@ -102,10 +107,10 @@ export const usageHistory = ({ scope, resource }: api.QuotaName, spanMs: number,
 export const usageCsvPath = ({ scope, resource }: api.QuotaName, spanMs: number) =>
   usagePath(scope) + queryString({ resource, start: since(spanMs), format: "csv" });
 
-export const check = (lines: api.Line[], ttl_ms: number | undefined, signal: AbortSignal) =>
+export const check = ({ lines, ttl_ms, preemptible }: NonNullable<api.BatchCommand["reserve"]>, signal: AbortSignal) =>
   ask<api.CheckAllocationResponse>(
     "/allocations/check",
-    { lines: lines.map(({ scope, resource, amount }) => ({ scope, resource, amount })), ttl_ms },
+    { lines: lines.map(({ scope, resource, amount }) => ({ scope, resource, amount })), ttl_ms, preemptible },
     signal,
   );
 

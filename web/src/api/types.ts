@@ -17,10 +17,23 @@ export type Time = string;
 
 export type QuotaStatus = "active" | "locked" | "exceeded";
 export type Rule =
-  "hard_limit" | "burst_limit" | "burst_ended" | "soft_limit" | "period_limit" | "rate" | "booked" | "hidden" | "cap";
+  | "hard_limit"
+  | "burst_limit"
+  | "burst_ended"
+  | "soft_limit"
+  | "period_limit"
+  | "rate"
+  | "booked"
+  | "hidden"
+  | "cap"
+  | "guaranteed"
+  | "lending_limit"
+  | "earmarked";
 export type Enforcement = "enforce" | "warn" | "shadow" | "off";
 export type OnReduce = "refuse" | "freeze" | "drain";
-export type LiveType = "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark" | "cost_alert";
+export type LiveType =
+  "usage_updated" | "quota_exceeded" | "quota_changed" | "bookmark" | "cost_alert" | "queue_changed";
+export type Earmark = "claim" | "dependent_claim" | "head";
 
 export interface Scope {
   path: string;
@@ -60,6 +73,7 @@ export interface QuotaSummary {
   hidden_limit: boolean;
   utilization?: number;
   status?: QuotaStatus;
+  share?: Share;
 }
 
 export interface Quota {
@@ -90,6 +104,11 @@ export interface Quota {
   rate_refund: boolean;
   caps: string[];
   autoscale?: Autoscale;
+  guarantee?: Amount;
+  lend?: Amount;
+  weight?: string;
+  notice_ms?: number;
+  share?: Share;
   current_period?: CurrentPeriod;
   bucket?: TokenBucket;
   cap_windows: CapWindow[];
@@ -133,6 +152,19 @@ export interface Policy {
   rate_refund: boolean;
   caps: string[];
   autoscale?: Autoscale;
+  guarantee: Amount;
+  lend: Amount;
+  weight: string;
+  notice_ms?: number;
+}
+
+export interface Share {
+  guaranteed: Amount;
+  borrowed: Amount;
+  idle: Amount;
+  preemptible: Amount;
+  earmarked: Amount;
+  notice_ms: number;
 }
 
 export interface CurrentPeriod {
@@ -329,13 +361,31 @@ export interface HoldLine {
 
 export interface Hold {
   hold_id: number;
-  state?: "held" | "committed" | "released" | "expired";
+  state?: "held" | "committed" | "released" | "expired" | "waiting";
   lines: HoldLine[];
   created_at?: Time;
   expires_at?: Time;
   actor: string;
   job: string;
   consumer: string;
+  priority: number;
+  preemptible: boolean;
+  notice_ends_at?: Time;
+  overdue: boolean;
+  deadline?: Time;
+}
+
+export interface Waiter {
+  hold?: Hold;
+  position: number;
+  entitled: boolean;
+  earmark?: Earmark;
+}
+
+export interface ExplainWaiterResponse {
+  obstacle?: Rejection;
+  victims: Hold[];
+  victims_omitted: number;
 }
 
 export interface HolderSum {
@@ -394,7 +444,7 @@ export interface CheckAllocationResponse {
 }
 
 export interface BatchCommand {
-  reserve?: { lines: Line[]; job: string; consumer: string; ttl_ms?: number };
+  reserve?: { lines: Line[]; job: string; consumer: string; ttl_ms?: number; preemptible: boolean };
 }
 
 export interface HoldOrigin {
@@ -436,7 +486,27 @@ export interface Event {
   quota_transferred?: { amount: Amount };
   template_put?: { name: string; version: number };
   template_applied?: { path: string; template: string; version: number };
-  reserved?: { hold_id: number; lines: HoldLine[]; committed: boolean; forced: boolean; job: string };
+  reserved?: {
+    hold_id: number;
+    lines: HoldLine[];
+    committed: boolean;
+    forced: boolean;
+    job: string;
+    preemptible: boolean;
+    queued_at?: Time;
+  };
+  queued?: { hold_id: number; origin?: HoldOrigin; lines: HoldLine[] };
+  earmarked?: { hold_id: number; origin?: HoldOrigin; earmark?: Earmark };
+  dequeued?: {
+    hold_id: number;
+    origin?: HoldOrigin;
+    cause?: "cancelled" | "timed_out" | "rejected";
+    rejection?: Rejection;
+  };
+  preempted?: { hold_id: number; origin?: HoldOrigin; claimant_id: number; notice_ends_at?: Time };
+  preemption_overdue?: { hold_id: number; origin?: HoldOrigin };
+  queue_scanned?: { scope: string };
+  booking_extended?: { booking_id: number; end?: Time };
   committed?: { hold_id: number; origin?: HoldOrigin };
   released?: { hold_id: number; origin?: HoldOrigin };
   expired?: { hold_id: number; origin?: HoldOrigin };

@@ -11,6 +11,7 @@ import { EventsPage } from "../pages/EventsPage";
 import { InsightPage } from "../pages/insight/InsightPage";
 import { JobsPage } from "../pages/JobsPage";
 import { OverviewPage } from "../pages/overview/OverviewPage";
+import { QueuePage } from "../pages/QueuePage";
 import { QuotaPage } from "../pages/quota/QuotaPage";
 import { QuotasPage } from "../pages/QuotasPage";
 import { RulesPage } from "../pages/rules/RulesPage";
@@ -37,6 +38,7 @@ const PAGES: Page[] = [
   { path: "quota", component: QuotaPage, needs: "view", under: "quotas" },
   { path: "allowance", component: AllowancePage, needs: "check", menu: { title: "Allowance", icon: "bars", key: "a" } },
   { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
+  { path: "queue", component: QueuePage, needs: "view", menu: { title: "Queue", icon: "queue", key: "w" } },
   { path: "cost", component: CostPage, needs: "view", menu: { title: "Cost", icon: "cost", key: "m" } },
   { path: "bookings", component: BookingsPage, needs: "view", menu: { title: "Bookings", icon: "calendar", key: "b" } },
   { path: "insight", component: InsightPage, needs: "view", menu: { title: "Insight", icon: "trend", key: "i" } },

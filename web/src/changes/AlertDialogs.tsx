@@ -18,6 +18,7 @@ const KINDS = Object.entries({
   forecast: "Forecast to run out",
   anomaly: "Anomaly",
   balance: "Low credit balance",
+  overdue: "Overdue preemption",
 });
 const SEVERITIES = Object.keys(SEVERITY_TONES).map((name): [string, string] => [name, words(name)]);
 /** The kinds that have a window instead of percentages, with its default. */
@@ -43,7 +44,7 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
   const within = WINDOWS[text("kind")];
   const counts = text("kind") === "denials";
   const isBalance = text("kind") === "balance";
-  const byPercent = !within && !isBalance;
+  const byPercent = !within && !isBalance && text("kind") !== "overdue";
   // The node refuses a field that the kind does not use.
   const change = putAlert({
     ...body("scope", "name", "kind", "resource", "message"),
@@ -77,7 +78,8 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
       {!byPercent ? (
         <div class="fields">
           {counts && field("count", "Count", "1")}
-          {within ? field("within", "Within", within) : field("count", "Below", "1")}
+          {within && field("within", "Within", within)}
+          {isBalance && field("count", "Below", "1")}
           {select("severity", "Severity", SEVERITIES)}
         </div>
       ) : (

@@ -7,7 +7,7 @@ import { Meter } from "../components/Meter";
 import { Notice } from "../components/States";
 import { summarize } from "../hooks/useLive";
 import { amount, duration, obtainable, words } from "../lib/format";
-import { settings } from "../lib/policy";
+import { notice as noticeText, settings } from "../lib/policy";
 import { ChangeDialog } from "./ChangeDialog";
 import { useBase } from "./useBase";
 
@@ -17,6 +17,10 @@ const fieldsOf = (quota: Quota) => ({
   grace: duration(quota.grace_ms),
   burst: quota.burst ?? "",
   max_burst: duration(quota.max_burst_ms),
+  guarantee: quota.guarantee ?? "",
+  lend: quota.lend ?? "",
+  weight: quota.weight ?? "",
+  notice: noticeText(quota.notice_ms),
 });
 type Name = keyof ReturnType<typeof fieldsOf>;
 
@@ -64,6 +68,14 @@ export function LimitDialog({ quota }: { quota: Quota }) {
         {field("burst", "Burst", "none")}
         {field("max_burst", "Longest burst", "such as 5m")}
       </div>
+      {base.kind === "capacity" && (
+        <div class="fields">
+          {field("guarantee", "Guarantee", "none")}
+          {field("lend", "Lending limit", "all")}
+          {field("weight", "Weight", "1")}
+          {field("notice", "Notice", "inherited")}
+        </div>
+      )}
     </ChangeDialog>
   );
 }

@@ -3,9 +3,15 @@ import { may } from "../auth/rights";
 import { ReleaseDialog } from "../changes/ReleaseDialog";
 import { describeLine } from "../events/kinds";
 import { openDialog } from "./Dialog";
-import { Table } from "./Layout";
+import { Badge, Table } from "./Layout";
 import { HoldLink, JobLink } from "./Links";
 import { Ago, In } from "./Time";
+
+export function Preemption({ hold }: { hold: Hold }) {
+  if (hold.overdue) return <Badge tone="danger">Overdue</Badge>;
+  if (hold.notice_ends_at) return <Badge tone="warning">Preempted</Badge>;
+  return hold.preemptible ? <Badge>Preemptible</Badge> : null;
+}
 
 export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?: (line: HoldLine) => boolean }) {
   return (
@@ -13,7 +19,7 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
       {holds.map((hold) => (
         <tr key={hold.hold_id}>
           <td>
-            <HoldLink id={hold.hold_id} />
+            <HoldLink id={hold.hold_id} /> <Preemption hold={hold} />
           </td>
           <td class="name">
             {hold.job && <JobLink job={hold.job} />}
@@ -29,7 +35,14 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
           <td class="muted">
             <Ago time={hold.created_at} />
           </td>
-          <td class="muted">{hold.expires_at ? <In time={hold.expires_at} /> : "never"}</td>
+          <td class="muted">
+            {hold.expires_at ? <In time={hold.expires_at} /> : !hold.notice_ends_at && "never"}
+            {hold.notice_ends_at && (
+              <div>
+                notice {hold.overdue ? "ended" : "ends"} <In time={hold.notice_ends_at} />
+              </div>
+            )}
+          </td>
           <td class="number">
             {hold.lines.every(({ scope }) => may("settle", scope)) && (
               <button

@@ -47,10 +47,7 @@ export function Recheck({ event }: { event: Event }) {
   const mayCheck = request?.lines.every(({ scope }) => may("check", scope));
   const { data, error } = useQuery(
     event.revision,
-    async (signal) =>
-      request && mayCheck && others.length === 0 && isDenial(event)
-        ? check(request.lines, request.ttl_ms, signal)
-        : null,
+    async (signal) => (request && mayCheck && others.length === 0 && isDenial(event) ? check(request, signal) : null),
     { everyMs: 3000 },
   );
   if (!data || error) return null;

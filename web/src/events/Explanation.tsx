@@ -15,6 +15,18 @@ const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
   cap: ["cap"],
   rate: ["rate's burst", "Used stands for the tokens that were missing from its bucket."],
   booked: ["limit", "Bookings need the room while the hold would live."],
+  guaranteed: ["firm room", "The rest is guaranteed to others."],
+  lending_limit: ["room", "The rest is guaranteed to others, who do not lend it."],
+  earmarked: ["room", "The rest is earmarked for a waiter."],
+};
+
+/** Above the person's subtree, a guarantee is named without its figures. */
+const isHidden = ({ rule, shortfall }: Blocking) => rule === "hidden" || (rule === "guaranteed" && !Number(shortfall));
+
+const POOL_RULES: Partial<Record<Rule, string>> = {
+  guaranteed: " (guaranteed to others)",
+  lending_limit: " (not lent)",
+  earmarked: " (earmarked for a waiter)",
 };
 
 /** Why a command was rejected, with everything that stood in its way. */
@@ -25,6 +37,9 @@ export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time
         {rejection.denied.blocking.map((blocking, index) => (
           <Blocked key={index} blocking={blocking} at={at} />
         ))}
+        {rejection.denied.blocking.every(({ rule }) => rule === "guaranteed") && (
+          <p>A preemptible request would have fitted.</p>
+        )}
       </>
     );
   }
@@ -44,7 +59,7 @@ export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time
 }
 
 function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
-  if (blocking.rule === "hidden") return <Hidden blocking={blocking} at={at} />;
+  if (blocking.rule === "hidden" || isHidden(blocking)) return <Hidden blocking={blocking} at={at} />;
   const [rule, why] = RULES[blocking.rule ?? "hard_limit"];
   const [used, held, requested, limit] = [
     Number(blocking.used),
@@ -89,14 +104,14 @@ function Hidden({ blocking, at }: { blocking: Blocking; at?: Time }) {
   );
 }
 
-function Outlook({ blocking: { fits_at, waiting_can_help }, at }: { blocking: Blocking; at?: Time }) {
+function Outlook({ blocking: { rule, fits_at, waiting_can_help }, at }: { blocking: Blocking; at?: Time }) {
   useStore(seconds);
   if (!fits_at)
     return (
       <>
         {waiting_can_help
           ? "It fits once enough is released."
-          : "Waiting cannot help: raise the limit or ask for less."}
+          : `Waiting cannot help: raise the ${rule === "guaranteed" ? "guarantee" : "limit"} or ask for less.`}
       </>
     );
   if (!at || Date.parse(fits_at) > now())
@@ -112,8 +127,9 @@ function Outlook({ blocking: { fits_at, waiting_can_help }, at }: { blocking: Bl
 export function briefly(rejection: Rejection): string {
   const name = (quota: QuotaName | undefined) => `${quota?.scope ?? ""} ${quota?.resource ?? ""}`;
   const { denied, locked, malformed, ttl_too_long: ttl } = rejection;
-  const lack = ({ rule, shortfall }: Blocking) =>
-    rule === "hidden" ? "without room" : `short by ${amount(shortfall)}`;
+  const lack = (blocking: Blocking) =>
+    (isHidden(blocking) ? "without room" : `short by ${amount(blocking.shortfall)}`) +
+    (POOL_RULES[blocking.rule ?? "hard_limit"] ?? "");
   if (denied) return denied.blocking.map((blocking) => `${name(blocking)} ${lack(blocking)}`).join("; ");
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
   if (rejection.unbookable)

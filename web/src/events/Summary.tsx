@@ -8,6 +8,7 @@ import { describeAccess } from "./access";
 import { describeAutomation } from "./automation";
 import { briefly } from "./Explanation";
 import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
+import { describeQueueChange } from "./queue";
 
 /** What an event did, in one line. */
 export function Summary({ event }: { event: Event }) {
@@ -21,7 +22,7 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   if (event.reserved) {
-    const { hold_id, job, lines, forced } = event.reserved;
+    const { hold_id, job, lines, forced, preemptible, queued_at } = event.reserved;
     const scopes = [...new Set(lines.map(({ scope }) => scope))].join(", ");
     return (
       <>
@@ -29,6 +30,8 @@ export function Summary({ event }: { event: Event }) {
         <span class="muted">
           at {scopes}
           {forced && ", forced"}
+          {preemptible && ", preemptible"}
+          {queued_at && ", from the queue"}
         </span>
       </>
     );
@@ -52,6 +55,13 @@ export function Summary({ event }: { event: Event }) {
       </>
     );
   }
+  const queued = event.queued ?? event.earmarked ?? event.dequeued ?? event.preempted ?? event.preemption_overdue;
+  if (queued)
+    return (
+      <>
+        <Owner id={queued.hold_id} job={queued.origin?.job} />: {describeQueueChange(event)}
+      </>
+    );
 
   const scope = event.scope_created ?? event.scope_updated;
   if (scope) return <ScopeLink scope={scope.path} />;
@@ -110,6 +120,8 @@ function subjectOf(event: Event): string | undefined {
   if (event.access_changed) return describeAccess(event.access_changed);
   const price = event.price_set ?? event.price_listed;
   if (price) return `${describePrice(price, Boolean(event.price_listed))} in ${price.scope || "every tree"}`;
+  if (event.booking_extended?.end)
+    return `booking ${event.booking_extended.booking_id}, until ${dateTime(event.booking_extended.end)}`;
   if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
   if (event.resource_updated) return `${event.resource_updated.resource}: ${event.resource_updated.decimals} decimals`;
   if (event.operation_recorded) {
@@ -119,6 +131,7 @@ function subjectOf(event: Event): string | undefined {
   if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;
   if (event.cluster_upgraded) return `to version ${event.cluster_upgraded.version}`;
   return (
+    event.queue_scanned?.scope ??
     event.scope_deleted?.path ??
     event.resource_registered?.resource?.name ??
     event.resource_deleted?.resource ??

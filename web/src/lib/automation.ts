@@ -34,6 +34,7 @@ export function describeCondition(alert: Alert): string {
     denials: `${severity} at ${plural(alert.count, "denial")} in ${within}`,
     forecast: `${severity} when forecast to run out within ${within}`,
     balance: `${severity} when a credit balance is below ${count(alert.count)}`,
+    overdue: `${severity} when a preempted hold is overdue`,
     anomaly: `${severity} at an anomaly in the last ${within}`,
   }[alert.kind ?? "utilization"];
   return alert.resource ? `${alert.resource}: ${condition}` : condition;

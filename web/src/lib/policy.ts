@@ -1,12 +1,19 @@
 import type { Policy } from "../api/types";
 import { amount, duration } from "./format";
 
+/** Unlike other durations, a notice of 0 is set. */
+export const notice = (ms: number | undefined) => (ms === 0 ? "0s" : duration(ms));
+
 /** The settings of a policy by name; "" is not set. A quota has the same fields. */
 export function settings(policy: Partial<Policy>): [name: string, value: string][] {
   const optional = (value: string | undefined) => (value ? amount(value) : "");
   const auto = policy.autoscale;
   return [
     ["limit", optional(policy.limit)],
+    ["guarantee", optional(policy.guarantee)],
+    ["lending limit", optional(policy.lend)],
+    ["weight", optional(policy.weight)],
+    ["notice", notice(policy.notice_ms)],
     ["autoscale", auto ? `${amount(auto.min)} to ${amount(auto.max)}${auto.shadow ? " in shadow" : ""}` : ""],
     ["scales up", auto ? `after ${duration(auto.for_ms)} at ${auto.up_percent}%` : ""],
     ["scales down", auto ? `after ${duration(auto.for_ms)} below ${auto.down_percent}%` : ""],

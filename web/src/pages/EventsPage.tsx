@@ -15,6 +15,10 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
   ["rejected", { title: "All rejections", kinds: ["rejected"] }],
   ["holds", { title: "Holds", kinds: ["reserved", "committed", "released", "expired", "renewed", "resized"] }],
   [
+    "queue",
+    { title: "Queue and preemptions", kinds: ["queued", "earmarked", "dequeued", "preempted", "preemption_overdue"] },
+  ],
+  [
     "policy",
     {
       title: "Policy changes",

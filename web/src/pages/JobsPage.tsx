@@ -1,6 +1,6 @@
 import { history, holds } from "../api/reads";
 import type { Event } from "../api/types";
-import { param } from "../app/router";
+import { href, param } from "../app/router";
 import { maySomewhere } from "../auth/rights";
 import { filteredScope, SubtreePicker } from "../components/Fields";
 import { HoldTable } from "../components/HoldTable";
@@ -67,12 +67,22 @@ function Job({ job }: { job: string }) {
   const events = useList(job, history({ job }), 20);
   const denied = denials.data?.events[0];
   const granted = events.data?.items.find((event) => event.reserved);
+  const queued = events.data?.items.find((event) => event.queued);
+  const isWaiting =
+    queued &&
+    !events.data?.items.some((event) => (event.reserved ?? event.dequeued)?.hold_id === queued.queued?.hold_id);
   // Its grant may lie beyond the history that is loaded, and a recheck would then count its own hold against it.
   const searched =
     events.data && (!events.data.more || (events.data.items.at(-1)?.revision ?? 0) < (denied?.revision ?? 0));
   return (
     <>
-      {granted && granted.revision > (denied?.revision ?? 0) ? (
+      {isWaiting ? (
+        <Notice tone="info">
+          <strong>It is waiting.</strong> It joined{" "}
+          <a href={href("queue", { scope: queued.queued?.lines[0]?.scope })}>the queue</a>{" "}
+          <Ago time={queued.log_time} />.
+        </Notice>
+      ) : granted && granted.revision > (denied?.revision ?? 0) ? (
         <Notice tone="ok">
           <strong>Its latest request was granted</strong> <Ago time={granted.log_time} />.
         </Notice>

@@ -8,6 +8,7 @@ import { openDialog } from "../../components/Dialog";
 import { Badge, PageHeader, Stat } from "../../components/Layout";
 import { Breadcrumbs } from "../../components/Links";
 import { Bar, StatusBadge } from "../../components/Meter";
+import { Queue } from "../../components/Queue";
 import { Loaded, Notice } from "../../components/States";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
@@ -18,11 +19,12 @@ import { Clocks } from "./Clocks";
 import { Credits } from "./Credits";
 import { OverTime } from "./OverTime";
 import { History, Holders, Holds, LimitsAbove, PolicyCard, RecentDenials } from "./panels";
+import { Pool } from "./Pool";
 import { UsageCard } from "./UsageCard";
 
 export function QuotaPage({ route }: { route: Route }) {
   const query = useQuery(route.argument, (signal) => readQuota(route.argument, signal), {
-    on: ["quota_changed", "usage_updated"],
+    on: ["quota_changed", "usage_updated", "queue_changed"],
   });
   useFollow(query.data?.scope, query.data?.resource);
   return (
@@ -99,6 +101,8 @@ function Details({ quota }: { quota: Quota }) {
           unit={usage.limit && quota.unit}
         />
       </div>
+      {quota.share && <Pool quota={quota} share={quota.share} />}
+      <Queue filter={name} hideEmpty={!quota.share} />
       <div class="columns uneven">
         <div class="stack">
           <BurnDown quota={quota} />

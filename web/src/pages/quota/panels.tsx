@@ -114,7 +114,7 @@ export function Holds({ name }: Props) {
   const counted = (line: HoldLine) => line.resource === name.resource && isWithin(line.scope, name.scope);
   const list = useList(name, holds({ scope: name.scope }), 10, {
     keep: (hold) => hold.lines.some(counted),
-    on: ["usage_updated"],
+    on: ["usage_updated", "queue_changed"],
   });
   return (
     <Card title="Holds" aside={<span class="muted">Oldest first</span>}>

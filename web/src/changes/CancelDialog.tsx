@@ -1,0 +1,26 @@
+import { releaseHold } from "../api/commands";
+import type { ChangeResponse, Hold } from "../api/types";
+import { ChangeDialog } from "./ChangeDialog";
+import { showEffects } from "./Effects";
+
+/** The same command would release a waiter that was granted meanwhile, so that case needs a new preview. */
+const cancels = ({ would_write }: ChangeResponse) => !would_write.some((event) => event.released);
+
+export function CancelDialog({ hold }: { hold: Hold }) {
+  return (
+    <ChangeDialog
+      title={`Cancel waiter ${hold.hold_id}`}
+      confirm="Remove from the queue"
+      done={`Hold ${hold.hold_id} no longer waits.`}
+      destructive
+      change={releaseHold(hold.hold_id)}
+      effect={cancels}
+      preview={showEffects}
+    >
+      <p>
+        {hold.job ? <strong>{hold.job}</strong> : "The request"} loses its place. Holds that were preempted for it stay
+        preempted.
+      </p>
+    </ChangeDialog>
+  );
+}

@@ -1,0 +1,84 @@
+import { explainWaiter, queue } from "../api/reads";
+import type { Hold, QuotaName, Waiter } from "../api/types";
+import { may } from "../auth/rights";
+import { CancelDialog } from "../changes/CancelDialog";
+import { briefly } from "../events/Explanation";
+import { EARMARKS } from "../events/queue";
+import { useList } from "../hooks/useList";
+import { useQuery } from "../hooks/useQuery";
+import { amount, count, plural, words } from "../lib/format";
+import { openDialog } from "./Dialog";
+import { Preemption } from "./HoldTable";
+import { Badge, Card, Table } from "./Layout";
+import { HoldLink, JobLink, QuotaLink } from "./Links";
+import { List } from "./States";
+import { Ago, In } from "./Time";
+
+export function Queue({ filter, hideEmpty }: { filter: QuotaName; hideEmpty?: boolean }) {
+  const list = useList(filter, queue(filter), 10, { on: ["queue_changed"] });
+  if (hideEmpty && !list.data?.items.length) return null;
+  return (
+    <Card title="Waiters">
+      <List query={list} empty="No request is waiting.">
+        {(items) => (
+          <Table columns={[">Position", "Job", "Asks for", "Waits for", "Since", ""]}>
+            {items.map((waiter) => waiter.hold && <Row key={waiter.hold.hold_id} waiter={waiter} hold={waiter.hold} />)}
+          </Table>
+        )}
+      </List>
+    </Card>
+  );
+}
+
+function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
+  return (
+    <tr>
+      <td class="number">{count(waiter.position)}</td>
+      <td class="clipped" title={hold.job}>
+        {hold.job && <JobLink job={hold.job} />}
+        <div class="muted">
+          <HoldLink id={hold.hold_id} />
+        </div>
+      </td>
+      <td>
+        {hold.lines.map((line) => (
+          <div key={`${line.scope}:${line.resource}`}>
+            {amount(line.held)} of <QuotaLink quota={line} />
+          </div>
+        ))}
+        {waiter.entitled && <Badge tone="ok">Entitled</Badge>} <Preemption hold={hold} />{" "}
+        {hold.priority !== 0 && <Badge>Priority {hold.priority}</Badge>}
+      </td>
+      <td class="wide">
+        <Obstacle id={hold.hold_id} />
+        {waiter.earmark && <div class="muted">{words(EARMARKS[waiter.earmark])}</div>}
+      </td>
+      <td class="muted">
+        <Ago time={hold.created_at} />
+        <div>
+          times out <In time={hold.deadline} />
+        </div>
+      </td>
+      <td class="number">
+        {hold.lines.every(({ scope }) => may("settle", scope)) && (
+          <button
+            type="button"
+            class="small"
+            aria-label={`Cancel waiter ${hold.hold_id}`}
+            onClick={() => openDialog(<CancelDialog hold={hold} />)}
+          >
+            Cancel
+          </button>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function Obstacle({ id }: { id: number }) {
+  const { data, error } = useQuery(id, (signal) => explainWaiter(id, signal));
+  if (error || !data) return <span class="muted">{error?.message ?? "…"}</span>;
+  const victims = data.victims.length + data.victims_omitted;
+  if (victims > 0) return <>The end of {plural(victims, "preempted hold")}</>;
+  return <>{data.obstacle ? briefly(data.obstacle) : "Its turn"}</>;
+}

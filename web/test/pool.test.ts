@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { createKey, initAuth, signIn } from "./support/auth";
+import { button, card, confirm, field, link, sees } from "./support/browser";
+import { quotaPage, readQuota } from "./support/ledger";
+import type { Node } from "./support/node";
+import { scenario } from "./support/scenario";
+
+/** A waiter may leave between the read of the queue and that of its obstacle. */
+const expected = /status of 4.*\/queue\/\d+/;
+
+async function pool(node: Node): Promise<void> {
+  const policies = {
+    pool: { limit: "16", notice: "1h" },
+    "pool/a": { limit: "inherit", guarantee: "8" },
+    "pool/b": { limit: "12", guarantee: "8", lend: "6", weight: "2.5", notice: "0s" },
+  };
+  const scopes = Object.entries(policies).map(([path, policy]) => ({ path, quotas: [{ resource: "vcpus", policy }] }));
+  await node.call("POST", "/plans/apply", { plan: { scopes } });
+}
+
+async function reserve(node: Node, scope: string, amount: string, terms: object, status?: number): Promise<number> {
+  const body = { lines: [{ scope, resource: "vcpus", amount }], ...terms };
+  return (await node.call<{ hold_id: number }>("POST", "/holds", body, { status })).hold_id;
+}
+
+scenario("a pool shows its shares, its queue and a reclaim", { expected }, async (page, node) => {
+  await pool(node);
+  await reserve(node, "pool/a", "12", {}, 429);
+  await reserve(node, "pool/a", "15", { preemptible: true }, 429);
+  const sweep = await reserve(node, "pool/a", "12", { job: "sweep", preemptible: true });
+  await page.goto(quotaPage("pool"));
+  await sees(card(page, "Pool"), "pool/b", "Notice 1h");
+  const rows = await card(page, "Pool").locator("tbody tr").allInnerTexts();
+  assert.deepEqual(
+    rows.map((row) => row.trim().replace(/\s+/g, " ")),
+    ["pool 16 0 4 12 0", "pool/a 8 4 0 12 0", "pool/b 8 0 8 0 0"],
+  );
+  await sees(card(page, "Holds"), /Preemptible\s*sweep/);
+  await sees(
+    card(page, "Recent denials"),
+    "firm room of 8",
+    "A preemptible request would have fitted",
+    "who do not lend it",
+  );
+
+  const later = await reserve(node, "pool/a", "10", { job: "later", preemptible: true, priority: -1, wait: "1h" });
+  const serve = await reserve(node, "pool/b", "8", { job: "serve", wait: "1h" });
+  await sees(card(page, "Holds"), /Preempted\s*sweep.*notice ends in/);
+  await sees(
+    card(page, "Waiters").getByRole("row"),
+    /^1serve.*8 of pool\/b.*Entitled.*The end of 1 preempted hold.*times out in/,
+    /^2later.*Priority -1.*pool vcpus short by 6/,
+  );
+
+  await link(card(page, "Waiters"), "later").click();
+  await link(page, "the queue").click();
+  await button(page, `Cancel waiter ${later}`).click();
+  await sees(card(page, "Preview"), "cancelled");
+  await confirm(page, "Remove from the queue");
+  await sees(card(page, "Waiters"), "No request is waiting");
+
+  await node.call("POST", `/holds/${sweep}/release`, {});
+  await page.goto("/#/events?kind=queue");
+  await sees(
+    page.getByRole("row"),
+    /Queued.*waits for 8 vcpus at pool\/b/,
+    `must make room for hold ${serve} by`,
+    /Earmarked.*the room of its victims/,
+    /Dequeued.*later.*cancelled/,
+  );
+  await page.goto("/#/jobs?name=serve");
+  await sees(page.getByRole("main"), "Its latest request was granted", "from the queue");
+});
+
+scenario("an edit keeps the sharing fields that it does not change", {}, async (page, node) => {
+  await pool(node);
+  await page.goto(quotaPage("pool/b"));
+  await sees(card(page, "Policy"), /Guarantee\s*8\s*Lending limit\s*6\s*Weight\s*2.5\s*Notice\s*0s/);
+  const edit = async (label: string, value: string) => {
+    await button(page, "Change limit").click();
+    await field(page, label).fill(value);
+    await confirm(page, "Apply");
+    const quota = await readQuota(node, "pool/b");
+    await sees(card(page, "Policy"), `Version ${quota.version}`);
+    return [quota.limit, quota.guarantee, quota.lend, quota.weight, quota.notice_ms];
+  };
+  assert.deepEqual(await edit("Limit", "14"), ["14", "8", "6", "2.5", 0]);
+  assert.deepEqual(await edit("Guarantee", "7"), ["14", "7", "6", "2.5", 0]);
+  assert.deepEqual(await edit("Notice", ""), ["14", "7", "6", "2.5", undefined]);
+});
+
+scenario("an overdue hold is marked, and can be alerted on", {}, async (page, node) => {
+  await pool(node);
+  await reserve(node, "pool/b", "12", { job: "stuck", preemptible: true, confirm_release: true });
+  await reserve(node, "pool/a", "8", { wait: "1h" });
+  await page.goto("/#/jobs?name=stuck");
+  await sees(card(page, "Holds"), /Overdue.*notice ended/);
+  await sees(card(page, "History"), "not released by the end of its notice");
+  await page.goto("/#/alerts?scope=pool");
+  await button(page, "New alert").click();
+  await field(page.getByRole("dialog"), "Name").fill("stuck");
+  await field(page.getByRole("dialog"), "Kind").selectOption("overdue");
+  await confirm(page, "Save");
+  await sees(page.getByRole("main"), "warning when a preempted hold is overdue");
+});
+
+scenario(
+  "a tenant sees its waiter, without the figures of the pool",
+  { expected: /status of 401/ },
+  async (page, node) => {
+    await pool(node);
+    await reserve(node, "pool/a", "8", {});
+    await reserve(node, "pool/a", "1", { wait: "1h" });
+    await initAuth(node);
+    const token = await createKey(node, "ada", "viewer", "pool/a");
+    await page.goto("/#/queue");
+    await signIn(page, token);
+    await sees(card(page, "Waiters"), "without room (guaranteed to others)");
+    assert.equal(await card(page, "Waiters").getByRole("button").count(), 0);
+  },
+);
