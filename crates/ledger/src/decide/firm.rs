@@ -8,7 +8,6 @@ use super::shared::overrun;
 use super::{Context, Rejection, State};
 use crate::booking::Booking;
 use crate::booking::timeline::{Jump, Place};
-use crate::calendar::Window;
 use crate::event::Overrun;
 use crate::hold::HoldLine;
 use crate::rejection::Rule;
@@ -42,11 +41,8 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<
     intrusions(cx, &loads, jumps, step.before)
 }
 
-pub(super) fn check_booking(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Result<(), Rejection> {
-    let jumps = demand.iter().flat_map(|&(place, units)| {
-        windows.iter().flat_map(move |window| [(place, window.start, units), (place, window.end, -units)])
-    });
-    let found = intrusions(cx, &Loads::new(cx.state, View::Firm), jumps.collect(), None);
+pub(super) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
+    let found = intrusions(cx, &Loads::new(cx.state, View::Firm), jumps, None);
     let Some(Overrun { blocking, .. }) = found.first() else { return Ok(()) };
     let problem = format!(
         "a booking is firm, and this one would take {} guaranteed to others; book less, or another time",

@@ -27,11 +27,13 @@ pub(crate) enum View {
     Preemptible,
     /// The sum of the earmarks of claimants.
     Earmarked,
+    /// The sum of overdue victims.
+    Overdue,
 }
 
-use View::{Claimed, Current, Earmarked, Firm, Kept, Preemptible, Projected, Promised};
+use View::{Claimed, Current, Earmarked, Firm, Kept, Overdue, Preemptible, Projected, Promised};
 
-const VIEWS: [View; 8] = [Promised, Kept, Firm, Current, Claimed, Projected, Preemptible, Earmarked];
+const VIEWS: [View; 9] = [Promised, Kept, Firm, Current, Claimed, Projected, Preemptible, Earmarked, Overdue];
 
 type Sums = [i128; VIEWS.len()];
 
@@ -40,7 +42,7 @@ impl View {
         match self {
             Promised | Firm => sharing.guaranteed(),
             Kept | Current | Claimed | Projected => sharing.kept(),
-            Preemptible | Earmarked => 0,
+            Preemptible | Earmarked | Overdue => 0,
         }
     }
 

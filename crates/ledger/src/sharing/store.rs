@@ -234,7 +234,8 @@ impl State {
         for (place, units) in self.demand(&hold.lines) {
             let units = if is_in { units } else { -units };
             self.adjust_load(place, View::Firm, -units);
-            if terms.notice.is_some() {
+            if let Some(notice) = terms.notice {
+                self.adjust_load(place, View::Overdue, i128::from(notice.is_overdue) * units);
                 self.adjust_load(place, View::Projected, -units);
             } else {
                 self.adjust_load(place, View::Preemptible, units);
@@ -412,7 +413,9 @@ impl State {
                     && !self.pool.scanned.contains(&(root, queue.hold));
                 (!is_behind).then_some(root)
             }
-            Body::BookingCreated { lines, .. } | Body::BookingEnded { lines, .. } => Some(lines[0].scope),
+            Body::BookingCreated { lines, .. }
+            | Body::BookingExtended { lines, .. }
+            | Body::BookingEnded { lines, .. } => Some(lines[0].scope),
             Body::ScopeMoved { scope, .. } => Some(*scope),
             Body::ScopeDeleted { path, .. } => self.trees.get(path.tree()).copied(),
             // A shorter hold may leave room beside a booking.
