@@ -6,6 +6,7 @@ use crate::apply::{carry_out, happened_as};
 use crate::automation::{AutomationEvent, Reactor, Source, auto_create};
 use crate::decide::{Context, Decision};
 use crate::outcome::Verdict;
+use crate::sharing::Scheduler;
 use crate::sweep::{settle_first, sweep};
 use crate::{
     Body, Cause, Command, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId, ScopeId, State,
@@ -17,6 +18,7 @@ pub(super) struct Fork {
     pub(super) state: State,
     pub(super) now: LogTime,
     reactor: Reactor,
+    scheduler: Scheduler,
     /// The events since the last `react`; the reactor has seen the first `followed`.
     events: Vec<Event>,
     followed: usize,
@@ -28,6 +30,7 @@ impl Fork {
         let mut state = state.clone();
         state.globals.roles = None;
         Self {
+            scheduler: Scheduler::new(&mut state),
             state,
             now: 0,
             reactor: Reactor::for_preview(),
@@ -40,15 +43,18 @@ impl Fork {
     /// Does what is due at the start of a log entry.
     pub(super) fn advance(&mut self, time: LogTime) {
         self.now = time.max(self.now).max(self.state.time());
+        self.scheduler = Scheduler::new(&mut self.state);
         sweep(&mut self.state, self.now, None, &mut Vec::new(), &mut Vec::clear);
         self.reactor = Reactor::begin(&mut self.state, self.now, &mut self.events);
+        self.scheduler.begin(&mut self.state, self.now, &mut self.events);
         self.followed = self.events.len();
     }
 
-    /// Lets rules and autoscaling follow the events since the last call.
-    pub(super) fn react(&mut self, actual: &State) {
+    /// Lets rules, autoscaling and the queues follow the events since the last call. Returns all of those events.
+    pub(super) fn react(&mut self, actual: &State) -> Vec<Event> {
         self.reactor.follow(&mut self.state, self.now, &mut self.events, self.followed);
-        for event in std::mem::take(&mut self.events) {
+        let mut events = std::mem::take(&mut self.events);
+        for event in &events {
             if let Body::Automation(automation) = &event.body
                 && let AutomationEvent::RuleApplied(applied) = &**automation
             {
@@ -57,9 +63,11 @@ impl Fork {
                 }
             }
         }
-        self.events.clear();
+        events.append(&mut self.events);
+        self.scheduler.follow(&mut self.state, self.now, &mut events);
         self.followed = 0;
         self.state.changed.clear();
+        events
     }
 
     /// Sets what a rule could not, unless it could not in fact either: the plan's limits hold whatever is in use.

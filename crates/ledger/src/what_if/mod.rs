@@ -9,6 +9,7 @@
 //! | `overlay` | the plan: which quotas it pins, and imposing them |
 //! | `changes` | recorded changes of configuration |
 //! | `requests` | recorded requests for quota |
+//! | `queue` | requests that wait, and holds that are preempted |
 //! | `report` | the differences |
 //!
 //! Knows nothing of where events come from, or of how long a replay may take.
@@ -16,15 +17,17 @@
 mod changes;
 mod fork;
 mod overlay;
+mod queue;
 mod report;
 mod requests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::fork::Fork;
 pub use self::overlay::Overlay;
+use self::queue::Wait;
 pub use self::report::Report;
-use super::{Body, Command, Event, LogTime, Request, State};
+use super::{Body, Command, Event, HoldId, LogTime, Request, State};
 
 /// A leader ticks a little after a deadline. One that is so near to the next recorded entry waits for that entry.
 const TICK_SLACK_MS: u64 = 1_000;
@@ -41,6 +44,10 @@ pub struct Replay {
     /// The fork's id of each hold, booking, schedule and loan of the window; `None` if it refused to make it. Older
     /// ones have the same id in both states.
     ids: BTreeMap<u64, Option<u64>>,
+    /// The requests that still wait in either state, by the fork's id.
+    waits: BTreeMap<HoldId, Wait>,
+    /// The fork's holds that a wait or a preemption may have put out of step with their recorded commands.
+    rescheduled: BTreeSet<HoldId>,
     /// The requests of this entry that are still to come, and the events so far of the first.
     requests: VecDeque<Request>,
     parts: Vec<Event>,
@@ -57,6 +64,8 @@ impl Replay {
             overlay,
             report: Report::default(),
             ids: BTreeMap::new(),
+            waits: BTreeMap::new(),
+            rescheduled: state.waiters_from(0).map(|waiter| waiter.id).collect(),
             requests: VecDeque::new(),
             parts: Vec::new(),
             has_begun: false,
@@ -71,7 +80,8 @@ impl Replay {
 
     /// Whether it has used up its memory.
     pub fn is_full(&self) -> bool {
-        self.ids.len() + self.fork.state.holds.len() > self.initial_holds + MAX_TRACKED
+        self.ids.len() + self.rescheduled.len() + self.fork.state.holds.len()
+            > self.initial_holds + MAX_TRACKED
     }
 
     /// Takes one bounded step towards an entry at `time`, if one is due: the plan has deadlines that the log lacks.
@@ -98,6 +108,7 @@ impl Replay {
 
     /// Takes the next recorded event, and replays a request at its last one.
     pub fn push(&mut self, event: Event) {
+        self.follow_actual_queue(&event);
         self.actual.follow(&event);
         if event.cause.request().is_none() {
             if let Body::EpochStarted { id, cause, .. } = event.body {
@@ -117,7 +128,8 @@ impl Replay {
     }
 
     /// The differences so far.
-    pub fn finish(self) -> Report {
+    pub fn finish(mut self) -> Report {
+        std::mem::take(&mut self.waits).into_values().for_each(|wait| wait.report(&mut self.report));
         Report { unapplied: self.overlay.into_unapplied(), ..self.report }
     }
 
@@ -129,6 +141,8 @@ impl Replay {
         if let Body::Rejected { rejection, .. } = &events[0].body {
             return self.replay_refused(request, commands, &events[0], rejection);
         }
+        // The further events of an extension are renewals, which the fork makes itself.
+        let events = if matches!(commands, [Command::ExtendBooking(_)]) { &events[..1] } else { events };
         // A batch has one event for each command, and a document any number for its one.
         let parts: Vec<_> = commands.iter().cycle().zip(events).collect();
         for run in parts.chunk_by(|left, right| requests::is_use(left.0) == requests::is_use(right.0)) {
@@ -141,10 +155,10 @@ impl Replay {
         }
     }
 
-    /// Lets the plan, and then rules and autoscaling, react to what has changed.
+    /// Lets the plan, and then rules, autoscaling and the queues, react to what has changed.
     fn settle(&mut self) {
         self.overlay.impose(&self.actual, &mut self.fork);
-        self.fork.react(&self.actual);
+        self.fork.react(&self.actual).iter().for_each(|event| self.follow_fork_queue(event));
     }
 
     fn id_in_fork(&self, id: u64) -> Option<u64> {
@@ -152,9 +166,11 @@ impl Replay {
     }
 
     fn forget(&mut self, event: &Event) {
-        let closed = event.closed().map(|(hold, _)| hold).or(event.body.actual_of());
+        let closed = queue::ended(event).or(event.body.actual_of());
         if let Some(hold) = closed.filter(|hold| self.actual.unsettled.get(*hold).is_none()) {
-            self.ids.remove(&hold);
+            if let Some(in_fork) = self.ids.remove(&hold).unwrap_or(Some(hold)) {
+                self.rescheduled.remove(&in_fork);
+            }
         } else if let Body::BookingEnded { id, .. } = event.body.plain()
             && self.actual.booking(*id).is_err()
         {

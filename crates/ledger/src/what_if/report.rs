@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::access::Identity;
 use crate::rejection::QuotaName;
-use crate::{Rejection, Request, Revision};
+use crate::{Rejection, Revision};
 
 const MAX_GROUPS: usize = 50_000;
 const MAX_SAMPLES: usize = 5;
@@ -61,8 +61,13 @@ pub struct Report {
     pub counted_denials: u64,
     /// Holds and bookings that only the fork made.
     pub assumed_holds: u64,
-    /// Commands on holds and bookings that the fork did not make.
+    /// Commands on holds and bookings that the fork did not make, or not for that time.
     pub orphaned: u64,
+    /// Requests that the queue grants later under the plan.
+    pub granted_later: u64,
+    pub granted_sooner: u64,
+    pub preempted_in_fact: u64,
+    pub preempted_under_plan: u64,
     /// Recorded changes that gave way to the plan.
     pub overridden: u64,
     /// Other recorded commands that the fork refused.
@@ -76,7 +81,7 @@ impl Report {
     pub(super) fn add(
         &mut self,
         shift: Shift,
-        request: &Request,
+        actor: &str,
         revision: Revision,
         lines: BTreeSet<QuotaName>,
         rejection: Option<&Rejection>,
@@ -95,7 +100,7 @@ impl Report {
         let has_blocked_line = lines.iter().any(|line| blocker(line).is_some());
         for line in lines.into_iter().filter(|line| !has_blocked_line || blocker(line).is_some()) {
             let limit = blocker(&line).or(blocking.first());
-            let key = (line, Identity::of(&request.actor).0.to_owned());
+            let key = (line, Identity::of(actor).0.to_owned());
             if self.groups.len() >= MAX_GROUPS && !self.groups.contains_key(&key) {
                 self.ungrouped += 1;
                 continue;

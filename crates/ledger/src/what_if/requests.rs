@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Replay;
 use super::report::Shift;
+use super::{Replay, queue};
 use crate::command::{Batch, Forced, Line, Release, Reserve, Subject};
+use crate::decide::quota_name;
 use crate::outcome::Verdict;
 use crate::rejection::QuotaName;
+use crate::sharing::QueueChange;
 use crate::{Body, Command, Event, Grant, Granted, HoldId, Name, Path, Rejection, Request, State};
 
 impl Replay {
@@ -25,38 +27,49 @@ impl Replay {
                 self.report.orphaned += 1;
             }
         }
-        if commands.is_empty() {
-            return;
+        if !commands.is_empty() {
+            self.compare(request, &commands, &events);
         }
+        // A hold that its client has closed is over, also if it had other amounts here, or still waits.
+        parts.iter().filter_map(|(_, event)| queue::ended(event)).for_each(|hold| self.release_in_fork(hold));
+    }
+
+    pub(super) fn release_in_fork(&mut self, hold: HoldId) {
+        if let Some(hold) = self.id_in_fork(hold).filter(|hold| self.fork.state.lines_named(*hold).is_some())
+        {
+            self.report.diverged += u64::from(!self.fork.force(&Command::Release(Release::all(hold))));
+        }
+    }
+
+    fn compare(&mut self, request: &Request, commands: &[Command], events: &[&Event]) {
         let is_compared = commands.iter().any(is_demand);
         self.report.requests += u64::from(is_compared);
-        match self.decide(request, &commands) {
-            Ok(grant) => self.compare_grants(request, &commands, &events, &grant),
+        match self.decide(request, commands) {
+            Ok(grant) => self.compare_grants(request, commands, events, &grant),
             Err(rejection) if is_compared => {
-                let mut lines = lines_of(&self.fork.state, &commands);
+                let mut lines = lines_of(&self.fork.state, commands);
                 if lines.is_empty() {
                     // The hold has expired sooner under the plan.
                     lines = self.actual_lines(events[0]);
                 }
-                self.report.add(Shift::Denied, request, events[0].revision, lines, Some(&*rejection));
+                self.report.add(Shift::Denied, &request.actor, events[0].revision, lines, Some(&*rejection));
             }
             Err(_) => self.report.diverged += 1,
-        }
-        // A hold that its client has closed is over, also if it had other amounts here.
-        for (hold, _) in events.into_iter().filter_map(Event::closed) {
-            if let Some(hold) = self.id_in_fork(hold).filter(|hold| self.fork.state.hold(*hold).is_some()) {
-                self.report.diverged += u64::from(!self.fork.force(&Command::Release(Release::all(hold))));
-            }
         }
     }
 
     fn compare_grants(&mut self, request: &Request, commands: &[Command], events: &[&Event], grant: &Grant) {
         let mut changed = BTreeSet::new();
         for ((command, event), grant) in commands.iter().zip(events).zip(parts_of(request, grant)) {
-            if let (Some(made), Granted::Hold { hold: id, .. } | Granted::Booking(id)) =
-                (made_by(event), grant.what)
+            if let (
+                Some(made),
+                Granted::Hold { hold: id, .. } | Granted::Waiting { hold: id, .. } | Granted::Booking(id),
+            ) = (made_by(event), grant.what)
             {
                 self.ids.insert(made, Some(id));
+                if self.actual.waiter(made).or(self.fork.state.waiter(id)).is_some() {
+                    self.begin_wait(id, request, event);
+                }
             }
             if matches!(event.body.plain(), Body::Reserved(reserved) if reserved.granted != grant.details().granted)
             {
@@ -64,7 +77,7 @@ impl Replay {
             }
         }
         if !changed.is_empty() {
-            self.report.add(Shift::Amounts, request, events[0].revision, changed, None);
+            self.report.add(Shift::Amounts, &request.actor, events[0].revision, changed, None);
         }
     }
 
@@ -92,11 +105,14 @@ impl Replay {
         };
         self.report.requests += 1;
         let lines = lines_of(&self.fork.state, &commands);
-        if self.decide(request, &commands).is_ok() {
+        let Ok(grant) = self.decide(request, &commands) else { return };
+        if let Granted::Waiting { hold, .. } = grant.what {
+            self.begin_wait(hold, request, event);
+        } else {
             let making =
                 commands.iter().filter(|command| matches!(command.verb(), "Reserve" | "CreateBooking"));
             self.report.assumed_holds += making.count() as u64;
-            self.report.add(Shift::Admitted, request, event.revision, lines, Some(rejection));
+            self.report.add(Shift::Admitted, &request.actor, event.revision, lines, Some(rejection));
         }
     }
 
@@ -118,7 +134,7 @@ impl Replay {
         self.fork.decide(commands[0].clone())
     }
 
-    fn is_up_to_limits(&self, rejection: &Rejection) -> bool {
+    pub(super) fn is_up_to_limits(&self, rejection: &Rejection) -> bool {
         match rejection {
             Rejection::PartFailed { rejection, .. } => self.is_up_to_limits(rejection),
             Rejection::Denied(_)
@@ -127,7 +143,9 @@ impl Replay {
             | Rejection::TtlTooLong { .. } => true,
             // A scope that exists is unknown to a caller who may not see it.
             Rejection::UnknownScopes(paths) => paths.iter().all(|path| self.actual.scope_at(path).is_none()),
-            Rejection::PreconditionFailed { reason, .. } => &**reason == "AUTO_CREATE_LIMIT",
+            Rejection::PreconditionFailed { reason, .. } => {
+                matches!(&**reason, "AUTO_CREATE_LIMIT" | "BOOKING_OVER_GUARANTEE")
+            }
             _ => false,
         }
     }
@@ -141,7 +159,7 @@ impl Replay {
         }
     }
 
-    /// The command with the ids of the fork; `None` if the fork never made its hold or booking.
+    /// The command with the ids of the fork; `None` if the fork never made its hold or booking, or not for now.
     fn translated(&self, command: &Command, event: &Event) -> Option<Command> {
         let mut command = command.clone();
         match &mut command {
@@ -155,6 +173,7 @@ impl Replay {
                     Forced::new(self.translated(forced.command(), event)?).expect("it was forced before");
             }
             Command::Reserve(reserve) => drop_sequences(reserve),
+            Command::ReserveShared(shared) => drop_sequences(&mut shared.reserve),
             Command::ReserveBooked(booked) => {
                 drop_sequences(&mut booked.reserve);
                 booked.booking = self.id_in_fork(booked.booking)?;
@@ -167,9 +186,10 @@ impl Replay {
             Command::Renew(renew) => renew.hold = self.id_in_fork(renew.hold)?,
             Command::Resize(resize) => resize.hold = self.id_in_fork(resize.hold)?,
             Command::CancelBooking(id) => *id = self.id_in_fork(*id)?,
+            Command::ExtendBooking(extend) => extend.booking = self.id_in_fork(extend.booking)?,
             _ => {}
         }
-        Some(command)
+        (!self.is_out_of_step(&command)).then_some(command)
     }
 
     fn actual_lines(&self, event: &Event) -> BTreeSet<QuotaName> {
@@ -219,6 +239,7 @@ fn made_by(event: &Event) -> Option<u64> {
     match event.body.plain() {
         Body::Reserved(reserved) => Some(reserved.hold),
         Body::BookingCreated { id, .. } => Some(*id),
+        Body::Queue(queue) if matches!(queue.change, QueueChange::Queued(_)) => Some(queue.hold),
         _ => None,
     }
 }
@@ -229,12 +250,13 @@ fn hold_of(event: &Event) -> Option<HoldId> {
         | Body::Released { hold, .. }
         | Body::Renewed { hold, .. }
         | Body::Resized { hold, .. } => Some(*hold),
+        Body::Queue(queue) => Some(queue.hold),
         Body::Consumed(spend) => spend.hold.or(event.body.actual_of()),
         _ => None,
     }
 }
 
-fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaName> {
+pub(super) fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaName> {
     let mut all = BTreeSet::new();
     for command in commands.iter().filter(|command| is_demand(command)) {
         match command.subject() {
@@ -243,6 +265,10 @@ fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaName> {
                 all.extend(lines.iter().map(|line| named(&line.scope, &line.resource)));
             }
             Subject::Hold(hold) => all.extend(lines_of_hold(state, hold)),
+            Subject::Booking(id) => {
+                let lines = state.booking(id).into_iter().flat_map(|booking| &booking.lines);
+                all.extend(lines.map(|line| quota_name(state, state.scope(line.scope), line.resource)));
+            }
             _ => {}
         }
     }
