@@ -29,12 +29,21 @@ pub type DryRunVisitor<'a> = &'a mut (dyn FnMut(DryRun<'_>, &Reserve, Verdict) +
 impl DryRun<'_> {
     /// Decides another reservation, without regard to permissions.
     pub fn check(self, reserve: &Reserve) -> Result<(), Rejection> {
-        self.decide(reserve).map(drop)
+        self.decide(reserve, false).map(drop)
     }
 
-    fn decide(self, reserve: &Reserve) -> Decided {
+    /// As [`Self::check`], for a preemptible hold.
+    pub fn check_preemptible(self, reserve: &Reserve) -> Result<(), Rejection> {
+        self.decide(reserve, true).map(drop)
+    }
+
+    fn decide(self, reserve: &Reserve, preemptible: bool) -> Decided {
         let Self { state, now, actor } = self;
-        reserve_unexplained(Context { state, now, actor, places_later: false, force: false }, reserve)
+        reserve_unexplained(
+            Context { state, now, actor, places_later: false, force: false },
+            reserve,
+            preemptible,
+        )
     }
 }
 
@@ -58,11 +67,11 @@ pub fn dry_run_each(
         let command = Command::Reserve(reserve.clone());
         let permitted = asker.as_ref().map_or(Ok(()), |asker| asker.permit(state, now)?.request(&command));
         let decided = permitted.and_then(|()| {
-            let first = DryRun { state, now, actor }.decide(reserve);
+            let first = DryRun { state, now, actor }.decide(reserve, false);
             if let Err(Rejection::UnknownScopes(missing)) = &first
                 && auto_create(state, now, &command, missing, &mut Vec::new())?
             {
-                return DryRun { state, now, actor }.decide(reserve);
+                return DryRun { state, now, actor }.decide(reserve, false);
             }
             first
         });

@@ -10,6 +10,7 @@ use super::name::Name;
 use super::price::{PriceKey, step_at};
 use super::rejection::QuotaName;
 use super::scope::{Scope, ScopeId};
+use super::sharing::load::View;
 use super::state::State;
 use super::template::Template;
 use super::tree::ChildPolicy;
@@ -123,8 +124,18 @@ pub fn omit_rule_quotas(state: &State, scope: &Scope, planned: &mut PlannedScope
             || !is_pending
                 && (!is_as_given()
                     || exceeds_limit_above(state, scope, id)
+// Rules act after a plan, whose guarantees need the one above them.
+|| state.load_at((scope.id, id), View::Promised) > 0 && has_planned_guarantee_below(state, scope, id)
                     || is_oversubscribed(state, scope, id))
     });
+}
+
+fn has_planned_guarantee_below(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    state.subtree(scope.id).skip(1).any(|below| {
+        state.sharing_at((below.id, resource)).guaranteed() > 0
+            && state.assignment(below.id).and_then(|assignment| assignment.quotas.get(&resource))
+                != Some(&Source::Rule)
+    })
 }
 
 /// The prices and exceptions of a scope. Empty at a cluster version that could not apply them.

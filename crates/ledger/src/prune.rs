@@ -99,6 +99,9 @@ fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
             format!("it has {} in use; release that", resources.join(", "))
         }
         Some(Rejection::OnLoan(loans)) => format!("loan {} is outstanding; cancel it", loans.first()?),
+        Some(Rejection::PreconditionFailed { reason, .. }) if &*reason == "HAS_WAITERS" => {
+            "it has waiters; release them".into()
+        }
         _ => format!("{} is locked; unlock it", lock_in(cx.state, deletion)?),
     };
     Some(format!("cannot prune {what}: {why}, or keep it in the plan"))

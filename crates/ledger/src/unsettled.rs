@@ -112,11 +112,15 @@ impl State {
                 .iter()
                 .any(|line| !line.held.is_zero() && self.resource(line.resource).kind == ResourceKind::Budget)
         };
-        let Some(unsettled) =
+        let Some(mut unsettled) =
             self.hold(id).filter(|_| self.is_exact()).filter(holds_budget).map(Unsettled::from)
         else {
             return;
         };
+        // A victim ends before its time to live, or has none.
+        if !(1..=self.time).contains(&unsettled.expired_at) {
+            unsettled.expired_at = self.time;
+        }
         if let Some(oldest) = self.unsettled.next_evicted() {
             self.forget_unsettled(oldest);
         }

@@ -13,6 +13,7 @@ use super::{
 use crate::calendar::span_text;
 use crate::decide::transfer::most;
 use crate::decide::{Context, automatic, quota_name};
+use crate::sharing::load::View;
 use crate::{Amount, Limit, LogTime, Policy, Quota, Scope, State};
 
 /// A longer lull is a change of the load, not a cycle.
@@ -54,6 +55,9 @@ struct Reading<'a> {
     limit: Amount,
     taken: i128,
     is_paused: bool,
+    /// A cut could leave a waiter too large for the limit.
+    has_waiters: bool,
+    has_guarantees: bool,
 }
 
 impl Reading<'_> {
@@ -115,7 +119,7 @@ impl Reading<'_> {
         let step = step.min(self.room(direction));
         let is_allowed = |change| automatic::set(cx, self.scope, resource, self.policy(change)).is_ok();
         if direction == Direction::Down {
-            return -most(step, grain, |cut| self.can_spare(cut) && is_allowed(-cut));
+            return -most(step, grain, |cut| !self.has_waiters && self.can_spare(cut) && is_allowed(-cut));
         }
         // Also in a tree whose nesting is unchecked.
         let above = cx
@@ -146,7 +150,12 @@ impl Reading<'_> {
             None => return format!("{usage}, which calls for no change any more"),
             Some(Direction::Up) => ("at least", self.autoscale.up_percent, "; a limit above leaves no room"),
             Some(Direction::Down) => {
-                ("under", self.autoscale.down_percent, "; limits below or bookings need it")
+                let obstacle = match (self.has_waiters, self.has_guarantees) {
+                    (true, _) => "; waiters need it",
+                    (_, true) => "; guarantees, limits below or bookings need it",
+                    _ => "; limits below or bookings need it",
+                };
+                ("under", self.autoscale.down_percent, obstacle)
             }
         };
         let lasted = span_text(if lasted_ms < 1000 { lasted_ms } else { lasted_ms / 1000 * 1000 });
@@ -181,7 +190,20 @@ impl State {
             || quota.active_override().is_some()
             || self.loans(id, resource).next().is_some();
         let taken = self.standing(id, account, now).load().units();
-        Some(Reading { scope: self.scope(id), quota, autoscale, limit, taken, is_paused })
+        let has_waiters =
+            self.queue_depth(id) > 0 && self.pool.awaited.contains_key(&(self.root_of(id), resource));
+        let has_guarantees =
+            quota.policy.sharing().guaranteed() > 0 || self.load_at((id, resource), View::Promised) > 0;
+        Some(Reading {
+            scope: self.scope(id),
+            quota,
+            autoscale,
+            limit,
+            taken,
+            is_paused,
+            has_waiters,
+            has_guarantees,
+        })
     }
 
     pub(super) fn is_scalable(&self, quota: QuotaId, scaler: &Scaler) -> bool {

@@ -12,11 +12,11 @@ use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;
     let decision = change_policy(cx, scope, resource, new)?;
-    guarantee::guard(cx, &decision.body, || false)?;
+    guarantee::guard(cx, &decision.body, || cx.places_later)?;
     booked::guard(cx, decision)
 }
 
-/// As [`set`], but the limits below give way: a tenant must not hold up its own downgrade.
+/// As [`set`], but the limits and guarantees below give way: a tenant must not hold up its own downgrade.
 pub(crate) fn assign(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     if !cx.state.is_exact() {
         return set(cx, scope, resource, new);
@@ -84,4 +84,5 @@ pub(super) fn fitted(policy: &Policy, limit: Amount) -> Policy {
     let mut timing = policy.timing().clone();
     timing.autoscale.take_if(|autoscale| limit < autoscale.min);
     Policy::with_pacing(Limit::Amount(limit), terms, timing, policy.pacing().clone())
+        .with_guarantee(policy.sharing().guarantee.min(effective))
 }

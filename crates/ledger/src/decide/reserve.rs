@@ -52,8 +52,8 @@ pub(crate) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
 }
 
 /// As [`reserve`], but a denial does not look for the time at which it would fit.
-pub(crate) fn reserve_unexplained(cx: Context<'_>, command: &Reserve) -> Decided {
-    reserve_from(cx, command, Request { explains: false, ..Request::PLAIN })
+pub(crate) fn reserve_unexplained(cx: Context<'_>, command: &Reserve, preemptible: bool) -> Decided {
+    reserve_from(cx, command, Request { explains: false, preemptible, ..Request::PLAIN })
 }
 
 pub(crate) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {

@@ -40,7 +40,8 @@ trait Index: Default {
     fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool);
 }
 
-/// An index of the live holds with ids below `end`.
+/// An index of the live holds with ids below `end`. A hold granted from the queue can have such an id, and enters
+/// at once.
 #[derive(Debug, Default)]
 struct Partial<I> {
     index: I,

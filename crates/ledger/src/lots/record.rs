@@ -1,6 +1,7 @@
 //! Folding the spends of an event into lots and receipts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
@@ -25,6 +26,8 @@ pub(crate) struct Spends {
     /// By prices, before the reversal's cost is taken off.
     charges: BTreeMap<CostKey, i128>,
     pub(crate) reversal: Reversal,
+    /// The signed actor of a waiter, whose grant has no request.
+    queued_by: Option<Arc<str>>,
 }
 
 impl State {
@@ -79,7 +82,8 @@ impl State {
         let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
         let reversal = self.reversal(taken_back, selection, event.time);
         reversal.costs.iter().for_each(|(key, units)| *charges.entry(*key).or_default() += units);
-        Spends { lines, charges, reversal }
+        let queued_by = hold.and_then(|id| self.waiter(id)).map(|waiter| waiter.signed.clone());
+        Spends { lines, charges, reversal, queued_by }
     }
 
     pub(crate) fn units_of(&self, resource: ResourceId, number: Decimal) -> i128 {
@@ -89,8 +93,8 @@ impl State {
 
     /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
     pub(crate) fn record_spends(&mut self, event: &Event, spends: Spends, time: LogTime) {
-        let Spends { mut lines, charges, reversal: Reversal { lots, mut receipt, unknown, notes, .. } } =
-            spends;
+        let Spends { mut lines, charges, reversal, queued_by } = spends;
+        let Reversal { lots, mut receipt, unknown, notes, .. } = reversal;
         for ((scope, budget), text) in notes {
             self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
         }
@@ -146,7 +150,8 @@ impl State {
         if self.hold(hold).is_none() {
             return self.set_receipt(hold, Default::default());
         }
-        if let Some((.., actor)) = event.cause.request().filter(|_| !lines.is_empty() && self.has_auth()) {
+        let payer = event.cause.request().map(|(.., actor)| actor).or(queued_by.as_ref());
+        if let Some(actor) = payer.filter(|_| !lines.is_empty() && self.has_auth()) {
             receipt.payers.push(Identity::of(actor).1.principal.into());
             receipt.payers.dedup();
             receipt.payers.truncate(2);

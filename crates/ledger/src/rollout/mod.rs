@@ -94,13 +94,21 @@ pub fn parts(
     let commands = |removal| {
         let is_late =
             |deletion: &Command| removal == Removal::Last && matches!(deletion, Command::DeleteQuota(_));
-        let (late, early) = deletions.iter().cloned().partition(is_late);
+        let (late, mut early): (Vec<_>, _) = deletions.iter().cloned().partition(is_late);
+        let lowered = order::lowered_guarantees(&state, &before, &events).map_or_else(Vec::new, |steps| {
+            // The guarantees of pruned scopes would be in the way.
+            let scopes = early.extract_if(.., |deletion| matches!(deletion, Command::DeleteScope(_)));
+            let mut commands = pack::deletions(scopes.collect(), part_bytes);
+            commands.extend(pack::steps(steps, &supplement.oversubscribed, part_bytes));
+            commands
+        });
         let steps = pack::steps(
             order::steps(&state, &before, plan, &events, removal),
             &supplement.oversubscribed,
             part_bytes,
         );
         [
+            lowered,
             pack::deletions(early, part_bytes),
             pack::absent(if removal == Removal::First { &doomed } else { &[] }, part_bytes),
             steps,

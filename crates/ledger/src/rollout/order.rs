@@ -10,10 +10,15 @@
 //!
 //! Only like periods nest, so a limit that takes the period of the one above counts as raised, and any other new period
 //! as lowered. Two limits that swap their periods may have no legal order: the caller's dry run then rejects the plan.
+//!
+//! Guarantees nest too. They are lowered before all of that, from the leaves up, and raised after the limits, from the
+//! roots down. A quota whose limit changes as well is set twice.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::amount::Amount;
+use crate::booking::timeline::Place;
 use crate::bulk::as_said;
 use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate};
 use crate::event::{Body, Event};
@@ -47,6 +52,12 @@ pub(super) enum Removal {
     Last,
 }
 
+impl Removal {
+    fn of(self, phase: Phase) -> Phase {
+        if (phase, self) == (Phase::DropLimit, Self::Last) { Phase::DropLimitLast } else { phase }
+    }
+}
+
 /// The changes of a plan, in the order of the fields.
 #[derive(Default)]
 pub(super) struct Steps {
@@ -58,10 +69,36 @@ pub(super) struct Steps {
 /// Changes to one scope that go into the same part.
 pub(super) struct Step {
     pub scope: PlannedScope,
-    /// Quotas of its template that are set before the template is applied.
+    /// Quotas that a later step completes: it applies their template, or raises their guarantee.
     pub ahead: Vec<PlannedQuota>,
     /// At most so many events.
     pub changes: usize,
+}
+
+impl Step {
+    fn bare(path: &Path) -> Self {
+        Self {
+            scope: PlannedScope {
+                path: path.clone(),
+                kind: None,
+                labels: None,
+                schema: None,
+                child_policy: None,
+                template: None,
+                quotas: Vec::new(),
+            },
+            ahead: Vec::new(),
+            changes: 0,
+        }
+    }
+
+    /// Sets a quota to a policy from an event, which includes its loans.
+    fn interim(after: &State, (scope, resource): Place, policy: Policy) -> Self {
+        let scope = after.scope(scope);
+        let policy = as_said(&after.lasting_policy(scope, resource, &policy).unwrap_or(policy));
+        let quota = PlannedQuota { resource: after.resource(resource).name.clone(), policy };
+        Self { ahead: vec![quota], changes: 1, ..Self::bare(&scope.path) }
+    }
 }
 
 /// What the events of a plan do not say about the state before it.
@@ -93,6 +130,28 @@ struct Changes {
     quotas: BTreeMap<ResourceId, Phase>,
 }
 
+/// The first steps of a plan that lowers or deletes guarantees.
+pub(super) fn lowered_guarantees(after: &State, before: &Before, events: &[Event]) -> Option<Steps> {
+    let lowered = events.iter().filter_map(|event| {
+        let (place, old, new) = match &event.body {
+            Body::QuotaSet { scope, resource, policy, previous, .. } => {
+                ((*scope, *resource), previous.as_ref()?, policy.sharing().guarantee)
+            }
+            Body::QuotaDeleted { scope, resource, previous, .. } => ((*scope, *resource), previous, None),
+            _ => return None,
+        };
+        (new.map_or(0, Amount::units) < old.sharing().guaranteed())
+            .then(|| Step::interim(after, place, old.with_guarantee(new)))
+    });
+    let mut scopes: Vec<Step> = lowered.collect();
+    scopes.sort_by_cached_key(|step| Reverse(step.scope.path.segments().count()));
+    (!scopes.is_empty()).then(|| Steps {
+        resources: before.changed_resources.clone(),
+        templates: Vec::new(),
+        scopes,
+    })
+}
+
 /// The steps of a plan that led to `events` and to the state `after`.
 pub(super) fn steps(
     after: &State,
@@ -104,6 +163,7 @@ pub(super) fn steps(
     let mut scopes: BTreeMap<ScopeId, Changes> = BTreeMap::new();
     let mut templates: BTreeSet<&Name> = BTreeSet::new();
     let mut new_periods = BTreeSet::new();
+    let mut ordered = Vec::new();
     for event in events {
         match &event.body {
             Body::ScopeCreated { scope, .. } | Body::ScopeUpdated { scope, .. } => {
@@ -111,7 +171,18 @@ pub(super) fn steps(
             }
             Body::TemplateApplied { scope, .. } => scopes.entry(*scope).or_default().gets_template = true,
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
-                scopes.entry(*scope).or_default().quotas.insert(*resource, phase(previous.as_ref(), policy));
+                let mut phase = removal.of(phase(previous.as_ref(), policy));
+                let sharing = previous.as_ref().map(Policy::sharing);
+                if let Some(old) = sharing.filter(|old| old.guaranteed() < policy.sharing().guaranteed()) {
+                    if phase < Phase::Rest {
+                        ordered.push((
+                            phase,
+                            Step::interim(after, (*scope, *resource), policy.with_guarantee(old.guarantee)),
+                        ));
+                    }
+                    phase = Phase::Rest;
+                }
+                scopes.entry(*scope).or_default().quotas.insert(*resource, phase);
                 let old = previous.as_ref().filter(|old| old.effective().and(policy.effective()).is_some());
                 if old.is_some_and(|old| !after.compares(old.period_length(), policy.period_length())) {
                     new_periods.insert((*scope, *resource));
@@ -133,21 +204,15 @@ pub(super) fn steps(
             .quotas
             .insert(resource, if joins { Phase::Raise } else { Phase::Lower });
     }
-    let mut ordered = Vec::new();
     for planned in &plan.scopes {
         let changes = after.scope_at(&planned.path).and_then(|scope| scopes.remove(&scope.id));
         let Some(changes) = changes else { continue };
-        let depth = planned.path.segments().count();
-        for (phase, step) in steps_of(after, before, planned, changes) {
-            let phase = if (phase, removal) == (Phase::DropLimit, Removal::Last) {
-                Phase::DropLimitLast
-            } else {
-                phase
-            };
-            ordered.push(((phase, if phase == Phase::Lower { MAX_DEPTH - depth } else { depth }), step));
-        }
+        ordered.extend(steps_of(after, before, planned, changes));
     }
-    ordered.sort_by_key(|(rank, _)| *rank);
+    ordered.sort_by_cached_key(|(phase, step)| {
+        let depth = step.scope.path.segments().count();
+        (*phase, if *phase == Phase::Lower { MAX_DEPTH - depth } else { depth })
+    });
     Steps {
         resources: before.changed_resources.clone(),
         templates: plan.templates.iter().filter(|put| templates.contains(&put.name)).cloned().collect(),
@@ -176,19 +241,7 @@ fn phase(previous: Option<&Policy>, policy: &Policy) -> Phase {
 
 fn steps_of(after: &State, before: &Before, planned: &PlannedScope, changes: Changes) -> Vec<(Phase, Step)> {
     let Changes { is_made_or_updated, gets_template, mut quotas } = changes;
-    let bare = || Step {
-        scope: PlannedScope {
-            path: planned.path.clone(),
-            kind: None,
-            labels: None,
-            schema: None,
-            child_policy: None,
-            template: None,
-            quotas: Vec::new(),
-        },
-        ahead: Vec::new(),
-        changes: 0,
-    };
+    let bare = || Step::bare(&planned.path);
     let mut steps = Vec::new();
     let mut rest = bare();
     if is_made_or_updated {
