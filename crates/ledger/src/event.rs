@@ -554,6 +554,9 @@ pub enum Body {
     /// The queue of a tree has work left for later, or no more.
     #[doc(hidden)]
     QueueScanned(Box<QueueScanned>),
+    /// The first window of a booking ends later. The renewals of its holds follow as further parts.
+    #[doc(hidden)]
+    BookingExtended { id: BookingId, lines: Vec<EventLine>, window: Window, previous_end: LogTime },
 }
 
 /// A body with what prices and bookings add to it: at least one of these.

@@ -4,16 +4,18 @@
 
 use crate::access::PrincipalName;
 use crate::automation::{AutomationEvent, RuleApplied, Source};
-use crate::decide::pending;
+use crate::booking::BookingId;
+use crate::calendar::Window;
+use crate::decide::{pending, renewals};
 use crate::event::Spend;
 use crate::outcome::Verdict;
 use crate::quota::{Planned, PolicyField};
-use crate::{Body, Command, Event, Grant, Labels, Limit, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Command, Event, Grant, Labels, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most notes of one request.
 pub(crate) const MAX_NOTES: usize = 32;
 
-/// Most parts of one request that are checked against scheduled changes.
+/// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,6 +85,10 @@ impl State {
                     self.note_conflicts(event, *scope, resource);
                 }
             }
+            Body::BookingCreated { id, windows, .. } => self.note_renewals(event, *id, windows),
+            Body::BookingExtended { id, window, previous_end, .. } => {
+                self.note_renewals(event, *id, &[Window { start: *previous_end, ..*window }]);
+            }
             _ if self.notes.is_empty() => return grant,
             _ => {}
         }
@@ -122,7 +128,7 @@ impl State {
         }
     }
 
-    /// Adds the limits that rules clamped in the course of a request to its answer.
+    /// Adds the limits and guarantees that rules clamped in the course of a request to its answer.
     #[inline]
     pub(crate) fn note_clamps(&self, verdict: &mut Verdict, events: &[Event]) {
         let (Ok(grant), [_, _, ..]) = (verdict, events) else { return };
@@ -133,15 +139,34 @@ impl State {
                 continue;
             };
             let clamped = quotas.iter().filter(|(_, source)| *source == Source::Clamped);
-            let clamps = clamped.filter_map(|(name, _)| {
-                let limit = self.scope_at(scope)?.quota(self.resource_id(name)?)?.policy.effective()?;
-                let reason = "its template's limit does not fit under the one above";
-                let text = format!("{scope} {name} was clamped to {limit}: {reason}");
-                Some(Note { scope: Some(scope.clone()), text })
-            });
+            let texts = clamped.filter_map(|(name, _)| self.clamp_texts(scope, name)).flatten().flatten();
+            let clamps = texts.map(|text| Note { scope: Some(scope.clone()), text });
             notes.extend(clamps.take(MAX_NOTES.saturating_sub(notes.len())));
         }
         *grant = grant.clone().with_notes(notes);
+    }
+
+    /// On the limit, and on the guarantee.
+    fn clamp_texts(&self, path: &Path, name: &Name) -> Option<[Option<String>; 2]> {
+        let (scope, resource) = (self.scope_at(path)?, self.resource_id(name)?);
+        let wanted = self.template(self.assignment(scope.id)?.template()?)?.policy(resource)?;
+        let (wanted, declared) =
+            (self.keeping_scaled_limit(scope, resource, wanted), self.declared_policy(scope, resource)?);
+        let guaranteed = declared.sharing().guaranteed();
+        let unmet = wanted.sharing().guarantee.filter(|wanted| wanted.units() > guaranteed);
+        let limit = scope
+            .quota(resource)?
+            .policy
+            .effective()
+            .filter(|_| unmet.is_none() || declared.limit != wanted.limit);
+        let reason = "its template's limit does not fit under the one above";
+        Some([
+            limit.map(|limit| format!("{path} {name} was clamped to {limit}: {reason}")),
+            unmet.map(|wanted| {
+                let actual = wanted.clamped(guaranteed);
+                format!("{path} {name} is guaranteed {actual}: its template's {wanted} does not fit")
+            }),
+        ])
     }
 
     /// The caller administers all of them.
@@ -196,6 +221,12 @@ impl State {
         // A later part may have deleted the scope.
         if event.part.is_none_or(|part| part.index < MAX_CHECKED) && self.find_scope(scope).is_some() {
             pending::conflicts(self, scope, resource).into_iter().for_each(|note| self.add_note(event, note));
+        }
+    }
+
+    fn note_renewals(&mut self, event: &Event, booking: BookingId, windows: &[Window]) {
+        if event.part.is_none_or(|part| part.index < MAX_CHECKED) {
+            renewals::notes(self, booking, windows).into_iter().for_each(|note| self.add_note(event, note));
         }
     }
 

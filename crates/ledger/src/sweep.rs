@@ -100,6 +100,10 @@ fn catch_up_on(state: &mut State, now: LogTime, command: &Command, events: &mut 
                 catch_up(state, now, hold, events);
             }
         }
+        Subject::Booking(id) if matches!(command.unkeyed(), Command::ExtendBooking(_)) => {
+            let holds = state.bookings.get(&id).map(|booking| booking.holds.clone());
+            holds.into_iter().flatten().for_each(|hold| catch_up(state, now, hold, events));
+        }
         Subject::Each(commands) => commands.iter().for_each(|part| catch_up_on(state, now, part, events)),
         _ => {}
     }

@@ -69,6 +69,7 @@ impl Event {
             | Body::Accrued { .. }
             | Body::BudgetExhausted { .. }
             | Body::BookingEnded { .. }
+            | Body::BookingExtended { .. }
             | Body::AccessChanged(_)
             | Body::Automation(_)
             | Body::TimeRefused { .. } => Granted::Done,

@@ -3,6 +3,7 @@
 //! It is part of the state and rises by an event, so every node and every later audit decides an entry by the rules
 //! that held at that entry. A rule that changes asks [`State::version`] and keeps its old branch.
 
+use super::automation::{AlertKind, AutomationChange};
 use super::command::Command;
 use super::rejection::{Malformed, Rejection};
 use super::request::Request;
@@ -146,7 +147,12 @@ impl Command {
             Self::SetPrice(_) if self.since() > 13 => {
                 ("a required price, or one by label or per million".to_owned(), self.since())
             }
-            Self::Automation(_) if self.since() > 13 => ("a balance alert".to_owned(), self.since()),
+            Self::Automation(change) if self.since() > 13 => match &**change {
+                AutomationChange::PutAlert(_, alert) if alert.kind == AlertKind::Overdue => {
+                    ("an overdue alert".to_owned(), self.since())
+                }
+                _ => ("a balance alert".to_owned(), self.since()),
+            },
             Self::Access(change) if self.since() > 13 && change.name() == "PutRole" => {
                 ("the permission actuals or credits".to_owned(), self.since())
             }

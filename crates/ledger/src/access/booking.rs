@@ -7,7 +7,7 @@ use ethnum::I256;
 
 use super::{Allowed, Permission, Permit, refusal};
 use crate::billing::HOUR;
-use crate::booking::timeline::Place;
+use crate::booking::timeline::{Place, overlapping};
 use crate::booking::{BookedLine, Booking};
 use crate::calendar::Window;
 use crate::decide::quota_name;
@@ -20,16 +20,29 @@ use crate::{Amount, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State
 
 impl<'a> Permit<'a> {
     pub(super) fn new_booking(self, lines: &[EventLine], windows: &[Window]) -> Allowed {
-        let state = self.state;
         lines
             .iter()
             .take(1)
             .try_for_each(|line| self.check_hold_limit(&line.path, windows.len() * lines.len()))?;
+        let asked_ms = windows.iter().map(|window| window.end - window.start).max().unwrap_or(0);
+        self.check_bounds(lines, windows, asked_ms)
+    }
+
+    /// As for a renewal, `max_ttl` bounds the time that is left.
+    pub(super) fn extension(self, lines: &[EventLine], window: Window, previous_end: LogTime) -> Allowed {
+        self.check_bounds(
+            lines,
+            &[Window { start: previous_end, ..window }],
+            window.end - window.start.max(self.now),
+        )
+    }
+
+    fn check_bounds(self, lines: &[EventLine], windows: &[Window], asked_ms: u64) -> Allowed {
+        let state = self.state;
         let lines: Vec<_> = lines
             .iter()
             .map(|line| BookedLine { scope: line.scope, resource: line.resource, amount: line.held })
             .collect();
-        let asked_ms = windows.iter().map(|window| window.end - window.start).max().unwrap_or(0);
         let mut budgets = BTreeMap::new();
         for line in &lines {
             for (scope, quota) in self.binding(line.scope, line.resource) {
@@ -140,11 +153,6 @@ impl<'a> Permit<'a> {
             format!("the {name} of {path} would not cover the bookings there; book less, or cancel another"),
         ))
     }
-}
-
-fn overlapping(windows: &[Window], from: LogTime, until: LogTime) -> &[Window] {
-    let later = &windows[windows.partition_point(|window| window.end <= from)..];
-    &later[..later.partition_point(|window| window.start < until)]
 }
 
 /// The lines of a booking with their windows. A hold that ends with the window holds its cost already.

@@ -44,6 +44,9 @@ impl Permit<'_> {
                 self.new_waiter(&queue.lines[0].path)
             }
             Body::BookingCreated { lines, windows, .. } => self.new_booking(lines, windows),
+            Body::BookingExtended { lines, window, previous_end, .. } => {
+                self.extension(lines, *window, *previous_end)
+            }
             Body::QuotaSet { scope, resource, policy, .. } => {
                 self.topmost_limit(*scope, *resource, |_| policy.clone())
             }

@@ -20,6 +20,8 @@ pub enum AlertKind {
     Anomaly,
     /// The credits of a quota are below `count` whole units.
     Balance,
+    /// A preempted hold at or below a quota has outlasted its notice.
+    Overdue,
 }
 
 impl AlertKind {
@@ -79,7 +81,7 @@ impl Alert {
         let within_ms = match self.kind {
             AlertKind::Utilization | AlertKind::Budget => None,
             AlertKind::Grace => Some(HOUR_MS),
-            AlertKind::Balance => Some(0),
+            AlertKind::Balance | AlertKind::Overdue => Some(0),
             AlertKind::Denials => Some(5 * MINUTE_MS),
             AlertKind::Forecast => Some(7 * DAY_MS),
             AlertKind::Anomaly => Some(3 * HOUR_MS),

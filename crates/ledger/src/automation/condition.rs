@@ -15,6 +15,7 @@ use crate::event::Touched;
 use crate::meter::Standing;
 use crate::quota::ClockKind;
 use crate::scope::Account;
+use crate::sharing::load::View;
 use crate::{LogTime, Quota, Rejection, ResourceId, Revision, ScopeId, State};
 
 /// How far ahead a crossing by accrual is looked for.
@@ -96,6 +97,7 @@ impl Gauge<'_> {
                 self.denials(time).is_some_and(|window| is_firing || window.count >= alert.count.into())
             }
             AlertKind::Forecast | AlertKind::Anomaly => is_firing,
+            AlertKind::Overdue => self.overdue() > 0,
             AlertKind::Balance => self.balance().is_some_and(|balance| balance.number() < alert.count.into()),
         }
     }
@@ -103,6 +105,10 @@ impl Gauge<'_> {
     /// With its pins, so that holds do not make an alert flap. `None` if the quota never had a credit.
     fn balance(&self) -> Option<crate::Amount> {
         Some(self.account.used.total(self.quota.credit_meter().filter(|meter| meter.is_funded)?.balance))
+    }
+
+    fn overdue(&self) -> i128 {
+        self.state.load_at((self.key.scope, self.key.resource), View::Overdue)
     }
 
     fn denials(&self, time: LogTime) -> Option<DenialWindow> {
@@ -174,6 +180,11 @@ impl Gauge<'_> {
             (AlertKind::Balance, ..) => {
                 self.balance().map(|balance| format!("its credit balance is {balance}")).unwrap_or_default()
             }
+            (AlertKind::Overdue, ..) if resolves => "no preempted hold is overdue".into(),
+            (AlertKind::Overdue, ..) => format!(
+                "preempted holds still take {} after their notice",
+                self.account.used.total(self.overdue())
+            ),
             _ => String::new(),
         }
     }
@@ -249,6 +260,7 @@ impl State {
         self.account(scope, resource).filter(|account| account.quota.is_some()).is_none_or(|account| {
             let standing = self.standing(scope, account, self.time);
             touched.clocks.grace.is_none()
+                && (!self.pool.is_active() || self.load_at((scope, resource), View::Overdue) == 0)
                 && !self.wallets.contains_key(&(scope, resource))
                 && standing.period.is_none_or(|period| period.rolled_over.is_zero())
                 && (self.burns.is_empty() || !self.burns.contains_key(&(scope, resource)))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::scan::Purpose;
 use super::{Alert, Assignment, AutomationEvent, Entry, EntryKey, Monitor, Named, Placed, Scaler, Source};
+use crate::sharing::QueueChange;
 use crate::{Body, Cause, Event, Path, Policy, ResourceId, ScopeId, State};
 
 impl State {
@@ -174,6 +175,13 @@ impl State {
             }
             Body::Rejected { rejection, .. } if !self.automation.alerts.is_empty() => {
                 self.note_rejection(rejection);
+            }
+            Body::Queue(queue) if queue.change == QueueChange::Overdue => {
+                let quotas = queue
+                    .lines
+                    .iter()
+                    .flat_map(|line| self.path_up(line.scope).map(|above| (above.id, line.resource)));
+                quotas.collect::<BTreeSet<_>>().into_iter().for_each(|quota| self.observe(quota));
             }
             Body::DenialsCounted { counts } => {
                 for (touched, (_, count)) in event.touched.iter().zip(counts) {

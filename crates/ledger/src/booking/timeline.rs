@@ -8,6 +8,7 @@ use std::num::NonZeroU64;
 use super::steps::Steps;
 use super::{Booking, BookingId};
 use crate::LogTime;
+use crate::calendar::Window;
 use crate::hold::{HoldId, HoldLine};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
@@ -18,6 +19,15 @@ pub(crate) type Place = (ScopeId, ResourceId);
 
 /// From a time on, so many units more are taken at a place.
 pub(crate) type Jump = (Place, LogTime, i128);
+
+pub(crate) fn overlapping(windows: &[Window], from: LogTime, until: LogTime) -> &[Window] {
+    let later = &windows[windows.partition_point(|window| window.end <= from)..];
+    &later[..later.partition_point(|window| window.start < until)]
+}
+
+pub(crate) fn during(place: Place, window: Window, units: i128) -> [Jump; 2] {
+    [(place, window.start, units), (place, window.end, -units)]
+}
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Timeline {

@@ -1,6 +1,7 @@
-//! Requests of several parts: batches, templates and plans. All parts are carried out, each seeing
-//! what those before it did, or none is.
+//! Requests of several parts: batches, templates, plans and extensions of bookings. All parts are carried out,
+//! each seeing what those before it did, or none is.
 
+mod extension;
 mod supplement;
 
 use std::cmp::Ordering;
@@ -72,10 +73,11 @@ pub(super) fn parts_up_to(
         command => (command, false),
     };
     let name = command.verb();
-    let is_document = !matches!(command, Command::Batch(_));
+    let is_document = !matches!(command, Command::Batch(_) | Command::ExtendBooking(_));
     if !matches!(
         command,
         Command::Batch(_)
+            | Command::ExtendBooking(_)
             | Command::ApplyTemplate(_)
             | Command::ApplyPlan(_)
             | Command::ApplyAndPrune(_)
@@ -106,6 +108,7 @@ pub(super) fn parts_up_to(
     let mut unchanged_version = 0;
     let done = match command {
         Command::Batch(batch) => parts.batch(batch),
+        Command::ExtendBooking(command) => parts.extension(command),
         Command::ApplyTemplate(command) => {
             parts.template(command, &[]).map(|version| unchanged_version = version)
         }

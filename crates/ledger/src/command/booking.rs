@@ -51,15 +51,7 @@ impl CreateBooking {
         repeat: Option<Repeat>,
     ) -> Result<Self, Malformed> {
         let lines = check_lines_of_tree(lines)?;
-        if end <= start.unwrap_or(0) {
-            return Err(Malformed::new(
-                "end_ms",
-                if end == 0 { "is missing" } else { "is not after start_ms" },
-            ));
-        }
-        if end >= END_OF_TIME - 3_000 * DAY_MS {
-            return Err(Malformed::new("end_ms", "is thousands of years ahead; it counts milliseconds"));
-        }
+        check_end(start.unwrap_or(0), end)?;
         check_reason(purpose, false).map_err(|error| Malformed::new("purpose", error.problem))?;
         check_duration("lapse_after_ms", lapse_after_ms.unwrap_or(1))?;
         if let Some(Repeat { count, .. }) =
@@ -94,6 +86,30 @@ impl CreateBooking {
         }
         Ok(windows)
     }
+}
+
+/// Postpones the end of a booking's first window, and of the holds that end with it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExtendBooking {
+    pub booking: BookingId,
+    pub end: LogTime,
+}
+
+impl ExtendBooking {
+    pub fn new(booking: BookingId, end: LogTime) -> Result<Self, Malformed> {
+        check_end(0, end).map(|()| Self { booking, end })
+    }
+}
+
+fn check_end(start: LogTime, end: LogTime) -> Result<(), Malformed> {
+    let problem = match end {
+        0 => "is missing",
+        _ if end <= start => "is not after start_ms",
+        _ if end >= END_OF_TIME - 3_000 * DAY_MS => "is thousands of years ahead; it counts milliseconds",
+        _ => return Ok(()),
+    };
+    Err(Malformed::new("end_ms", problem))
 }
 
 /// A reservation that draws on a booking.

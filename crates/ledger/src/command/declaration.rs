@@ -3,13 +3,13 @@
 use super::{
     AddCredit, AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule,
     Commit, CommitActual, Consume, CountDenials, CreateBooking, CreateScope, CreditName, DeleteQuota,
-    DeleteScope, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope, OverrideQuota, Plan, PutTemplate,
-    Refund, Release, Renew, Reserve, ReserveBooked, ReserveShared, ResetQuota, Resize, SetPrice, SetQuota,
-    TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
+    DeleteScope, ExtendBooking, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope, OverrideQuota, Plan,
+    PutTemplate, Refund, Release, Renew, Reserve, ReserveBooked, ReserveShared, ResetQuota, Resize, SetPrice,
+    SetQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
 };
 use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
 use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
-use crate::automation::AutomationChange;
+use crate::automation::{AlertKind, AutomationChange};
 use crate::booking::BookingId;
 use crate::cost::Cost;
 use crate::decide::{Context, Decided};
@@ -439,6 +439,15 @@ commands! {
         grows: Grows::Never,
         decide: decide::booking::cancel,
     }
+    /// Postpones the end of a booking, with its holds.
+    ExtendBooking(command: ExtendBooking) {
+        since: 14,
+        subject: Subject::Booking(command.booking),
+        permit: |may| may.booking(Book, command.booking),
+        cost: Cost::Ledger,
+        grows: Grows::Always,
+        decide: decide::in_parts,
+    }
     /// Reserves from a booking.
     ReserveBooked(command: Box<ReserveBooked>) {
         since: 13,
@@ -537,7 +546,7 @@ commands! {
     /// Changes a rule, an alert or the cursor of a channel.
     Automation(change: Box<AutomationChange>) {
         since: match &**change {
-            AutomationChange::PutAlert(_, alert) if alert.kind == automation::AlertKind::Balance => 14,
+            AutomationChange::PutAlert(_, alert) if matches!(alert.kind, AlertKind::Balance | AlertKind::Overdue) => 14,
             _ => 13,
         },
         subject: change.scope().map_or(Subject::Ledger, Subject::Scope),

@@ -28,7 +28,7 @@ pub mod template;
 pub mod tree;
 
 pub use audit::{AuditedOperation, OperationKind};
-pub use booking::{CreateBooking, Forced, Repeat, ReserveBooked};
+pub use booking::{CreateBooking, ExtendBooking, Forced, Repeat, ReserveBooked};
 pub use credit::{AddCredit, CreditName};
 pub use declaration::{Command, Subject};
 pub use hold::{Commit, CommitActual, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
@@ -95,6 +95,7 @@ impl Batch {
                     | Command::ApplyAndPrune(_)
                     | Command::ApplyWithGrants(_)
                     | Command::ApplyTemplate(_)
+                    | Command::ExtendBooking(_)
             )
         };
         if let Some(position) = commands.iter().position(composed) {

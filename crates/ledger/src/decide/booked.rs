@@ -8,7 +8,7 @@ use super::explain::{coming_limits, returns};
 use super::joint::Step;
 use super::{Context, Decided, Decision, Rejection, State, precondition_failed, quota_name};
 use crate::amount::Amount;
-use crate::booking::timeline::{Jump, Place, Timeline};
+use crate::booking::timeline::{Jump, Place, Timeline, overlapping};
 use crate::booking::{BookedLine, BookingId};
 use crate::calendar::{Window, time_text};
 use crate::event::{Annotated, Body, Overrun, OverrunReason, TransferSide};
@@ -102,6 +102,35 @@ impl<'a> Outlook<'a> {
                 from = booked.first_above(at, 0)?;
             }
         })
+    }
+
+    /// The first time of some windows without room for the jumps at and below its place.
+    pub(super) fn first_excess_with(
+        &self,
+        state: &State,
+        windows: &[Window],
+        jumps: &[Jump],
+    ) -> Option<Excess> {
+        let (scope, resource) = self.place;
+        let mut changes = BTreeMap::<LogTime, i128>::new();
+        for (_, time, units) in
+            jumps.iter().filter(|(line, ..)| line.1 == resource && state.is_within(line.0, scope))
+        {
+            *changes.entry(*time).or_default() += units;
+        }
+        let mut more = 0;
+        changes.iter().zip(changes.keys().copied().skip(1).chain([LogTime::MAX])).find_map(
+            |((&start, units), end)| {
+                more += units;
+                overlapping(windows, start, end).iter().find_map(|window| {
+                    self.first_excess(
+                        Window { start: start.max(window.start), end: end.min(window.end) },
+                        more,
+                        false,
+                    )
+                })
+            },
+        )
     }
 
     /// The next time at which an excess may be over.

@@ -1,4 +1,4 @@
-//! Making bookings, drawing on them, and their end.
+//! Making and extending bookings, drawing on them, and their end.
 
 use std::cmp::Reverse;
 
@@ -7,13 +7,15 @@ use super::charge::{Change, Charge, charges, check_locks};
 use super::joint::Step;
 use super::reserve::check_governed;
 use super::spend::find_lines_of_kind;
-use super::{Context, Decided, Decision, Rejection, State, precondition_failed, quota_name};
+use super::{Context, Decided, Decision, Rejection, State, firm, precondition_failed, quota_name};
+use crate::LogTime;
+use crate::booking::timeline::{Jump, during};
 use crate::booking::{BookedLine, Booking, BookingEnd, BookingId, MAX_DRAWS};
 use crate::calendar::{Window, time_text};
 use crate::command::CreateBooking;
 use crate::event::{Body, EventLine};
 use crate::hold::HoldLine;
-use crate::rejection::BookingConflict;
+use crate::rejection::{BookingConflict, Malformed};
 use crate::resource::ResourceKind;
 
 /// How many conflicts a refusal looks beyond for a window that fits.
@@ -42,8 +44,10 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
             return Err(Rejection::Unbookable { conflicts, earliest: earliest(&outlooks, *window) });
         }
     }
-    let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
-    super::firm::check_booking(cx, &demand, &windows)?;
+    let jumps = lines.iter().flat_map(|line| {
+        windows.iter().flat_map(|window| during((line.scope.id, line.resource), *window, line.amount.units()))
+    });
+    firm::check_booking(cx, jumps.collect())?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });
@@ -54,6 +58,61 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
         purpose: command.purpose.clone(),
         lapse_after_ms: command.lapse_after_ms,
     }))
+}
+
+pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decided {
+    let (state, added) = (cx.state, added_window(booking, end).map_err(Rejection::Malformed)?);
+    let charged = charges(
+        state,
+        booking.lines.iter().map(|line| (line.scope, line.resource, Change::held(line.amount))),
+    );
+    check_locks(state, &charged)?;
+    let [booked, firm] = added_load(state, booking, added);
+    let conflicts = charged.iter().filter_map(|charge| {
+        let outlook = Outlook::of(state, (charge.scope.id, charge.resource), cx.now)?;
+        Some(conflict(state, charge, &outlook, &outlook.first_excess_with(state, &[added], &booked)?))
+    });
+    let conflicts: Vec<_> = conflicts.collect();
+    if !conflicts.is_empty() {
+        return Err(Rejection::Unbookable { conflicts, earliest: None });
+    }
+    firm::check_booking(cx, firm)?;
+    Ok(Decision::plain(Body::BookingExtended {
+        id: booking.id,
+        lines: booking.lines.iter().map(|line| event_line(state, line)).collect(),
+        window: Window { end, ..booking.windows[0] },
+        previous_end: added.start,
+    }))
+}
+
+fn added_window(booking: &Booking, end: LogTime) -> Result<Window, Malformed> {
+    let start = booking.windows[0].end;
+    let (problem, time) = match booking.windows.get(1) {
+        _ if end < start => ("before the present end", start),
+        Some(next) if end > next.start => ("after the start of the next window", next.start),
+        _ => return Ok(Window { start, end }),
+    };
+    Err(Malformed::new("end_ms", format!("is {problem} of booking {}, {}", booking.id, time_text(time))))
+}
+
+/// The load of an extension against limits, and against guarantees, which count a draw at its own scope. A draw that
+/// outlasts the old end is counted already, until it expires.
+fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2] {
+    let undrawn = booking.lines.iter().zip(state.drawn(booking)).flat_map(|(line, drawn)| {
+        during((line.scope, line.resource), added, line.amount.units() - drawn.units())
+    });
+    let mut booked: Vec<Jump> = undrawn.collect();
+    let mut firm = booked.clone();
+    for hold in booking.holds.iter().filter_map(|id| state.hold(*id)) {
+        let Some(expiry) = hold.expires_at else { continue };
+        let rest = Window { start: expiry.get().clamp(added.start, added.end), ..added };
+        for line in &hold.lines {
+            let Some(position) = state.line_drawn_on(booking, line) else { continue };
+            booked.extend(during((booking.lines[position].scope, line.resource), rest, line.held.units()));
+            firm.extend(during((line.scope, line.resource), rest, line.held.units()));
+        }
+    }
+    [booked, firm]
 }
 
 fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &Excess) -> BookingConflict {

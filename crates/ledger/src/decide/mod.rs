@@ -17,7 +17,7 @@
 //! | `decimals` | raising the decimals of a resource |
 //! | `spend` | spends, refunds, resets and counted denials |
 //! | `price`, `bill` | prices; what a change costs |
-//! | `booking`, `booked` | bookings; what they keep out |
+//! | `booking`, `booked`, `renewals` | bookings; what they keep out; notes on live holds in their way |
 //! | `overflow` | commands whose later cost or limit could not be counted |
 //! | `joint` | limits, rates, cost and bookings in one step |
 //! | `reserve`, `settle`, `actual` | holds, and what becomes of them |
@@ -49,6 +49,7 @@ pub(super) mod price;
 pub(super) mod queue;
 pub(super) mod quota;
 pub(super) mod reclaim;
+pub(super) mod renewals;
 pub(super) mod reserve;
 pub(super) mod schedule;
 pub(super) mod settings;

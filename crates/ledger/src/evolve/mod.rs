@@ -95,8 +95,9 @@ impl State {
             .filter_map(|before| self.burn_credits(event, before, &settled, metering.at))
             .collect();
         self.fold_exhaustion(event, metering);
-        self.note_for_automation(event);
+        // Alerts read the loads of the pool.
         self.note_for_pool(event);
+        self.note_for_automation(event);
         self.note_minute();
         payments
     }

@@ -100,6 +100,12 @@ impl State {
                 self.mark(RowKey::Booking(*id));
                 self.set_booking(*id, Some(booking));
             }
+            Body::BookingExtended { id, window, .. } => {
+                self.mark(RowKey::Booking(*id));
+                let mut booking = self.bookings[id].clone();
+                booking.windows[0] = *window;
+                self.set_booking(*id, Some(booking));
+            }
             Body::BookingEnded { id, windows_left, .. } => {
                 let before = &self.bookings[id];
                 let rest = || Booking {
