@@ -20,7 +20,7 @@ use quorate::raft::wire;
 use super::TARGETS;
 use super::drive::{GENERATED, corpus, folder, is_new};
 use super::harness::seen;
-use super::harness::sequence::{AUTOMATED, GATEWAY, SIGNED, Sequence, TIMED};
+use super::harness::sequence::{AUTOMATED, GATEWAY, POOLED, SIGNED, Sequence, TIMED};
 use super::harness::state::Records;
 use super::mutate::{Form, Mutator};
 
@@ -155,6 +155,27 @@ fn the_kept_sequences_reach_credits_caps_and_actual_use() {
     ]);
 }
 
+#[test]
+fn the_kept_sequences_reach_guarantees_the_queue_and_reclaim() {
+    assert_reached(&[
+        "Queued",
+        "Reserved from the queue",
+        "Earmarked Some(Claim)",
+        "Earmarked Some(Head)",
+        "Dequeued Cancelled",
+        "Dequeued TimedOut",
+        "Preempted",
+        "Overdue",
+        "AlertFired Some(Overdue)",
+        "QueueScanned",
+        "BookingExtended",
+        "Rejected Reserve Denied Some((Guaranteed",
+        "Rejected Reserve Denied Some((LendingLimit",
+        "Rejected Reserve Denied Some((Earmarked",
+        "Rejected SetQuota GUARANTEE_CONFLICT",
+    ]);
+}
+
 fn assert_reached(expected: &[&str]) {
     corpus("sequence").iter().for_each(|input| drop(Sequence::of(input)));
     let seen = seen::take();
@@ -170,6 +191,7 @@ fn sequences() -> Vec<Vec<u8>> {
     let mut known: Vec<Vec<u8>> = vec![(0..=255).collect(), after(TIMED.start + 1), after(SIGNED.start + 1)];
     known.push(after(GATEWAY.start + 1));
     known.extend(AUTOMATED.map(|range| after(range.start + 1)));
+    known.extend(POOLED.map(|range| after(range.start)));
     let mut seen = BTreeSet::new();
     for _ in 0..TRIED {
         let (one, other) = (mutator.below(known.len()), mutator.below(known.len()));

@@ -180,6 +180,13 @@ impl Fair {
         }
     }
 
+    /// At times, a later end for a recent booking. It needs cluster version 14.
+    pub fn extension(&self, random: &mut SmallRng, now: u64) -> Option<Command> {
+        let booking_id = recent(random, &self.bookings).filter(|_| random.random_ratio(1, 4))?;
+        let end_ms = now + random.random_range(LENGTH_MS);
+        Some(Command::ExtendBooking(ExtendBookingRequest { booking_id, end_ms, ..Default::default() }))
+    }
+
     /// The next command. `now` is in milliseconds since the Unix epoch.
     pub fn next(&self, random: &mut SmallRng, now: u64) -> Command {
         let units = random.random_range(1..5u64);

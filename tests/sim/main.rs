@@ -16,6 +16,7 @@
 //! | `zoo`, `fair` | every other command; those about spending, periods, rates, prices and bookings |
 //! | `garden` | the commands that make rules, autoscaling and alerts act |
 //! | `gateway` | actual use, caps, credits and prices by label |
+//! | `pool` | guarantees, the queue and reclaim |
 //! | `tenants` | who works with API keys, while grants and tokens come and go |
 //! | `flood` | denials that are counted exactly |
 //! | `check/` | what must hold of what was decided |
@@ -44,6 +45,7 @@ mod gateway;
 mod net;
 mod operator;
 mod parts;
+mod pool;
 mod quotas;
 mod reads;
 mod repeats;

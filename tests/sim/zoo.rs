@@ -17,7 +17,7 @@ use crate::fair::{FAIR, Fair, is_counted};
 use crate::net::channels;
 use crate::quotas::amount;
 use crate::workload::{Asked, History, Operation, Told, now};
-use crate::{garden, gateway, trace};
+use crate::{garden, gateway, pool, trace};
 
 /// Where it lives; none of it is below a scope that others use.
 const PATHS: [&str; 8] = [
@@ -78,10 +78,12 @@ pub struct Keeper {
     has_keys: bool,
     /// It needs cluster version 13, so it opens when `put_off` has run out.
     fair: Option<Fair>,
-    /// The garden opens with the fair, and so does the gateway unless the run stays at cluster version 13.
+    /// The garden opens with the fair, and so do the gateway and the pool unless the run stays at cluster version 13.
     has_garden: bool,
     /// The holds of the gateway; most are closed.
     calls: Vec<u64>,
+    /// The holds and waiters of the pool; most are closed.
+    jobs: Vec<u64>,
 }
 
 impl Keeper {
@@ -109,6 +111,7 @@ impl Keeper {
             fair: None,
             has_garden,
             calls: Vec::new(),
+            jobs: Vec::new(),
         }
     }
 
@@ -131,6 +134,8 @@ impl Keeper {
                 commands.extend((0..count).map(|_| garden::next(&mut self.random)));
                 if self.rounds_at_13 == 0 {
                     commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
+                    commands.extend((0..count).map(|_| pool::next(&mut self.random, &self.jobs)));
+                    commands.extend(fair.extension(&mut self.random, now_ms()));
                 }
             }
         }
@@ -148,8 +153,12 @@ impl Keeper {
                 for command in garden::opening() {
                     assert_eq!(self.send(vec![command]).await, 1, "the garden opens");
                 }
-                for command in if self.rounds_at_13 == 0 { gateway::opening() } else { Vec::new() } {
-                    assert_eq!(self.send(vec![command]).await, 1, "the gateway opens");
+                for command in if self.rounds_at_13 == 0 {
+                    [gateway::opening(), pool::opening()].concat()
+                } else {
+                    Vec::new()
+                } {
+                    assert_eq!(self.send(vec![command]).await, 1, "the gateway and the pool open");
                 }
             }
             self.fair = Some(Fair::default());
@@ -253,6 +262,9 @@ impl Keeper {
         match command.command {
             Some(Command::Reserve(reserve)) if made && reserve.lines[0].scope == gateway::GATEWAY => {
                 self.calls.push(result.revision);
+            }
+            Some(Command::Reserve(reserve)) if made && reserve.lines[0].scope.starts_with(pool::POOL) => {
+                self.jobs.push(result.revision);
             }
             Some(Command::Reserve(reserve))
                 if made

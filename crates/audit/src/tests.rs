@@ -3,6 +3,7 @@
 #![allow(clippy::cast_possible_truncation)] // Of small numbers.
 
 mod compliance;
+mod queue;
 
 use prost::Message as _;
 use quorate_codec::command::Message;

@@ -1,6 +1,7 @@
 //! Everything that is encoded decodes to the same, and what clients get wrong is named.
 
 mod gateway;
+mod pool;
 mod timed;
 
 use std::num::NonZeroU64;
@@ -266,6 +267,7 @@ fn requests_come_out_of_the_log_as_they_went_in() {
         .into_iter()
         .chain(timed::commands())
         .chain(gateway::commands())
+        .chain(pool::commands())
         .map(|command| Request {
             id: request_id(),
             fingerprint: batch::fingerprint(&command),
@@ -484,7 +486,7 @@ fn rejections() -> Vec<Rejection> {
 
 #[test]
 fn verdicts_come_back_as_they_were() {
-    for rejection in rejections().into_iter().chain(timed::rejections()) {
+    for rejection in rejections().into_iter().chain(timed::rejections()).chain([pool::denial()]) {
         assert_eq!(rejection::decode(rejection::encode(&rejection)).as_ref(), Ok(&rejection));
         let verdict = Err(Box::new(rejection));
         assert_eq!(verdict::decode(verdict::encode(&verdict)), Ok(verdict));
@@ -500,6 +502,7 @@ fn verdicts_come_back_as_they_were() {
         Ok(Grant::new(Granted::Hold { hold: 3, expires_at }, details)),
         Ok(Grant::plain(Granted::Version(0))),
         Ok(Grant::plain(Granted::Booking(7))),
+        Ok(Grant::plain(Granted::Waiting { hold: 3, deadline: 9 })),
         Ok(Grant::plain(Granted::Done)),
     ] {
         assert_eq!(verdict::decode(verdict::encode(&verdict)), Ok(verdict));
@@ -730,6 +733,7 @@ fn events_come_back_as_they_were() {
         .chain(hold_bodies())
         .chain(timed::bodies())
         .chain(gateway::bodies())
+        .chain(pool::bodies())
     {
         for (cause, part) in causes.clone().into_iter().zip(parts) {
             let event = Event {
@@ -838,7 +842,7 @@ fn all_rows() -> Vec<Row> {
 
 #[test]
 fn rows_come_back_as_they_were() {
-    for row in all_rows().into_iter().chain(timed::rows()).chain(gateway::rows()) {
+    for row in all_rows().into_iter().chain(timed::rows()).chain(gateway::rows()).chain(pool::rows()) {
         let bytes = rows::encode([&row]);
         let message: storage::Record = local::message("rows", &bytes).expect("rows");
         assert_eq!(local::framed(&message), bytes, "{row:?}");

@@ -9,6 +9,7 @@ use quorate::ledger::rejection::Blocking;
 use quorate::ledger::{Body, Cause, Event, Rejection};
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
+use quorate_ledger::sharing::QueueChange;
 
 use super::{decimals, seen};
 
@@ -109,6 +110,14 @@ pub fn note(event: &Event) {
         Body::AccessChanged(change) => format!("{body} {}", change.name()),
         Body::Automation(automation) => format!("{} {}", seen::variant(automation), detail(automation)),
         Body::ScopeCreated { .. } if matches!(event.cause, Cause::Time) => format!("{body} by a rule"),
+        Body::Queue(queue) => match &queue.change {
+            QueueChange::Earmarked(earmark) => format!("Earmarked {earmark:?}"),
+            QueueChange::Dequeued(end) => format!("Dequeued {}", seen::variant(end)),
+            change => seen::variant(change),
+        },
+        Body::Reserved(reserved) if matches!(event.cause, Cause::Time) => {
+            format!("{body} from the queue {}", reserved.committed)
+        }
         Body::Credit(credit) => format!("{body} {:?}", credit.change),
         Body::BookingEnded { cause, .. } => format!("{body} {cause:?}"),
         Body::Rejected { command, rejection } => {

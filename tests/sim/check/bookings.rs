@@ -38,6 +38,15 @@ fn step(live: &mut BTreeMap<u64, Booking>, event: &Event) -> Verdict {
                 Booking { windows: windows.into(), lapse_after_ms: asked.lapse_after_ms, claimed: false };
             live.insert(created.booking_id, booking);
         }
+        (Some(Body::BookingExtended(extended)), Some(Command::ExtendBooking(asked))) => {
+            let windows =
+                &mut live.get_mut(&asked.booking_id).ok_or("it has ended already, or never was")?.windows;
+            let overlaps = windows.get(1).is_some_and(|next| next.start_ms < asked.end_ms);
+            if overlaps || (extended.previous_end_ms, extended.end_ms) != (windows[0].end_ms, asked.end_ms) {
+                return Err(format!("{extended:?} does not extend {windows:?}"));
+            }
+            windows[0].end_ms = asked.end_ms;
+        }
         (Some(Body::BookingEnded(ended)), _) => {
             let booking = live.remove(&ended.booking_id).ok_or("it has ended already, or never was")?;
             live.extend(booking.after(ended, now)?.map(|rest| (ended.booking_id, rest)));

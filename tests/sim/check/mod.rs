@@ -9,6 +9,7 @@
 //! | `rate` | S4 over time: no more is granted than a rate and a period allow |
 //! | `calendar`, `counted` | S4 over time: decisions under calendar periods, and under a rate that counts its denials |
 //! | `prepaid` | S4 of money: credits, a cap and the invoice |
+//! | `sharing` | S4 of a shared pool: guarantees, waiters and victims |
 //! | `bookings` | the windows of a booking are those asked for, and each ends once and on time |
 //! | `agreement` | S5 equal digests at equal revision, on every node and at all times |
 //! | `raft`, `forward` | S6 what Raft promises, of the logs on the disks, and of what nodes say of themselves |
@@ -39,6 +40,7 @@ pub mod proofs;
 pub mod raft;
 mod rate;
 mod real_time;
+mod sharing;
 pub mod stops;
 mod stream;
 
@@ -68,6 +70,7 @@ pub fn check_history(events: &[Event], history: &[Operation]) -> Verdict {
     calendar::check(events)?;
     counted::check(events, history)?;
     prepaid::check(events)?;
+    sharing::check(events)?;
     bookings::check(events)?;
     automation::check(events)?;
     let mut ledger = Ledger::default();
@@ -139,12 +142,20 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             Some(Body::TransferReturned(returned)) => Some(returned.transfer_id),
             Some(Body::Accrued(accrued)) => Some(accrued.hold_id),
             Some(Body::BookingEnded(ended)) => Some(ended.booking_id),
+            Some(Body::Reserved(granted)) => Some(granted.hold_id),
+            Some(Body::Earmarked(waiter)) => Some(waiter.hold_id),
+            Some(Body::Dequeued(waiter)) => Some(waiter.hold_id),
+            Some(Body::Preempted(victim)) => Some(victim.hold_id),
+            Some(Body::PreemptionOverdue(victim)) => Some(victim.hold_id),
             _ => None,
         };
         let is_dry = matches!(&event.body, Some(Body::BudgetExhausted(dry)) if Some(dry.scope_id) == fair);
         if is_asked
             || is_dry
-            || matches!(event.body, Some(Body::CreditActivated(_) | Body::CreditLapsed(_)))
+            || matches!(
+                event.body,
+                Some(Body::CreditActivated(_) | Body::CreditLapsed(_) | Body::QueueScanned(_))
+            )
             || automation::is_automatic(event)
             || is_outside_history(event)
             || made.is_some_and(|made| elsewhere.contains(&made))

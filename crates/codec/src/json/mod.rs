@@ -123,6 +123,14 @@ fn single(schema: &Schema, field: &Field, scan: &mut Scan<'_>, to: &mut Writer<'
     };
     match &field.kind {
         Kind::Small => number(u32::try_from(scan.number()?).ok()?.into()),
+        Kind::Signed => {
+            let is_negative = scan.mark(b'-').is_some();
+            // The general parser takes -0 for a fraction.
+            let magnitude =
+                i64::try_from(scan.number()?).ok().filter(|digits| *digits > 0 || !is_negative)?;
+            let value = i32::try_from(if is_negative { -magnitude } else { magnitude }).ok()?;
+            number(i64::from(value).cast_unsigned());
+        }
         Kind::Whole => number(scan.quoted_number()?),
         Kind::Bool => number(scan.truth()?.into()),
         Kind::Enum(values) => {

@@ -38,6 +38,8 @@ pub(super) enum Kind {
     Bytes,
     /// A number of 32 bits, as it is.
     Small,
+    /// The same with a sign.
+    Signed,
     /// A number of 64 bits, in quotes.
     Whole,
     Bool,
@@ -112,6 +114,7 @@ impl Schema {
             // Repeated numbers are packed.
             _ if field.is_list() => Kind::Other,
             prost_reflect::Kind::Uint32 => Kind::Small,
+            prost_reflect::Kind::Int32 => Kind::Signed,
             prost_reflect::Kind::Uint64 => Kind::Whole,
             prost_reflect::Kind::Bool => Kind::Bool,
             prost_reflect::Kind::Enum(values) => {

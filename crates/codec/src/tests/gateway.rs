@@ -21,7 +21,7 @@ fn pacing<A>(of: fn(&str) -> A) -> Pacing<A> {
         Cap { amount: of("0"), every: Every::Span(90_000) },
         Cap { amount: of("2.5"), every: Every::Day },
     ];
-    Pacing { caps, rate_refund: true }
+    Pacing { caps, rate_refund: true, ..Pacing::default() }
 }
 
 fn terms() -> CreditTerms {
@@ -96,6 +96,7 @@ pub(super) fn bodies() -> Vec<Body> {
             }],
             payments: vec![CreditPayment { scope: SCOPE, resource: PRICED.budget, amount: number("-1") }],
             actual_of: Some(3),
+            scheduled: None,
         };
         body
     };

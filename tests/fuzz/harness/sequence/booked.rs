@@ -6,10 +6,13 @@ use quorate::ledger::{Body, Event, LogTime, ResourceId, ScopeId, State};
 
 use super::exact::Exact;
 
-/// A new booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
+/// A new or extended booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
 pub fn check(state: &State, event: &Event) {
     let (lines, windows) = match event.body.plain() {
         Body::BookingCreated { lines, windows, .. } => (lines, windows.clone()),
+        Body::BookingExtended { lines, window, previous_end, .. } => {
+            (lines, vec![Window { start: *previous_end, end: window.end }])
+        }
         Body::Reserved(hold) if !hold.forced => {
             if let Some(booking) = state.booking_of(hold.hold) {
                 let drawn = state.drawn(booking);
@@ -29,7 +32,8 @@ pub fn check(state: &State, event: &Event) {
     };
     // What is taken rises only when a window opens.
     let opens = state.bookings_from(0).flat_map(|booking| &booking.windows);
-    let times = opens.map(|window| window.start.max(event.time));
+    let times =
+        opens.map(|window| window.start.max(event.time)).chain(windows.iter().map(|window| window.start));
     for time in times.filter(|time| windows.iter().any(|window| is_open(window, *time))) {
         for line in lines {
             state

@@ -35,9 +35,9 @@ use quorate::ledger::{
 };
 use quorate::proto::storage::v1 as storage;
 
-use super::booked;
 use super::exact::Exact;
 use super::spent::{Spent, charges};
+use super::{booked, pool, queued};
 use crate::harness::event_block;
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
@@ -104,7 +104,9 @@ impl Follower {
         let scaled = applied.events.iter().any(is_scaling);
         let may_accrue =
             state.prices_from(None).next().is_some() && (expired || scaled || !requests.is_empty());
-        assert!(left.is_none() || may_accrue, "something due at {left:?} was left");
+        let has_served = pool::has_pool(state) && applied.events.iter().any(queued::is_scheduled);
+        assert!(left.is_none() || may_accrue || has_served, "something due at {left:?} was left");
+        queued::check_waiters(state, now);
         assert_eq!(state.next_deadline(), self.by_events.next_deadline(), "a deadline was moved");
         self.check_counters(state);
         let is_forced = requests.iter().any(|request| asks_for_force(&request.command));
@@ -126,6 +128,7 @@ impl Follower {
     /// Folds an event, and looks at what it changed.
     fn fold(&mut self, event: &Event) {
         assert_eq!(event.revision, self.by_events.revision() + 1, "revisions have no gap");
+        queued::check_event(&self.by_events, event);
         let mut grown = Vec::new();
         for touched in &event.touched {
             let row = self.by_events.row(RowKey::Account(touched.scope, touched.resource));
@@ -137,7 +140,10 @@ impl Follower {
             assert_eq!(touched.sequence, self.by_events.floors_at(touched.scope).next_sequence(sequence));
             check_touched(event, touched, before.as_ref());
             if takes_more(&self.by_events, event, touched) {
-                assert!(matches!(event.cause, Cause::Request { .. }), "time takes something: {event:?}");
+                assert!(
+                    matches!(event.cause, Cause::Request { .. }) || queued::is_grant(event),
+                    "time takes something: {event:?}"
+                );
                 grown.extend(before.map(|account| (touched, account)));
             }
         }
@@ -342,6 +348,7 @@ fn asks_for_force(command: &Command) -> bool {
     match command {
         Command::Reserve(reserve) => reserve.mode == Mode::Force,
         Command::ReserveBooked(booked) => booked.reserve.mode == Mode::Force,
+        Command::ReserveShared(shared) => shared.reserve.mode == Mode::Force,
         Command::Consume(consume) => consume.force,
         Command::MoveScope(moved) => moved.force,
         Command::Batch(batch) => batch.commands().iter().any(asks_for_force),

@@ -53,7 +53,7 @@ impl Asker<'_, '_> {
             3 => {
                 let caps = vec![Cap { amount, every: self.source.pick(&[Every::Span(2000), Every::Day]) }];
                 let policy = NewPolicy {
-                    pacing: Pacing { caps, rate_refund: self.source.one_in(3) },
+                    pacing: Pacing { caps, rate_refund: self.source.one_in(3), ..Pacing::default() },
                     ..NewPolicy::default()
                 };
                 set(

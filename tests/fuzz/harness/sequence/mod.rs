@@ -12,6 +12,8 @@ mod check;
 mod exact;
 mod gateway;
 mod over_time;
+mod pool;
+mod queued;
 mod source;
 mod spent;
 mod steps;
@@ -44,6 +46,9 @@ pub const AUTOMATED: [Range<u8>; 2] = [184..208, 218..SIGNED.end];
 
 /// Those that have actual use, caps, credits and prices by label.
 pub const GATEWAY: Range<u8> = 146..161;
+
+/// Those that have a shared pool: alone, with automation, with authentication, and with both.
+pub const POOLED: [Range<u8>; 4] = [161..184, 193..200, 212..216, 220..224];
 
 /// When sequences begin.
 const BEGIN_MS: u64 = 1_767_225_600_000;
@@ -79,6 +84,9 @@ impl Sequence {
         sequence.ask(furniture);
         if bytes.first().is_some_and(|first| TIMED.contains(first)) {
             sequence.ask(over_time::furniture(&mut source, BEGIN_MS));
+        }
+        if bytes.first().is_some_and(|first| POOLED.iter().any(|range| range.contains(first))) {
+            sequence.ask(pool::furniture());
         }
         if bytes.first().is_some_and(|first| SIGNED.contains(first)) {
             sequence.ask(access::furniture());
@@ -212,7 +220,17 @@ impl Sequence {
             batch::decode(&bytes).expect("what was encoded can be decoded");
         assert_eq!(decoded, requests, "requests mean something else in the log");
         self.batches.push(bytes);
+        // The indexes of a pool are not rows, so only decisions show that one has drifted.
+        let loaded =
+            pool::has_pool(&self.state).then(|| State::from_rows(self.state.rows()).expect("a state"));
         let applied = apply(&mut self.state, stamp, &decoded);
+        if let Some(mut loaded) = loaded {
+            assert_eq!(
+                apply(&mut loaded, stamp, &decoded).events,
+                applied.events,
+                "a restart changes decisions"
+            );
+        }
         self.follower.follow(&mut self.state, stamp, &decoded, &applied);
     }
 
@@ -229,6 +247,10 @@ impl Sequence {
         assert!(self.state.rows().eq(other.rows()), "a preview leaves something behind");
         let mut done = apply(&mut other, self.now, &[request]);
         assert_eq!(told.outcomes, done.outcomes, "a preview tells another outcome");
+        // The queue is served after alerts and autoscaling, which change its revisions and its room.
+        if pool::has_pool(&self.state) && done.events.iter().any(check::is_scaling_or_crossing) {
+            return;
+        }
         // A preview shows what rules do, but not the alerts and the autoscaling that follow.
         if let Some(last) = told.events.last() {
             done.events

@@ -227,7 +227,7 @@ impl Asker<'_, '_> {
     }
 
     /// Mostly one that has not ended.
-    fn booking(&mut self) -> u64 {
+    pub(super) fn booking(&mut self) -> u64 {
         let choice = usize::from(self.source.byte());
         let live = self.state.bookings_from(0).count().max(1);
         let booking = self.state.bookings_from(0).nth(choice % live).filter(|_| choice < 240);

@@ -18,6 +18,7 @@ use rust_decimal::Decimal;
 
 use super::automation::is_automated;
 use super::gateway::has_gateway;
+use super::pool::has_pool;
 use super::source::Source;
 
 pub const PATHS: [&str; 10] = ["a", "a/x", "a/y", "a/x/p", "a/x/q", "a/y/p", "a/y/q", "a/x/p/s", "b", "a/p"];
@@ -205,6 +206,9 @@ pub struct Asker<'a, 'b> {
 impl Asker<'_, '_> {
     /// A command; `None` when what was chosen is malformed.
     pub fn command(&mut self) -> Option<Command> {
+        if has_pool(self.state) && self.source.one_in(2) {
+            return self.pool_command();
+        }
         if has_gateway(self.state) && self.source.one_in(2) {
             return self.gateway_command();
         }

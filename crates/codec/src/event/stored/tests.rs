@@ -52,7 +52,19 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
         }
         (Happened::TimeRefused(seen), Body::TimeRefused(body)) => assert_eq!(seen, *body),
         (Happened::Rejected(seen), Body::Rejected(body)) => assert_eq!(*seen, *body),
-        (Happened::Reserved(seen), Body::Reserved(body)) => {
+        (Happened::Changed(hold, seen), Body::Reserved(body)) if body.queued_at_ms.is_some() => {
+            assert_eq!(hold, body.hold_id);
+            origin(seen, &body.actor, &body.consumer, &body.job);
+        }
+        (Happened::Reserved(seen), Body::Queued(body)) => changed(0, seen, 0, &body.origin),
+        (Happened::Closed(hold, seen), Body::Dequeued(v1::Dequeued { hold_id, origin, .. }))
+        | (
+            Happened::Changed(hold, seen),
+            Body::Earmarked(v1::Earmarked { hold_id, origin, .. })
+            | Body::Preempted(v1::Preempted { hold_id, origin, .. })
+            | Body::PreemptionOverdue(v1::PreemptionOverdue { hold_id, origin, .. }),
+        ) => changed(hold, seen, *hold_id, origin),
+        (Happened::Reserved(seen), Body::Reserved(body)) if body.queued_at_ms.is_none() => {
             origin(seen, &message.actor, &body.consumer, &body.job);
         }
         (Happened::Changed(hold, seen), Body::Committed(body)) => {
@@ -98,6 +110,11 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
             | Body::Committed(_)
             | Body::Released(_)
             | Body::Expired(_)
+            | Body::Queued(_)
+            | Body::Earmarked(_)
+            | Body::Dequeued(_)
+            | Body::Preempted(_)
+            | Body::PreemptionOverdue(_)
             | Body::Resized(_),
         ) => panic!("it is not seen: {message:?}"),
         (Happened::Other, _) => {}

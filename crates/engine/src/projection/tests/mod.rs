@@ -5,6 +5,7 @@
 
 mod expected;
 mod isolation;
+mod queue;
 mod source;
 mod upkeep;
 

@@ -1,0 +1,233 @@
+//! Guarantees, waiters, victims and extended bookings: samples for the round trips, and their own tests.
+
+use quorate_ledger::calendar::Window;
+use quorate_ledger::pacing::Pacing;
+use quorate_ledger::sharing::{
+    Cursor, Earmark, Notice, PoolRow, Preemptible, Progress, QueueChange, QueueEvent, QueueScanned,
+    Scheduled, Scheduling, Sharing, WaitEnd, WaitTerms, Waiter,
+};
+use quorate_ledger::timing::Timing;
+
+use super::*;
+
+const SCOPE: ScopeId = ScopeId(3);
+const RESOURCE: ResourceId = ResourceId(4);
+const LOWEST: Scheduling = Scheduling { priority: i32::MIN, preemptible: true, confirm_release: true };
+const FIRM: Scheduling = Scheduling { priority: 0, preemptible: false, confirm_release: false };
+const EARMARKS: [Option<Earmark>; 4] =
+    [None, Some(Earmark::Claim), Some(Earmark::DependentClaim), Some(Earmark::Head)];
+const PROGRESS: [Progress; 3] = [
+    Progress { retry_at: None, cursor: None },
+    Progress { retry_at: Some(0), cursor: Some(Cursor { next: 0, moved_at: 0, repeats: false }) },
+    Progress { retry_at: Some(7), cursor: Some(Cursor { next: 8, moved_at: 9, repeats: true }) },
+];
+
+/// A zero differs from an absent field.
+fn pacing<A>(of: fn(&str) -> A) -> Pacing<A> {
+    let sharing = Sharing {
+        guarantee: Some(of("2.5")),
+        lend: Some(of("0")),
+        weight: Some(number("0.125")),
+        notice_ms: Some(0),
+    };
+    Pacing { sharing, ..Pacing::default() }
+}
+
+fn terms() -> WaitTerms {
+    WaitTerms { deadline: 9, scheduling: LOWEST, commit: false, ttl_ms: Some(8), tags: tags() }
+}
+
+fn request(change: fn(&mut v1::ReserveRequest)) -> Message {
+    let line =
+        v1::Line { scope: "acme".into(), resource: "vcpus".into(), amount: "1".into(), ..Default::default() };
+    let mut message = v1::ReserveRequest { lines: vec![line], ..Default::default() };
+    change(&mut message);
+    Message::Reserve(message)
+}
+
+fn reservations() -> [Command; 5] {
+    [
+        request(|_| {}),
+        request(|message| message.wait_ms = Some(1)),
+        request(|message| message.priority = -1),
+        request(|message| message.preemptible = true),
+        request(|message| (message.preemptible, message.confirm_release) = (true, true)),
+    ]
+    .map(|message| command::decode(message).expect("a command"))
+}
+
+pub(super) fn commands() -> Vec<Command> {
+    let set = |fields| {
+        let policy = NewPolicy { pacing: pacing(number), ..NewPolicy::default() };
+        let (scope, resource) = (path("acme"), name("vcpus"));
+        Command::SetQuota(Box::new(SetQuota {
+            scope,
+            resource,
+            policy,
+            fields,
+            effective_at: None,
+            if_version: None,
+        }))
+    };
+    let fields = vec![PolicyField::Guarantee, PolicyField::Lend, PolicyField::Weight, PolicyField::Notice];
+    let extend = Command::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
+    reservations().into_iter().chain([set(None), set(Some(fields)), extend]).collect()
+}
+
+pub(super) fn denial() -> Rejection {
+    Rejection::Denied(
+        [Rule::Guaranteed, Rule::LendingLimit, Rule::Earmarked]
+            .map(|rule| Blocking { rule, ..blocking() })
+            .into(),
+    )
+}
+
+fn reserved() -> Reserved {
+    let Body::Reserved(reserved) = hold_bodies().remove(0) else { panic!("a reservation") };
+    reserved
+}
+
+/// A preemptible hold, and the grants of two waiters whose ids are below the revision.
+fn grants() -> [Body; 3] {
+    [
+        (12, LOWEST, None),
+        (3, FIRM, Some((0, "".into()))),
+        (3, Scheduling { priority: 7, ..LOWEST }, Some((5, "bob".into()))),
+    ]
+    .map(|(hold, scheduling, queued)| {
+        let mut body = Body::Reserved(Reserved { hold, ..reserved() });
+        body.itemization_mut().scheduled = Some(Scheduled { scheduling, queued });
+        body
+    })
+}
+
+pub(super) fn bodies() -> Vec<Body> {
+    let origin = Origin { actor: "bob".into(), consumer: Some("alice".into()), job: Some("job-1".into()) };
+    let queue = |change| {
+        Body::Queue(Box::new(QueueEvent { hold: 3, origin: origin.clone(), lines: reserved().lines, change }))
+    };
+    let ends = [WaitEnd::Cancelled, WaitEnd::TimedOut, WaitEnd::Rejected(Box::new(denial()))];
+    let changes = [
+        QueueChange::Queued(terms()),
+        QueueChange::Queued(WaitTerms { scheduling: FIRM, commit: true, ttl_ms: None, ..terms() }),
+        QueueChange::Preempted { claimant: 7, until: 9 },
+        QueueChange::Overdue,
+    ];
+    let changes = changes
+        .into_iter()
+        .chain(EARMARKS.map(QueueChange::Earmarked))
+        .chain(ends.map(QueueChange::Dequeued));
+    let scanned =
+        |progress| Body::QueueScanned(Box::new(QueueScanned { root: SCOPE, path: path("acme"), progress }));
+    let [.., mut itemized] = grants();
+    itemized.itemization_mut().actual_of = Some(3);
+    let extended = Body::BookingExtended {
+        id: 7,
+        lines: reserved().lines,
+        window: Window { start: 5, end: 9 },
+        previous_end: 8,
+    };
+    changes.map(queue).chain(PROGRESS.map(scanned)).chain(grants()).chain([itemized, extended]).collect()
+}
+
+pub(super) fn rows() -> Vec<Row> {
+    let (held, used) = (amount("1.25"), amount("0"));
+    let waiter = |earmark| {
+        let lines = vec![HoldLine { scope: SCOPE, resource: RESOURCE, held, used }];
+        PoolRow::Waiter(Arc::new(Waiter {
+            id: 3,
+            lines,
+            terms: terms(),
+            queued_at: 4,
+            signed: "bob".into(),
+            earmark,
+            revision: 5,
+        }))
+    };
+    let notice = Notice { root: SCOPE, claimant: 7, until: 8, revision: 9, is_overdue: true };
+    let preemptible =
+        |notice| PoolRow::Preemptible(3, Preemptible { priority: -2, confirm_release: true, notice });
+    let quota =
+        Some(Quota::new(Policy::with_pacing(Limit::Inherit, Terms::default(), Timing::NONE, pacing(amount))));
+    EARMARKS
+        .map(waiter)
+        .into_iter()
+        .chain([None, Some(notice)].map(preemptible))
+        .chain(PROGRESS.map(|progress| PoolRow::Progress(SCOPE, progress)))
+        .map(Row::Pool)
+        .chain([Row::Account(
+            SCOPE,
+            Account { resource: RESOURCE, used, held, sequence: 6, version: 7, quota },
+        )])
+        .collect()
+}
+
+#[test]
+fn each_scheduling_field_changes_the_fingerprint() {
+    let fingerprints = std::collections::BTreeSet::from(reservations().each_ref().map(batch::fingerprint));
+    assert_eq!(fingerprints.len(), 5);
+}
+
+#[test]
+fn scheduling_fields_that_do_not_go_together_are_named() {
+    assert_eq!(refused(request(|it| it.wait_ms = Some(0))), "wait_ms");
+    assert_eq!(refused(request(|it| (it.wait_ms, it.mode) = (Some(1), v1::Mode::Force.into()))), "wait_ms");
+    assert_eq!(refused(request(|it| it.confirm_release = true)), "confirm_release");
+    assert_eq!(refused(request(|it| (it.booking_id, it.wait_ms) = (7, Some(1)))), "booking_id");
+    assert_eq!(refused(request(|it| (it.booking_id, it.priority) = (7, 1))), "booking_id");
+    assert_eq!(refused(request(|it| (it.booking_id, it.preemptible) = (7, true))), "booking_id");
+}
+
+#[test]
+fn a_keyed_extension_may_compute_its_end_again() {
+    let fingerprint = |end_ms, end_from_now_ms| {
+        let message = v1::ExtendBookingRequest {
+            booking_id: 7,
+            end_ms,
+            end_from_now_ms,
+            key: "k".into(),
+            ..Default::default()
+        };
+        let Ok(Command::Keyed(keyed)) = command::decode(Message::ExtendBooking(message)) else {
+            panic!("a keyed command")
+        };
+        keyed.fingerprint
+    };
+    assert_eq!(fingerprint(8, 5), fingerprint(9, 5));
+    assert_ne!(fingerprint(8, 0), fingerprint(9, 0));
+}
+
+#[test]
+fn a_redacted_guarantee_keeps_its_rule_and_has_no_figures() {
+    let [limit, used, held, shortfall] = [Decimal::ZERO; 4];
+    let redacted = Blocking { rule: Rule::Guaranteed, limit, used, held, shortfall, ..blocking() };
+    let message = rejection::encode_blocking(&redacted);
+    assert_eq!(rejection::decode_blocking(&message), Ok(redacted));
+    assert_eq!([message.limit, message.used, message.held, message.shortfall], [""; 4]);
+}
+
+#[test]
+fn a_grant_without_cost_has_no_itemization() {
+    for body in grants() {
+        let event =
+            Event { revision: 12, time: 13, cause: Cause::Time, part: None, body, touched: Vec::new() };
+        assert_eq!(event::encode(&event, Position::default()).itemization, None);
+    }
+}
+
+#[test]
+fn abridged_events_of_a_pool_come_back_byte_for_byte() {
+    let event = |(body, revision)| Event {
+        revision,
+        time: 13,
+        cause: Cause::Time,
+        part: None,
+        body,
+        touched: Vec::new(),
+    };
+    let events: Vec<Event> = bodies().into_iter().zip(1..).map(event).collect();
+    let mut abridged = event::abridged::AbridgedEntry::new(0, Position::default());
+    abridged.add_due(&events);
+    let full = event::write_entry(&events, &[], &batch::commands(&[]), Position::default());
+    assert_eq!(crate::block::in_full(&abridged.finish().expect("events")).expect("a block"), full);
+}
