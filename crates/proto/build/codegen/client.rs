@@ -34,7 +34,7 @@ pub fn generate(rpcs: &[Rpc]) -> String {
 fn method(rpc: &Rpc) -> Option<String> {
     let (function, request, response) = (rpc.function(), rpc.request(), rpc.response());
     let stub = format!("{}.{function}", snake_case(rpc.method.parent_service().name()));
-    let read = format!("call!(self, Repeat::Read, {stub}, message)");
+    let read = format!("guarded_read!(self, {stub}, message)");
     let (arguments, body) = match rpc.kind {
         Kind::Ledger(_) => {
             let send = if rpc.has_field("validate_only") { "command_or_question" } else { "command" };
