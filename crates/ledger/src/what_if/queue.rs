@@ -76,11 +76,12 @@ impl Replay {
     /// Before a recorded event is folded.
     pub(super) fn follow_actual_queue(&mut self, event: &Event) {
         match event.body.plain() {
-            // Its work stopped, so its client will not release it.
-            Body::Expired { hold, after: None, .. }
-                if self.actual.preemptible(*hold).is_some_and(|terms| terms.notice.is_some()) =>
-            {
-                self.abandon(*hold)
+            // Nobody will release it, unless it ends under the plan too.
+            Body::Expired { hold, after: None, .. } if is_victim(&self.actual, *hold) => {
+                let spared = self
+                    .id_in_fork(*hold)
+                    .filter(|id| self.fork.state.hold(*id).is_some() && !is_victim(&self.fork.state, *id));
+                self.report.assumed_holds += u64::from(spared.is_some());
             }
             Body::Queue(queue) => match &queue.change {
                 QueueChange::Preempted { .. } => self.report.preempted_in_fact += 1,
@@ -89,7 +90,8 @@ impl Replay {
                     if let Some(id) = self.id_in_fork(queue.hold) {
                         self.waits.remove(&id);
                     }
-                    self.abandon(queue.hold);
+                    self.release_in_fork(queue.hold);
+                    self.settle();
                 }
                 _ => {}
             },
@@ -124,11 +126,6 @@ impl Replay {
         self.rescheduled.contains(&id) && state.hold(id).is_none() && !needs_no_hold
     }
 
-    fn abandon(&mut self, hold: HoldId) {
-        self.release_in_fork(hold);
-        self.settle();
-    }
-
     fn update_wait(&mut self, id: HoldId, update: impl FnOnce(&mut Wait)) {
         let Some(mut wait) = self.waits.remove(&id) else { return };
         update(&mut wait);
@@ -138,6 +135,10 @@ impl Replay {
             wait.report(&mut self.report);
         }
     }
+}
+
+fn is_victim(state: &State, hold: HoldId) -> bool {
+    state.preemptible(hold).is_some_and(|terms| terms.notice.is_some())
 }
 
 /// The waiter that an event takes out of the queue.
