@@ -116,11 +116,19 @@ impl CircuitBreaker {
     /// # Errors
     ///
     /// As [`Client::reserve`]; failing closed, [`ClientError::Unavailable`] at once while the circuit is open.
+    /// [`ClientError::Invalid`] with `wait_ms`, since a place in the queue is no admission.
     pub async fn reserve(
         &self,
         request_id: Uuid,
         message: v1::ReserveRequest,
     ) -> Result<Admission, ClientError> {
+        if let Some(wait_ms) = message.wait_ms {
+            return Err(ClientError::Invalid {
+                what: "wait_ms".to_owned(),
+                text: wait_ms.to_string(),
+                problem: "reserve through CircuitBreaker::call, then use Client::wait_for_grant".to_owned(),
+            });
+        }
         let send = move |client: Client| Box::pin(async move { client.reserve(request_id, message).await });
         match self.guard(send).await {
             (Err(outage), true) if self.mode == FailureMode::Open => Ok(Admission::NotGranted { outage }),

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use prost::Message;
+use quorate_proto::v1::rejection::Reason;
 use quorate_proto::v1::{ERROR_DOMAIN as DOMAIN, Rejection};
 use thiserror::Error;
 use tonic::{Code, Status};
@@ -63,6 +64,16 @@ pub enum ClientError {
         /// What is wrong with it and what to write.
         problem: String,
     },
+}
+
+impl ClientError {
+    /// The ledger's reason, if it rejected the call.
+    pub fn reason(&self) -> Option<&Reason> {
+        match self {
+            Self::Rejected { rejection: Some(rejection), .. } => rejection.reason.as_ref(),
+            _ => None,
+        }
+    }
 }
 
 /// The rejection in the details of a status, if there is one.

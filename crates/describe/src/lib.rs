@@ -59,6 +59,7 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
         Reason::PreconditionFailed(failed) => match failed.reason.as_str() {
             "KEY_REUSED" => "key reused",
             "KEY_TABLE_FULL" => "no room for the key",
+            "GUARANTEE_CONFLICT" => "guarantee conflict",
             "UNAUTHENTICATED" => "unauthenticated",
             "PERMISSION_DENIED" => "permission denied",
             "API_KEY_EXISTS" | "CREDIT_EXISTS" => "exists already",
@@ -127,7 +128,12 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             mismatch.found.iter().map(found).collect()
         }
         Some(Reason::Denied(denied)) => {
-            denied.blocking.iter().flat_map(|blocking| blocking_lines(blocking, now_ms)).collect()
+            let lines = denied.blocking.iter().flat_map(|blocking| blocking_lines(blocking, now_ms));
+            let can_borrow = rejection.omitted == 0
+                && !denied.blocking.is_empty()
+                && denied.blocking.iter().all(|blocking| blocking.rule() == v1::Rule::Guaranteed);
+            let hint = "the rest is guaranteed to others: a preemptible request would fit";
+            lines.chain(can_borrow.then(|| hint.to_owned())).collect()
         }
         Some(Reason::PreconditionFailed(failed)) => failed.violations.clone(),
         Some(Reason::Unbookable(refusal)) => booking::refusal(refusal),
@@ -265,7 +271,7 @@ fn blocking_lines(blocking: &v1::Blocking, now_ms: Option<u64>) -> Vec<String> {
 
 /// One (scope, resource) that was gone over without a denial: nobody has to wait.
 pub fn over_text(over: &v1::Blocking) -> String {
-    if over.rule() == v1::Rule::Hidden {
+    if is_hidden(over) {
         return format!("{}: over it", numbers(over));
     }
     format!("{}: over by {}", numbers(over), over.shortfall)
@@ -278,7 +284,7 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
         (true, 0) => "waiting can help".to_owned(),
         (true, at_ms) => format!("fits at {}", at_text(at_ms, now_ms)),
     };
-    if blocking.rule() == v1::Rule::Hidden {
+    if is_hidden(blocking) {
         return format!("{}: no room; {waiting}", numbers(blocking));
     }
     format!(
@@ -289,10 +295,18 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
     )
 }
 
+/// Whether its figures are left out, as it is above the caller's scopes.
+pub fn is_hidden(blocking: &v1::Blocking) -> bool {
+    match blocking.rule() {
+        v1::Rule::Guaranteed => matches!(blocking.shortfall.as_str(), "" | "0"),
+        rule => rule == v1::Rule::Hidden,
+    }
+}
+
 fn numbers(blocking: &v1::Blocking) -> String {
     let v1::Blocking { scope, resource, limit, used, held, requested, window, .. } = blocking;
     let rule = rule_text(blocking.rule());
-    if blocking.rule() == v1::Rule::Hidden {
+    if is_hidden(blocking) {
         return format!("{scope}  {resource}  {rule}, requested {requested}");
     }
     let per = if window.is_empty() { "" } else { "/" };
@@ -333,6 +347,9 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::Cap => "cap",
         v1::Rule::Rate => "rate burst",
         v1::Rule::Booked => "unbooked limit",
+        v1::Rule::Guaranteed => "limit for firm holds",
+        v1::Rule::LendingLimit => "limit beside unlent guarantees",
+        v1::Rule::Earmarked => "limit beside room earmarked for waiters",
         v1::Rule::Hidden => "a limit above your scopes",
         v1::Rule::Unspecified => "limit",
     }
@@ -380,6 +397,7 @@ fn name(quota: Option<&v1::QuotaName>) -> String {
 pub fn hold_state(state: v1::HoldState) -> &'static str {
     match state {
         v1::HoldState::Unspecified => "closed",
+        v1::HoldState::Waiting => "waiting",
         v1::HoldState::Held => "held",
         v1::HoldState::Committed => "committed",
         v1::HoldState::Released => "released",

@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 
-use super::{call, command, command_or_question};
+use super::{call, command, command_or_question, guarded_read};
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 

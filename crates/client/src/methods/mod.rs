@@ -97,16 +97,23 @@ macro_rules! command {
     }};
 }
 
+/// Sends a query or a dry run, unless the cluster would ignore one of its fields.
+macro_rules! guarded_read {
+    ($client:expr, $stub:ident.$method:ident, $message:ident) => {{
+        // Dry runs with the fields of version 13 were released without this check.
+        if let Some(what) = super::version::newer_field(&$message).filter(|(since, _)| *since > 13) {
+            Box::pin($client.check_is_supported(what)).await?;
+        }
+        call!($client, Repeat::Read, $stub.$method, $message)
+    }};
+}
+
 /// Sends a command that may also be meant as a question.
 macro_rules! command_or_question {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
         if $message.validate_only {
-            // Dry runs with the fields of version 13 were released without this check.
-            if let Some(what) = super::version::newer_field(&$message).filter(|(since, _)| *since > 13) {
-                Box::pin($client.check_is_supported(what)).await?;
-            }
             $message.request_id = String::new();
-            call!($client, Repeat::Read, $stub.$method, $message)
+            super::guarded_read!($client, $stub.$method, $message)
         } else {
             command!($client, $request_id, $stub.$method, $message)
         }
@@ -116,3 +123,4 @@ macro_rules! command_or_question {
 use call;
 use command;
 use command_or_question;
+use guarded_read;

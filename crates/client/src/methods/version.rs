@@ -18,6 +18,8 @@ pub(super) const KEY: NewerField = (13, "an idempotency key");
 const SUPPLEMENT: NewerField = (14, "a plan with prices, absent or oversubscribed quotas");
 const TIMING: NewerField = (13, "autoscaling, a period or a rate");
 const PACING: NewerField = (14, "a cap or a rate refund");
+const SHARING: NewerField = (14, "a guarantee, a lending limit, a weight or a notice");
+const SCHEDULING: NewerField = (14, "a reservation that waits, has a priority or is preemptible");
 
 pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
     plan.prices.len() + plan.absent_quotas.len() + plan.oversubscribed_quotas.len()
@@ -27,7 +29,17 @@ pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
 pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
     // The `force` of a change of limits is not among them: it is for bookings, which an older cluster lacks.
     if let Some(reserve) = request.downcast_ref::<v1::ReserveRequest>() {
-        (reserve.booking_id != 0).then_some((13, "drawing on a booking"))
+        let is_scheduled = reserve.wait_ms.is_some()
+            || reserve.priority != 0
+            || reserve.preemptible
+            || reserve.confirm_release;
+        is_scheduled
+            .then_some(SCHEDULING)
+            .or((reserve.booking_id != 0).then_some((13, "drawing on a booking")))
+    } else if let Some(check) = request.downcast_ref::<v1::CheckAllocationRequest>() {
+        check.preemptible.then_some(SCHEDULING)
+    } else if let Some(check) = request.downcast_ref::<v1::CheckPlacementRequest>() {
+        check.preemptible.then_some(SCHEDULING)
     } else if let Some(commit) = request.downcast_ref::<v1::CommitRequest>() {
         let actual = (commit.actual || !commit.labels.is_empty()).then_some((14, "committing actual use"));
         actual.or((commit.close || commit.force).then_some((13, "a commit that closes or forces")))
@@ -46,7 +58,11 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
         (has_calendar || !report.group_by.is_empty())
             .then_some((14, "an invoice, or a cost report in a time zone"))
     } else if let Some(put) = request.downcast_ref::<v1::PutAlertRequest>() {
-        (put.alert.as_ref()?.kind() == v1::AlertKind::Balance).then_some((14, "a balance alert"))
+        match put.alert.as_ref()?.kind() {
+            v1::AlertKind::Balance => Some((14, "a balance alert")),
+            v1::AlertKind::Overdue => Some((14, "an overdue alert")),
+            _ => None,
+        }
     } else if let Some(apply) = request.downcast_ref::<v1::ApplyTemplateRequest>() {
         apply.force.then_some((14, "forcing a template"))
     } else if let Some(delete) = request.downcast_ref::<v1::DeleteScopeRequest>() {
@@ -59,6 +75,8 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
             .hold_limit
             .or(settings.accrual_batch)
             .or(settings.booking_horizon_ms)
+            .or(settings.waiter_limit)
+            .or(settings.backfill_window_ms)
             .map(|_| (14, "this setting"))
     } else if let Some(apply) = request.downcast_ref::<v1::ApplyPlanRequest>() {
         newer_field_in_plan(apply.plan.as_ref()?)
@@ -92,7 +110,7 @@ pub(super) fn newer_field_in_plan(plan: &v1::Plan) -> Option<NewerField> {
     let quotas = of_templates.chain(plan.scopes.iter().flat_map(|scope| &scope.quotas));
     match quotas.filter_map(|quota| newer_field_in_policy(&quota.policy)).max() {
         _ if supplement_items(plan) > 0 => Some(SUPPLEMENT),
-        Some(PACING) => Some(PACING),
+        field @ Some((14.., _)) => field,
         _ if !plan.grants.is_empty() => Some((13, "a plan with grants")),
         _ if !plan.rules.is_empty() => Some((13, "a plan with rules")),
         field => field,
@@ -101,6 +119,11 @@ pub(super) fn newer_field_in_plan(plan: &v1::Plan) -> Option<NewerField> {
 
 fn newer_field_in_policy(policy: &Option<v1::Policy>) -> Option<NewerField> {
     let policy @ v1::Policy { period, anchor, tz, rollover, rate, rate_burst, .. } = policy.as_ref()?;
+    if policy.notice_ms.is_some()
+        || [&policy.guarantee, &policy.lend, &policy.weight].iter().any(|text| !text.is_empty())
+    {
+        return Some(SHARING);
+    }
     if policy.rate_refund || !policy.caps.is_empty() {
         return Some(PACING);
     }
@@ -131,7 +154,9 @@ impl Client {
                 if wanted <= 13 {
                     return Ok(13);
                 }
-                return Ok(self.get_time(v1::GetTimeRequest {}).await?.cluster_version.max(13));
+                // Not `get_time`, whose guard would make this recursive.
+                let time = call!(self, Repeat::Read, cluster.get_time, v1::GetTimeRequest {})?;
+                return Ok(time.cluster_version.max(13));
             }
             status => status?.nodes,
         };

@@ -1,0 +1,289 @@
+//! A hold that is renewed, and that warns its holder before it ends.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::lookahead::Lookahead;
+use super::watch::HoldWatch;
+use crate::v1::event::Body;
+use crate::v1::rejection::Reason;
+use crate::{Client, ClientError, Read, v1};
+
+/// Between renewals that fail.
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// News for the holder of a [`Lease`]. Times are log times.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LeaseEvent {
+    /// The hold is being reclaimed: save the work, and release it.
+    Preempted {
+        /// The end of the notice.
+        until_ms: u64,
+    },
+    /// A booking needs the room, so the hold will be lost up to one time to live earlier.
+    Booked {
+        /// About when the booking starts.
+        at_ms: u64,
+    },
+    /// A renewal was denied, as by a booking or a dry budget. Unless a retry passes, the hold will be lost.
+    RenewalDenied(v1::Rejection),
+    /// The work must stop within [`Lease::grace`], for this reason.
+    Lost(String),
+}
+
+/// Renews a hold while [`Lease::next`] is awaited. It never commits or releases: dropped, it lets the hold expire.
+///
+/// ```no_run
+/// # use std::time::Duration;
+/// # use quorate_client::{Client, ClientError, Lease, LeaseEvent, WaitOutcome, v1};
+/// # async fn example(client: Client, request: v1::ReserveRequest) -> Result<(), ClientError> {
+/// let sent_at = tokio::time::Instant::now();
+/// let response = client.with_new_id(|id| client.reserve(id, request.clone())).await?;
+/// if let WaitOutcome::Granted(grant) = client.wait_for_grant(&request, &response).await? {
+///     let mut lease = Lease::new(&client, &request, &grant, sent_at, Duration::from_secs(10)).await?;
+///     while !matches!(lease.next().await, LeaseEvent::Lost(_)) {
+///         println!("time for a checkpoint");
+///     }
+/// }
+/// # Ok(()) }
+/// ```
+#[derive(Debug)]
+pub struct Lease {
+    client: Client,
+    hold_id: u64,
+    ttl_ms: u64,
+    grace: Duration,
+    is_preemptible: bool,
+    watch: HoldWatch,
+    lookahead: Lookahead,
+    /// The log time of a renewal that no lookahead has followed yet.
+    renewed_ms: Option<u64>,
+    renew_at: Instant,
+    expiry: Deadline,
+    notice: Option<Deadline>,
+    undelivered: Option<LeaseEvent>,
+    /// Of the last renewal.
+    problem: Option<String>,
+    is_denied: bool,
+    is_closed: bool,
+}
+
+/// The times at which work must begin to stop, and must have stopped.
+#[derive(Debug, Clone, Copy)]
+struct Deadline {
+    stop_at: Instant,
+    kill_at: Instant,
+}
+
+impl Deadline {
+    fn new(from: Instant, left: Duration, ttl: Duration, grace: Duration) -> Self {
+        // A tenth is left for clock skew between leaders, and for a kill to take effect.
+        let kill_at = from + left - left.min(ttl) / 10;
+        Self { stop_at: kill_at - grace.min(left / 2), kill_at }
+    }
+}
+
+impl Lease {
+    /// Takes over a grant. `sent_at` is a time before its request was sent. `grace` is the time that the work needs to
+    /// stop, of which it gets at most half of the time to live.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError::Invalid`] without `ttl_ms`, or for a waiter. That of a renewal, if the hold may have expired.
+    pub async fn new(
+        client: &Client,
+        request: &v1::ReserveRequest,
+        grant: &v1::ReserveResponse,
+        sent_at: Instant,
+        grace: Duration,
+    ) -> Result<Self, ClientError> {
+        let ttl = Duration::from_millis(request.ttl_ms());
+        if ttl.is_zero() || grant.outcome() == v1::Outcome::Waiting {
+            return Err(ClientError::Invalid {
+                what: "hold".to_owned(),
+                text: grant.hold_id.to_string(),
+                problem: "a lease needs a granted reservation with ttl_ms".to_owned(),
+            });
+        }
+        let mut lease = Self {
+            client: client.reading(Read::Linearizable),
+            hold_id: grant.hold_id,
+            ttl_ms: request.ttl_ms(),
+            grace: grace.min(ttl / 2),
+            is_preemptible: request.preemptible,
+            watch: HoldWatch::new(client, request, grant),
+            lookahead: Lookahead::new(grant.hold_id, &request.lines),
+            renewed_ms: None,
+            renew_at: sent_at + ttl / 5,
+            expiry: Deadline::new(sent_at, ttl, ttl, grace),
+            notice: None,
+            undelivered: None,
+            problem: None,
+            is_denied: false,
+            is_closed: false,
+        };
+        // An old grant may have expired since, and one that draws on a booking ends with the window.
+        if grant.replayed || request.booking_id != 0 || Instant::now() > lease.renew_at {
+            match Box::pin(lease.renew()).await {
+                Err(error) if matches!(error.reason(), Some(Reason::Denied(_))) => {
+                    lease.expiry = lease.deadline_at(grant.expires_at_ms).await?;
+                    lease.note_failure(error);
+                }
+                outcome => outcome?,
+            }
+        }
+        Ok(lease)
+    }
+
+    /// The id of the hold.
+    pub fn hold_id(&self) -> u64 {
+        self.hold_id
+    }
+
+    /// Whether the hold is known to be closed, by somebody else or by time.
+    pub fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    /// The time that the work has to stop, from now: less than was asked for if the hold ends sooner.
+    pub fn grace(&self) -> Duration {
+        let kill_at = self.expiry.kill_at.min(self.notice.unwrap_or(self.expiry).kill_at);
+        self.grace.min(kill_at.saturating_duration_since(Instant::now()))
+    }
+
+    /// Renews the hold until there is news. Cancel-safe.
+    pub async fn next(&mut self) -> LeaseEvent {
+        loop {
+            let now = Instant::now();
+            let problem = self.problem.as_deref().unwrap_or("no answer");
+            if let Some(event) = self.undelivered.take() {
+                return event;
+            } else if self.is_closed {
+                return LeaseEvent::Lost(problem.to_owned());
+            } else if self.notice.is_some_and(|notice| now >= notice.stop_at) {
+                return LeaseEvent::Lost("it was preempted, and its notice ends".to_owned());
+            } else if now >= self.expiry.stop_at {
+                return LeaseEvent::Lost(format!("it was not renewed in time ({problem})"));
+            }
+            let stop_at = self.expiry.stop_at.min(self.notice.unwrap_or(self.expiry).stop_at);
+            if let Ok(Err(error)) = timeout_at(stop_at, Box::pin(self.step())).await {
+                self.note_failure(error);
+            }
+        }
+    }
+
+    fn ttl(&self) -> Duration {
+        Duration::from_millis(self.ttl_ms)
+    }
+
+    fn awaits_notice(&self) -> bool {
+        self.is_preemptible && self.notice.is_none()
+    }
+
+    /// Looks ahead, or renews when that is due or the hold has changed.
+    async fn step(&mut self) -> Result<(), ClientError> {
+        let polled = self.awaits_notice().then_some(self.hold_id);
+        let now_ms = self.renewed_ms;
+        tokio::select! {
+            biased;
+            () = sleep_until(self.renew_at) => {}
+            () = next_change(&mut self.watch, &self.client, polled) => self.renew_at = Instant::now(),
+            found = self.lookahead.new_conflict(&self.client, now_ms.unwrap_or(0)), if now_ms.is_some() => {
+                self.renewed_ms = None;
+                // A lookahead that fails is repeated after the next renewal.
+                self.undelivered = found.ok().flatten().map(|at_ms| LeaseEvent::Booked { at_ms });
+                return Ok(());
+            }
+        }
+        self.renew().await
+    }
+
+    async fn renew(&mut self) -> Result<(), ClientError> {
+        let (client, hold_id, ttl_ms) = (&self.client, self.hold_id, self.ttl_ms);
+        let sent_at = Instant::now();
+        let outcome = Box::pin(client.with_new_id(|id| client.renew(id, hold_id, ttl_ms))).await;
+        // The holder may commit the hold, which then lives without renewals.
+        let mut is_committed = matches!(
+            outcome.as_ref().err().and_then(ClientError::reason),
+            Some(Reason::HoldClosed(closed)) if closed.state() == v1::HoldState::Committed
+        );
+        // A renewal does not say that it was clamped to a notice.
+        if is_committed || self.awaits_notice() {
+            let hold = Box::pin(client.get_hold(hold_id)).await?.hold.unwrap_or_default();
+            // A commit that closes leaves the same state, but no lines.
+            is_committed &= !hold.lines.is_empty();
+            if self.awaits_notice() && hold.notice_ends_at_ms > 0 {
+                self.notice = Some(self.deadline_at(hold.notice_ends_at_ms).await?);
+                self.undelivered = Some(LeaseEvent::Preempted { until_ms: hold.notice_ends_at_ms });
+            }
+        }
+        if !is_committed {
+            self.renewed_ms = outcome?.expires_at_ms.checked_sub(ttl_ms).filter(|_| self.notice.is_none());
+        }
+        self.expiry = Deadline::new(sent_at, self.ttl(), self.ttl(), self.grace);
+        (self.renew_at, self.problem, self.is_denied) = (sent_at + self.ttl() / 5, None, false);
+        Ok(())
+    }
+
+    /// A denial is retried too: there may be room before the hold expires.
+    fn note_failure(&mut self, error: ClientError) {
+        self.is_closed = matches!(error.reason(), Some(Reason::HoldClosed(_) | Reason::UnknownHold(_)));
+        self.renew_at = Instant::now() + MAX_RETRY_PAUSE.min(self.ttl() / 20);
+        self.problem = Some(error.to_string());
+        if let ClientError::Rejected { rejection: Some(rejection), .. } = error
+            && quorate_describe::is_denial(&rejection)
+            && self.undelivered.is_none()
+            && !self.is_denied
+        {
+            (self.undelivered, self.is_denied) = (Some(LeaseEvent::RenewalDenied(*rejection)), true);
+        }
+    }
+
+    /// It asks the cluster for the time, as the clock of this machine may be wrong.
+    fn deadline_at(&self, end_ms: u64) -> impl Future<Output = Result<Deadline, ClientError>> {
+        // No borrow of `self` is awaited, as its watch is not `Sync`.
+        let (client, ttl, grace) = (&self.client, self.ttl(), self.grace);
+        Box::pin(async move {
+            let asked_at = Instant::now();
+            let time = client.get_time(v1::GetTimeRequest {}).await?;
+            let left_ms = end_ms.saturating_sub(time.log_time_ms.max(time.time_of_day_ms));
+            Ok(Deadline::new(asked_at, Duration::from_millis(left_ms), ttl, grace))
+        })
+    }
+}
+
+/// Without a watch only a hold that awaits a notice is `polled`. The next renewal finds the end of any other.
+async fn next_change(watch: &mut HoldWatch, client: &Client, polled: Option<u64>) {
+    let pick = |event: v1::Event| {
+        matches!(event.body?, Body::Released(_) | Body::Expired(_) | Body::Consumed(_) | Body::Preempted(_))
+            .then_some(())
+    };
+    while watch.find(pick).await.is_none() {
+        if let Some(hold_id) = polled
+            && let Ok(v1::GetHoldResponse { hold: Some(hold), .. }) = Box::pin(client.get_hold(hold_id)).await
+            && (hold.notice_ends_at_ms > 0 || hold.lines.is_empty())
+        {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_is_stopped_before_its_hold_ends_however_little_is_left() {
+        let (now, seconds) = (Instant::now(), Duration::from_secs);
+        for (left, stop, kill) in [(60, 44, 54), (600, 584, 594), (10, 4, 9), (0, 0, 0)] {
+            let Deadline { stop_at, kill_at } = Deadline::new(now, seconds(left), seconds(60), seconds(10));
+            assert_eq!((stop_at - now, kill_at - now), (seconds(stop), seconds(kill)));
+        }
+    }
+
+    #[test]
+    fn a_lease_can_be_kept_in_a_task() {
+        let _ = |mut lease: Lease| tokio::spawn(async move { lease.next().await });
+    }
+}
