@@ -114,11 +114,11 @@ def listening(address: str, process: subprocess.Popen[bytes], log: Path) -> None
 
 
 @contextmanager
-def start_nodes(directory: Path, count: int = 1, config: str = "") -> Iterator[Nodes]:
+def start_nodes(directory: Path, count: int = 1, config: str = "", version: int | None = None) -> Iterator[Nodes]:
     """A formed cluster. `config` is more TOML for every node: top-level keys, then tables."""
     with ExitStack() as stack:
         nodes = Nodes(directory, count, config, stack)
         nodes.start()
-        nodes.run("cluster", "init")
+        nodes.run("cluster", "init", *([f"--cluster-version={version}"] if version else []))
         nodes.leader()
         yield nodes

@@ -1,34 +1,18 @@
 """`quorate run` with real processes, signals and a terminal."""
 
 import os
-import select
 import signal
-import subprocess
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack
 from pathlib import Path
-from typing import IO, Any
 
 import pytest
 from guide import run_guide
-from harness import PATIENCE, PROGRAM, eventually
+from harness import PROGRAM, eventually
+from jobs import IDLE, STUBBORN, TIMEOUT, events, holds, is_gone, job, line
 from nodes import Nodes, execute
 
 GPUS = "acme/ml:concurrent_gpus=2"
-# Prints its process id, and ends with its input.
-IDLE = "echo $$; exec cat"
-# Prints its process id and each SIGINT or SIGTERM; SIGUSR1 ends it. A trap of bash can lose an early signal.
-STUBBORN = f"""exec "{sys.executable}" -uc '
-import os, signal
-signals = [signal.SIGINT, signal.SIGTERM, signal.SIGUSR1]
-signal.pthread_sigmask(signal.SIG_BLOCK, signals)
-print(os.getpid())
-while (received := signal.sigwait(signals)) != signal.SIGUSR1:
-    print(received.name)
-os._exit(9)'"""
-# Less than the minute after which a waiter checks without being woken.
-TIMEOUT = PATIENCE / 2
 
 
 def furnish(nodes: Nodes) -> Nodes:
@@ -44,48 +28,8 @@ def acme(node: Nodes) -> Nodes:
     return furnish(node)
 
 
-@contextmanager
-def job(
-    nodes: Nodes,
-    flags: str,
-    script: str = IDLE,
-    terminal: int | None = None,
-    shell: Sequence[str] = ("bash", "--posix"),
-) -> Iterator[subprocess.Popen[bytes]]:
-    # The tests may run in the background, with SIGINT ignored.
-    session = ["env", "--default-signal", "setsid", *(["--ctty"] if terminal else [])]
-    command = [*session, PROGRAM, "run", *flags.split(), "--", *shell, "-c", script]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, env=nodes.env, stdin=terminal or pipe, stdout=pipe, stderr=pipe, bufsize=0) as run:
-        try:
-            yield run
-        finally:
-            with suppress(ProcessLookupError):
-                os.killpg(run.pid, signal.SIGKILL)
-
-
-def line(stream: IO[bytes] | None) -> str:
-    assert stream
-    assert select.select([stream], [], [], TIMEOUT)[0], "nothing was written"
-    return stream.readline().decode().strip()
-
-
-def holds(nodes: Nodes) -> list[Any]:
-    return nodes.json("hold", "list")["holds"]
-
-
-def events(nodes: Nodes, kind: str, at_least: int = 0) -> int:
-    count = nodes.run("--output", "json", "events", "list", "--kind", kind).stdout.count('"log_time_ms"')
-    assert count >= at_least
-    return count
-
-
 def spent(nodes: Nodes, scope: str = "acme") -> str:
     return nodes.json("quota", "get", scope, "api_calls")["quota"]["counters"]["used"]
-
-
-def is_gone(pid: str) -> None:
-    assert not Path(f"/proc/{int(pid)}").exists()
 
 
 def fill(nodes: Nodes) -> str:
@@ -137,7 +81,7 @@ def test_waiters_take_turns_when_a_sibling_releases(acme: Nodes) -> None:
         assert all("waiting" in line(run.stderr) for run in runs)
         runs[0].terminate()
         assert runs[0].wait(TIMEOUT) == 143
-        assert events(acme, "denied") == 4
+        assert (events(acme, "queued"), events(acme, "dequeued"), events(acme, "denied")) == (4, 1, 0)
         acme.run("release", hold)
         assert [run.wait(TIMEOUT) for run in runs[1:]] == [0, 0, 0]
 
@@ -158,7 +102,7 @@ def test_a_waiter_is_woken_by_whatever_makes_room(acme: Nodes, block: str, unblo
     blocked = acme.json(*block.split())
     with job(acme, f"{GPUS} --wait 1h", "true") as run:
         assert "waiting" in line(run.stderr)
-        assert events(acme, "rejected") == 1
+        assert events(acme, "rejected") + events(acme, "queued") == 1
         acme.run(*unblock.format(**blocked).split())
         assert run.wait(TIMEOUT) == 0
 
@@ -180,7 +124,7 @@ def test_a_consumer_waits_and_notices_a_release_without_seeing_events(acme: Node
     token = acme.json("auth", "key", "create", "ci", "--role", "consumer", "--scope", scope)["token"]
     with job(acme, f"{GPUS} --wait 1h --ttl 5s --token {token}") as run:
         assert "waiting" in line(run.stderr)
-        assert events(acme, "denied") == 1
+        assert events(acme, "queued") == 1
         acme.run("release", hold)
         assert line(run.stdout).isdigit()
         acme.run("release", str(holds(acme)[0]["hold_id"]))

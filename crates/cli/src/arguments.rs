@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_base::values::quantity;
 use quorate_base::values::quantity::Quantity;
+use quorate_base::values::{duration, quantity};
 use quorate_client::v1;
 use uuid::Uuid;
 
@@ -131,6 +131,11 @@ pub(super) fn span_or_none(text: &str) -> Result<u64, String> {
         "none" => Ok(0),
         _ => span(text).map_err(|problem| format!("{problem}; 'none' says nothing of it")),
     }
+}
+
+/// A notice in milliseconds, which may be 0; `none` inherits it.
+pub(super) fn notice(text: &str) -> Result<Option<u64>, String> {
+    if text.eq_ignore_ascii_case("none") { Ok(None) } else { duration::parse(text).map(Some) }
 }
 
 /// A label, `KEY=VALUE`. The value may be empty and may have more '='.

@@ -321,10 +321,11 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
         }
         Some(Answer::Booking(booked)) => {
             format!(
-                "booked: booking {} at revision {}{}",
+                "booked: booking {} at revision {}{}{}",
                 booked.booking_id,
                 result.revision,
-                replayed(result.replayed)
+                replayed(result.replayed),
+                notes(&booked.notes)
             )
         }
         _ if result.code == Code::Ok as i32 => {

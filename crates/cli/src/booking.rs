@@ -5,7 +5,7 @@ use quorate_client::{Client, v1};
 
 use super::output::{fields, table, text_or_dash};
 use super::pages::{Extent, Page};
-use super::preview::{Preview, Told};
+use super::preview::{Preview, Told, show_change};
 use super::read::ReadArgs;
 use super::spend::lines_text;
 use super::times::{Moment, span, span_text, utc};
@@ -24,6 +24,8 @@ pub enum BookingCommand {
         #[command(flatten)]
         read: ReadArgs,
     },
+    /// Move the end of a booking's next window to a later time, with the holds that end with it
+    Extend(ExtendBookingArgs),
     /// End a booking with all its windows; holds that drew on it stay
     Cancel(CancelBookingArgs),
 }
@@ -32,6 +34,17 @@ pub enum BookingCommand {
 pub struct CancelBookingArgs {
     /// Its number
     booking: u64,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Debug, Args)]
+pub struct ExtendBookingArgs {
+    /// Its number
+    booking: u64,
+    /// The new end: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h
+    #[arg(long, value_name = "TIME")]
+    until: Moment,
     #[command(flatten)]
     preview: Preview,
 }
@@ -104,6 +117,7 @@ impl BookingCommand {
     pub(super) fn has_request_id(&self) -> bool {
         match self {
             Self::Create(CreateBookingArgs { preview, .. })
+            | Self::Extend(ExtendBookingArgs { preview, .. })
             | Self::Cancel(CancelBookingArgs { preview, .. }) => !preview.is_wanted(),
             Self::List(_) | Self::Get { .. } => false,
         }
@@ -112,6 +126,7 @@ impl BookingCommand {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         match self {
             Self::Create(arguments) => arguments.run(context).await,
+            Self::Extend(arguments) => arguments.run(context).await,
             Self::List(arguments) => arguments.run(context).await,
             Self::Get { booking: booking_id, read } => {
                 let message = v1::GetBookingRequest { booking_id, ..Default::default() };
@@ -167,6 +182,24 @@ impl CreateBookingArgs {
         let times = count.map(|count| format!(", {count} times")).unwrap_or_default();
         let done = format!("booked: booking {}, {what} until {until}{times},", response.booking_id);
         Ok(context.output.show(&response, |response| preview.sentence(&done, &Told::from(response)))?)
+    }
+}
+
+impl ExtendBookingArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { booking: booking_id, until, preview } = self;
+        let end_ms = context.log_time_of(Some(until)).await?;
+        let message = v1::ExtendBookingRequest {
+            booking_id,
+            end_ms,
+            end_from_now_ms: context.distance_of(Some(until)),
+            validate_only: preview.is_wanted(),
+            ..Default::default()
+        };
+        let response = context.send(message, Client::extend_booking).await?;
+        let until = context.time_text(Some(until), end_ms, response.replayed);
+        show_change(context, preview, &format!("extended: booking {booking_id} until {until}"), &response)
+            .await
     }
 }
 

@@ -111,7 +111,7 @@ pub(super) async fn carry_out(
         Command::Diff(arguments) => arguments.run(&mut context).await,
         Command::Export(arguments) => arguments.run(&mut context).await,
         Command::Place(arguments) => Box::pin(arguments.run(&mut context)).await,
-        Command::Reserve(arguments) => arguments.run(&mut context).await,
+        Command::Reserve(arguments) => Box::pin(arguments.run(&mut context)).await,
         Command::Commit(arguments) => arguments.run(&mut context).await,
         Command::Release(arguments) => arguments.run(&mut context).await,
         Command::Renew(arguments) => arguments.run(&mut context).await,
@@ -128,6 +128,7 @@ pub(super) async fn carry_out(
         Command::Batch(arguments) => arguments.run(&mut context).await,
         Command::Reconcile(arguments) => Box::pin(arguments.run(&mut context)).await,
         Command::Hold(command) => command.run(&mut context).await,
+        Command::Queue(command) => Box::pin(command.run(&mut context)).await,
         Command::Events(command) => command.run(&mut context).await,
         Command::Usage(command) => command.run(&mut context).await,
         Command::History(command) => command.run(&mut context).await,
@@ -186,7 +187,7 @@ impl Command {
                 | Self::Batch(_)
                 | Self::Apply(_)
                 | Self::Price(PriceCommand::Import(_))
-        )
+        ) || matches!(self, Self::Reserve(arguments) if arguments.blocks())
     }
 
     pub(super) fn has_request_id(&self) -> bool {
@@ -220,6 +221,7 @@ impl Command {
             | Self::Run(_)
             | Self::Context(_)
             | Self::Hold(_)
+            | Self::Queue(_)
             | Self::Reconcile(_)
             | Self::Cost(_)
             | Self::Kube(_)

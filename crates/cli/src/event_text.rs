@@ -11,7 +11,7 @@ use quorate_describe::over_text;
 use super::output::{one_line, text_or_dash};
 use super::policy::{change_text, limit_text, policy_text};
 use super::times::utc;
-use super::{automation, event_text_time};
+use super::{automation, event_text_queue, event_text_time};
 
 /// One event in one line: revision, time, actor, what happened, and why.
 pub(super) fn line(event: &v1::Event) -> String {
@@ -32,6 +32,7 @@ pub(super) fn happened(event: &v1::Event) -> String {
             .or_else(|| quota_event(event, body))
             .or_else(|| hold_event(event, body))
             .or_else(|| event_text_time::happened(event, body))
+            .or_else(|| event_text_queue::happened(event, body))
             .or_else(|| automation::text::happened(event, body))
             .unwrap_or_else(|| other_event(event, body)),
         None => "something that this program does not know: it is older than the server".to_owned(),
@@ -197,7 +198,7 @@ fn quota_event(event: &v1::Event, body: &Body) -> Option<String> {
 
 fn hold_event(event: &v1::Event, body: &Body) -> Option<String> {
     Some(match body {
-        Body::Reserved(reserved) => reserved_text(reserved),
+        Body::Reserved(reserved) => reserved_text(reserved) + &event_text_queue::of_grant(event, reserved),
         Body::Committed(committed) => format!(
             "committed {}{}{}",
             changed(event, committed.hold_id, &committed.origin),

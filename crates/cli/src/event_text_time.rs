@@ -71,6 +71,13 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
                 held(&created.lines)
             )
         }
+        Body::BookingExtended(extended) => format!(
+            "extended booking {} until {} (was {}): {}",
+            extended.booking_id,
+            utc(extended.end_ms),
+            utc(extended.previous_end_ms),
+            held(&extended.lines)
+        ),
         Body::BookingEnded(ended) => {
             let how = match ended.cause() {
                 v1::BookingEnd::Cancelled => "was cancelled",
@@ -120,7 +127,7 @@ pub(super) fn besides(event: &v1::Event) -> String {
     text
 }
 
-fn lines_text(lines: &[v1::EventLine], amount: fn(&v1::EventLine) -> &String) -> String {
+pub(super) fn lines_text(lines: &[v1::EventLine], amount: fn(&v1::EventLine) -> &String) -> String {
     let lines = lines.iter().map(|line| format!("{}:{}={}", line.scope, line.resource, amount(line)));
     text_or_dash(&lines.collect::<Vec<_>>().join(" "))
 }

@@ -54,6 +54,10 @@ pub(super) enum Failure {
     /// A plan in parts stopped after some of them.
     #[error("{cause}")]
     Interrupted { parts: u32, parts_applied: u32, changes: u32, changes_applied: u32, cause: Box<Failure> },
+    #[error("hold {0} reached its deadline in the queue; nothing was granted")]
+    WaitTimedOut(u64),
+    #[error("hold {0} was cancelled in the queue; nothing was granted")]
+    WaitCancelled(u64),
     /// Nothing could be measured.
     #[error(transparent)]
     Bench(#[from] BenchError),
@@ -97,6 +101,7 @@ impl Failure {
             }
             Self::File(_) | Self::BadFile(_) | Self::UnknownToken { .. } => ERROR,
             Self::Answered(code) => *code,
+            Self::WaitTimedOut(_) | Self::WaitCancelled(_) => DENIED,
             Self::Interrupted { cause, .. } => cause.exit_code(),
             Self::Located { failure, .. } => failure.exit_code(),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => USAGE,
@@ -108,6 +113,7 @@ impl Failure {
     pub(super) fn explain(&self, invocation: &[String], now_ms: u64) -> String {
         match self {
             Self::Answered(_) => String::new(),
+            Self::WaitTimedOut(_) | Self::WaitCancelled(_) => format!("denied: {self}\n"),
             Self::UnknownToken { token, .. } => format!(
                 "unknown: {self}\ntoken: {token}\nto learn the outcome, run with that token: quorate auth whoami\n"
             ),
@@ -237,6 +243,8 @@ impl Failure {
             }
             Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
             Self::Untried { .. } => "NOT_TRIED",
+            Self::WaitTimedOut(_) => "WAIT_TIMED_OUT",
+            Self::WaitCancelled(_) => "WAIT_CANCELLED",
             Self::Interrupted { cause, .. } => cause.code(),
             Self::Located { failure, .. } => failure.code(),
             Self::Output(_)

@@ -27,7 +27,7 @@ pub(super) struct HoldName {
 
 impl HoldName {
     /// The fields `hold_id` and `hold_key`, and the hold in words.
-    fn parts(self) -> (u64, String, String) {
+    pub(super) fn parts(self) -> (u64, String, String) {
         match (self.hold.unwrap_or_default(), self.hold_key) {
             (_, Some(key)) => (0, key.clone(), format!("with the key \"{key}\"")),
             (hold, None) => (hold, String::new(), hold.to_string()),
@@ -97,7 +97,7 @@ pub struct ResizeArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum HoldCommand {
-    /// Show one hold, live or closed not long ago
+    /// Show one hold: waiting, live, or closed not long ago
     Get(GetHoldArgs),
     /// Show live holds, the oldest first
     List(ListHoldsArgs),
@@ -125,6 +125,9 @@ pub struct ListHoldsArgs {
     /// With this label; may be given several times
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = arguments::label)]
     labels: Vec<(String, String)>,
+    /// Also the requests in the queue, which take nothing yet
+    #[arg(long)]
+    include_waiters: bool,
     #[command(flatten)]
     extent: Extent,
     #[command(flatten)]
@@ -228,12 +231,13 @@ impl HoldCommand {
 
 impl ListHoldsArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { scope, job, consumer, labels, extent, read } = self;
+        let Self { scope, job, consumer, labels, include_waiters, extent, read } = self;
         let labels = arguments::labels(labels).map_err(Failure::Usage)?;
         let filters = &v1::ListHoldsRequest {
             scope: scope.unwrap_or_default(),
             job: job.unwrap_or_default(),
             consumer: consumer.unwrap_or_default(),
+            include_waiters,
             labels,
             ..Default::default()
         };
@@ -261,8 +265,45 @@ impl ListHoldsArgs {
 }
 
 fn holds(holds: &[v1::Hold], now_ms: u64) -> String {
-    let headers = ["#hold", "state", "created", "expires", "actor", "#revision", "lines", "for"];
-    table(&headers, holds.iter().map(|hold| hold_row(hold, now_ms)))
+    let mut headers = vec!["#hold", "state", "created", "expires", "actor", "#revision", "lines", "for"];
+    let has_notes = holds.iter().any(|hold| !notes(hold, now_ms).is_empty());
+    headers.extend(has_notes.then_some("notes"));
+    let row = |hold| {
+        let mut row = hold_row(hold, now_ms);
+        row.extend(has_notes.then(|| text_or_dash(&notes(hold, now_ms))));
+        row
+    };
+    table(&headers, holds.iter().map(row))
+}
+
+fn notes(hold: &v1::Hold, now_ms: u64) -> String {
+    let mut words = scheduling_words(hold.priority, hold.preemptible, hold.confirm_release);
+    let notice = if hold.overdue { "overdue since" } else { "preempted with notice until" };
+    for (label, ms) in [("queued until", hold.deadline_ms), (notice, hold.notice_ends_at_ms)] {
+        words.extend((ms > 0).then(|| format!("{label} {}", utc_and_distance(ms, now_ms))));
+    }
+    words.join(", ")
+}
+
+/// Defaults are left out.
+pub(super) fn scheduling_words(priority: i32, preemptible: bool, confirm_release: bool) -> Vec<String> {
+    let words = [
+        preemptible.then(|| "preemptible".to_owned()),
+        (priority != 0).then(|| format!("priority {priority}")),
+        confirm_release.then(|| "confirms its release".to_owned()),
+    ];
+    words.into_iter().flatten().collect()
+}
+
+/// "hold 17: acme/ml:gpu=2, priority 0, job train-7".
+pub(super) fn summary(hold: &v1::Hold) -> String {
+    let mut words = vec![lines_text(hold), format!("priority {}", hold.priority), purpose(hold)];
+    words.retain(|word| !word.is_empty());
+    format!("hold {}: {}", hold.hold_id, words.join(", "))
+}
+
+pub(super) fn lines_text(hold: &v1::Hold) -> String {
+    hold.lines.iter().map(line_text).collect::<Vec<_>>().join(" ")
 }
 
 fn hold_row(hold: &v1::Hold, now_ms: u64) -> Vec<String> {
@@ -270,7 +311,6 @@ fn hold_row(hold: &v1::Hold, now_ms: u64) -> Vec<String> {
         0 => "-".to_owned(),
         ms => utc_and_distance(ms, now_ms),
     };
-    let lines: Vec<String> = hold.lines.iter().map(line_text).collect();
     vec![
         hold.hold_id.to_string(),
         hold_state(hold.state()).to_owned(),
@@ -279,7 +319,7 @@ fn hold_row(hold: &v1::Hold, now_ms: u64) -> Vec<String> {
         expires,
         text_or_dash(&hold.actor),
         hold.revision.to_string(),
-        text_or_dash(&lines.join(" ")),
+        text_or_dash(&lines_text(hold)),
         text_or_dash(&purpose(hold)),
     ]
 }
@@ -293,7 +333,7 @@ fn line_text(line: &v1::HoldLine) -> String {
     }
 }
 
-fn purpose(hold: &v1::Hold) -> String {
+pub(super) fn purpose(hold: &v1::Hold) -> String {
     let names = [("key", &hold.key), ("job", &hold.job), ("consumer", &hold.consumer)];
     let names = names.into_iter().filter(|(_, name)| !name.is_empty());
     let mut words: Vec<String> = names.map(|(what, name)| format!("{what} {name}")).collect();

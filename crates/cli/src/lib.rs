@@ -25,6 +25,7 @@ mod credit;
 mod dispatch;
 mod document;
 mod event_text;
+mod event_text_queue;
 mod event_text_time;
 mod events;
 mod failure;
@@ -39,10 +40,12 @@ mod pages;
 mod place;
 mod plan;
 mod policy;
+mod policy_sharing;
 mod policy_time;
 mod preview;
 mod price;
 mod provision;
+mod queue;
 mod quota;
 mod quota_view;
 mod read;
@@ -66,6 +69,7 @@ mod start;
 mod template;
 mod times;
 mod usage;
+mod waiting;
 mod what_if;
 
 use std::ffi::OsString;
@@ -92,7 +96,7 @@ Exit codes:
   0  done
   1  error: not found, more digits than can be counted, no node answered, the outcome is unknown
   2  usage: malformed arguments, or refused as malformed by the server
-  3  denied: no room, or locked
+  3  denied: no room, locked, or not granted within --wait
   4  conflict: exists already, closed, in use, another version or sequence, limits that do not fit
   5  differs: `diff`, `reconcile` or `template drift` found a difference
   6  refused: no valid token, or no permission
@@ -206,6 +210,9 @@ pub enum Command {
     /// Show holds
     #[command(subcommand)]
     Hold(hold::HoldCommand),
+    /// Show the reservations that wait, and why
+    #[command(subcommand)]
+    Queue(queue::QueueCommand),
     /// Compare holds with an inventory of what exists, and repair the drift
     Reconcile(reconcile::ReconcileArgs),
     /// Spend budgets in one step, without a hold
@@ -221,7 +228,7 @@ pub enum Command {
     /// Show what was spent
     #[command(subcommand)]
     Cost(cost::CostCommand),
-    /// Make, show and cancel bookings: capacity guaranteed for a window of time
+    /// Make, show, extend and cancel bookings: capacity guaranteed for a window of time
     #[command(subcommand)]
     Booking(booking::BookingCommand),
     /// Carry out the commands of a file

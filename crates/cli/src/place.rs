@@ -39,6 +39,9 @@ pub struct PlaceArgs {
     /// How long it would be held, such as 10m [default: what the quotas say, or for ever]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     ttl: Option<u64>,
+    /// It would be preemptible, and so may borrow the guarantees of others
+    #[arg(long)]
+    preemptible: bool,
     #[command(flatten)]
     read: ReadArgs,
 }
@@ -52,6 +55,7 @@ impl PlaceArgs {
             lines: lines.collect(),
             ttl_ms: self.ttl,
             commit: self.commit,
+            preemptible: self.preemptible,
             read: None,
         };
         let client = self.read.client(context);

@@ -8,6 +8,7 @@ use quorate_client::v1::limit::Limit;
 
 use super::arguments;
 use super::automation::text::autoscale_text;
+use super::policy_sharing::{SharingArgs, sharing_terms};
 use super::policy_time::{TimeArgs, caps_text, period_text, rate_text};
 use super::times::span_text;
 
@@ -54,6 +55,8 @@ pub(super) struct PolicyArgs {
     allow_transfer: Option<bool>,
     #[command(flatten)]
     time: TimeArgs,
+    #[command(flatten)]
+    sharing: SharingArgs,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -131,7 +134,7 @@ impl PolicyArgs {
             allow_transfer: self.allow_transfer.unwrap_or_default(),
             ..self.time.policy(&mut fields)
         };
-        (policy, fields)
+        (self.sharing.add_to(policy, &mut fields), fields)
     }
 }
 
@@ -151,6 +154,7 @@ pub(super) fn policy_text(policy: &v1::Policy) -> String {
     if !policy.overcommit.is_empty() {
         words.push(format!("overcommit {}", policy.overcommit));
     }
+    words.extend(sharing_terms(policy).map(|(name, value)| format!("{name} {value}")));
     words.extend(soft_text(policy).map(|text| format!("soft {text}")));
     words.extend(burst_text(policy).map(|text| format!("burst {text}")));
     words.extend(enforcement_text(policy.enforcement()).map(|text| format!("enforcement {text}")));
@@ -195,6 +199,10 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "rate_burst" => text(&policy.rate_burst),
             "caps" => text(&policy.caps.join(" ")),
             "rate_refund" => Some(policy.rate_refund.to_string()),
+            "guarantee" => text(&policy.guarantee),
+            "lend" => text(&policy.lend),
+            "weight" => text(&policy.weight),
+            "notice_ms" => policy.notice_ms.map(span_text),
             "autoscale" => autoscale_text(policy),
             "carry_overage" => Some(policy.carry_overage.to_string()),
             "count_denials" => Some(policy.count_denials.to_string()),
@@ -289,7 +297,7 @@ pub(super) mod tests {
     fn the_names_in_the_mask_are_fields_of_the_policy() {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
                      --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
-                     --rate none --count-denials --cap none --rate-refund";
+                     --rate none --count-denials --cap none --rate-refund --guarantee none --weight 2 --notice 0s";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::output::descriptor::<v1::Policy>().expect("described");

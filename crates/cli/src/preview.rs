@@ -81,7 +81,7 @@ macro_rules! told {
 
 told! {
     ReleaseResponse RenewResponse RegisterResourceResponse
-    CompactEventsResponse SetPriceResponse CreateBookingResponse ApiKeyResponse
+    CompactEventsResponse SetPriceResponse CreateBookingResponse.notes ApiKeyResponse
     ChangeResponse.notes ResizeResponse.notes ScopeChangeResponse.notes QuotaChangeResponse.notes
     ApplyTemplateResponse.notes TemplateChangeResponse.notes CommitResponse.notes ConsumeResponse.notes
     CreditChangeResponse.notes

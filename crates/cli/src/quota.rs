@@ -33,7 +33,8 @@ pub enum QuotaCommand {
     Cancel(CancelArgs),
     /// Pass a part of a limit to another scope below the same one, for good or for a while
     Transfer(TransferArgs),
-    /// Show one quota with its counters, clocks and schedule
+    /// Show one quota with its counters, share, clocks and schedule
+    #[command(alias = "show")]
     Get(GetQuotaArgs),
     /// Show the quotas at and below a scope, or all of them
     List(ListQuotasArgs),
@@ -60,6 +61,7 @@ const SET_EXAMPLES: &str = "\
 Examples:
   quorate quota set acme gpu 20
   quorate quota set acme gpu 20 --soft 16 --grace 4h --burst 30 --max-burst 1h
+  quorate quota set acme/ml gpu inherit --guarantee 8 --lend 4 --notice 5m
   quorate quota set acme api_calls 50000 --period day --tz Asia/Tokyo
   quorate quota set acme cost_usd 300 --period month --cap 20/day
   quorate quota set acme api_calls unlimited --rate 100/1s --rate-burst 200
@@ -80,7 +82,7 @@ pub struct SetArgs {
     #[command(flatten)]
     quota: QuotaName,
     /// An amount, 'unlimited', or 'inherit' for no ceiling of its own; may be left out with --patch or --autoscale
-    #[arg(value_parser = arguments::limit, required_unless_present_any = ["patch", "policy_time", "policy_autoscale"])]
+    #[arg(value_parser = arguments::limit, required_unless_present_any = ["patch", "policy_time", "policy_sharing", "policy_autoscale"])]
     limit: Option<v1::Limit>,
     #[command(flatten)]
     policy: PolicyArgs,
@@ -92,7 +94,7 @@ pub struct SetArgs {
     /// When it takes effect: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: at once]
     #[arg(long, value_name = "TIME")]
     at: Option<Moment>,
-    /// Lower the limit even below bookings and children's limits, and name the bookings that it breaks
+    /// Lower the limit even below bookings, guarantees and children's limits, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -106,7 +108,7 @@ pub struct AdjustArgs {
     /// Such as 5 or -2.5
     #[arg(value_parser = arguments::delta, allow_hyphen_values = true)]
     delta: String,
-    /// Lower the limit even below bookings and children's limits, and name the bookings that it breaks
+    /// Lower the limit even below bookings, guarantees and children's limits, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -148,7 +150,7 @@ pub struct OverrideArgs {
     /// Why, for those who look later
     #[arg(long, default_value = "", hide_default_value = true)]
     reason: String,
-    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    /// Lower the limit even below what is booked or guaranteed, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -161,7 +163,7 @@ pub struct CancelArgs {
     quota: QuotaName,
     /// The number that `quota get` shows in the schedule, or of a transfer
     id: u64,
-    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    /// Lower the limit even below what is booked or guaranteed, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -188,7 +190,7 @@ pub struct TransferArgs {
     /// Only if the quota of TO is at this version
     #[arg(long, value_name = "N")]
     if_to_version: Option<u64>,
-    /// Lower the limit even below what is booked, and name the bookings that it breaks
+    /// Lower the limit even below what is booked or guaranteed, and name the bookings that it breaks
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -11,6 +11,7 @@ use super::automation::text::autoscale_text;
 use super::output::{fields, or_dash, table};
 use super::pages::{Extent, Page};
 use super::policy::{change_text, limit_text};
+use super::policy_sharing::{share_text, sharing_rows};
 use super::policy_time::{caps_text, period_text, rate_text};
 use super::quota::QuotaName;
 use super::read::ReadArgs;
@@ -102,6 +103,7 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
         ("available", or_dash(counters.available.as_ref())),
         ("over by", or_dash(counters.over_by.as_ref())),
     ];
+    rows.extend(sharing_rows(policy, quota.share.as_ref()));
     let mut said = |name: &'static str, text: Option<String>| rows.extend(text.map(|text| (name, text)));
     said("accruing", counters.accruing.clone());
     said("autoscale", autoscale_text(policy));
@@ -274,6 +276,7 @@ fn quota_row(quota: &v1::Quota, now_ms: u64) -> Vec<String> {
 /// What is out of the ordinary.
 fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     let mut notes: Vec<String> = quota.lock.iter().map(lock_text).collect();
+    notes.extend(quota.share.as_ref().map(share_text));
     let clocks = [("grace", &quota.grace), ("burst", &quota.burst)];
     for (name, clock) in clocks {
         let text = clock_text(name, clock.as_ref(), now_ms);

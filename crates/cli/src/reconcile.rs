@@ -91,6 +91,7 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
             (skipped.budgets, "of budgets only"),
             (skipped.unkeyed, "without a key"),
             (skipped.other_prefix, "with another key prefix"),
+            (skipped.waiting, "waiting or preempted"),
         ],
     ));
     lines.extend(counts(

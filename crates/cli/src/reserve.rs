@@ -3,12 +3,14 @@
 //! Knows nothing of policy: a denial is put into words elsewhere.
 
 use clap::Args;
-use quorate_client::{Client, v1};
+use quorate_client::{Client, ClientError, v1};
 use quorate_describe::over_text;
 
+use super::hold::summary;
 use super::output::{notes, one_line, replayed};
+use super::run::Signals;
 use super::times::{span, utc_and_distance};
-use super::{Context, Failure, arguments};
+use super::{Context, Failure, arguments, waiting};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -17,10 +19,11 @@ Examples:
   quorate reserve acme/ml:concurrent_gpus=8..16 --partial     # 16, or what fits down to 8
   quorate reserve acme/ml:memory_gb=16 --check                # would it fit?
   quorate reserve acme/ml:memory_gb=16 --largest-holders 3    # and if not, who takes most?
+  quorate reserve acme/ml:concurrent_gpus=8 --wait 1h --preemptible
 
 All lines are granted together with all scopes above them, or nothing is. An amount is in the
 unit of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
-Exit codes: 0 granted, 3 denied or locked, 4 another sequence.";
+Exit codes: 0 granted, 3 denied, locked or not granted within --wait, 4 another sequence.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -48,6 +51,27 @@ pub struct ReserveArgs {
     /// Draw on the open window of this booking; the hold ends with it at the latest
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     booking: Option<u64>,
+    /// Wait in the queue for up to this long, and reclaim a guarantee; an interrupt gives up the place
+    #[arg(long, value_name = "DURATION", value_parser = span, conflicts_with_all = ["partial", "force", "booking"])]
+    wait: Option<u64>,
+    /// Return as soon as the request is granted or queued, with exit code 0
+    #[arg(long, requires = "wait")]
+    no_block: bool,
+    /// A higher one is granted earlier, and preempted later
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 0,
+        allow_negative_numbers = true,
+        conflicts_with = "booking"
+    )]
+    priority: i32,
+    /// Borrow the idle guarantees of others, which can reclaim them after a notice
+    #[arg(long, conflicts_with = "booking")]
+    preemptible: bool,
+    /// Once preempted, count until the release, even after the notice; needs the permission force at the root
+    #[arg(long, requires = "preemptible")]
+    confirm_release: bool,
     /// What it is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
@@ -67,17 +91,24 @@ impl ReserveArgs {
         !self.check
     }
 
+    pub(super) fn blocks(&self) -> bool {
+        self.wait.is_some() && !self.no_block && !self.check
+    }
+
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let (check, commit) = (self.check, self.commit);
+        let (check, commit, blocks) = (self.check, self.commit, self.blocks());
         let message = self.message().map_err(Failure::Usage)?;
         let lines = message.lines.clone();
         let response = if check {
             context.client.check(message).await?
+        } else if blocks {
+            Box::pin(reserve_and_wait(context, message)).await?
         } else {
             context.send(message, Client::reserve).await?
         };
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {
+            true if response.outcome() == v1::Outcome::Waiting => would_wait(response),
             true => format!(
                 "it fits, as of revision {}{}",
                 response.revision,
@@ -103,6 +134,10 @@ impl ReserveArgs {
             commit: self.commit,
             ttl_ms: self.ttl,
             booking_id: self.booking.unwrap_or_default(),
+            wait_ms: self.wait,
+            priority: self.priority,
+            preemptible: self.preemptible,
+            confirm_release: self.confirm_release,
             job: self.job,
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,
@@ -110,6 +145,38 @@ impl ReserveArgs {
             ..Default::default()
         })
     }
+}
+
+async fn reserve_and_wait(
+    context: &mut Context<'_>,
+    message: v1::ReserveRequest,
+) -> Result<v1::ReserveResponse, Failure> {
+    let request_id = Some(context.settle_request_id().await?);
+    // Before the request is sent, so that no signal leaves a waiter behind.
+    let mut signals =
+        Signals::listen().map_err(|error| Failure::File(format!("listen for signals: {error}")))?;
+    let response = context.send(message.clone(), Client::reserve).await?;
+    let note = |text: &str| context.output.note(text);
+    if response.outcome() == v1::Outcome::Waiting {
+        note(&waiting::queued_text(&response, context.now_ms()));
+    }
+    match waiting::until_granted(&context.client, &message, &response, &mut signals, note).await {
+        Err(Failure::Client(ClientError::Unavailable { last })) => {
+            Err(ClientError::Unknown { request_id, last }.into())
+        }
+        outcome => outcome,
+    }
+}
+
+fn would_wait(response: &v1::ReserveResponse) -> String {
+    let mut text = format!("it would wait, as of revision {}", response.revision);
+    text.extend(
+        response.displaced.iter().map(|hold| format!("\n  it would displace {}", one_line(&summary(hold)))),
+    );
+    if response.displaced_omitted > 0 {
+        text.push_str(&format!("\n  and {} more", response.displaced_omitted));
+    }
+    text + &notes(&response.notes)
 }
 
 /// What a reservation got, in one sentence; below it the lines that got less, and the warnings.
@@ -120,6 +187,7 @@ pub(super) fn granted(
     now_ms: u64,
 ) -> String {
     let how = match (response.outcome(), committed) {
+        (v1::Outcome::Waiting, _) => return waiting::queued_text(response, now_ms) + &notes(&response.notes),
         (v1::Outcome::Partial, false) => "granted in part",
         (v1::Outcome::Partial, true) => "granted in part and committed",
         (_, false) => "granted",

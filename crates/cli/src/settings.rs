@@ -41,6 +41,12 @@ struct Changes {
     /// How far ahead a tenant's booking may end; 0s for any time
     #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse)]
     booking_horizon: Option<u64>,
+    /// How many waiters a tenant's subtree may have
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::WaiterLimit.range()))]
+    waiter_limit: Option<u64>,
+    /// How long smaller requests may overtake the head of a queue
+    #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse)]
+    backfill_window: Option<u64>,
 }
 
 fn key_window(text: &str) -> Result<u64, String> {
@@ -62,6 +68,8 @@ impl SettingsArgs {
             hold_limit,
             accrual_batch,
             booking_horizon,
+            waiter_limit,
+            backfill_window,
         } = self.changes;
         Some(v1::ClusterSettings {
             request_capacity,
@@ -71,6 +79,8 @@ impl SettingsArgs {
             hold_limit,
             accrual_batch,
             booking_horizon_ms: booking_horizon,
+            waiter_limit,
+            backfill_window_ms: backfill_window,
         })
         .filter(|asked| *asked != v1::ClusterSettings::default())
     }
@@ -111,6 +121,8 @@ fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
         hold_limit,
         accrual_batch,
         booking_horizon_ms,
+        waiter_limit,
+        backfill_window_ms,
     } = settings.copied().unwrap_or_default();
     let all = [
         ("request-capacity", request_capacity.map(|count| count.to_string())),
@@ -120,6 +132,8 @@ fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
         ("hold-limit", hold_limit.map(|count| count.to_string())),
         ("accrual-batch", accrual_batch.map(|count| count.to_string())),
         ("booking-horizon", booking_horizon_ms.map(span_text)),
+        ("waiter-limit", waiter_limit.map(|count| count.to_string())),
+        ("backfill-window", backfill_window_ms.map(span_text)),
     ];
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }

@@ -57,6 +57,8 @@ enum Kind {
     Anomaly,
     /// The credit balance of a quota is low
     Balance,
+    /// A preempted hold has not confirmed its release by the end of its notice
+    Overdue,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -141,6 +143,7 @@ impl From<Kind> for v1::AlertKind {
             Kind::Forecast => Self::Forecast,
             Kind::Anomaly => Self::Anomaly,
             Kind::Balance => Self::Balance,
+            Kind::Overdue => Self::Overdue,
         }
     }
 }

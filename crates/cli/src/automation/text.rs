@@ -8,7 +8,7 @@ use crate::times::{span_text, utc};
 
 /// Whether an event only records progress, and so is no change to show in a preview.
 pub(crate) fn is_bookkeeping(event: &v1::Event) -> bool {
-    matches!(event.body, Some(Body::ScanAdvanced(_) | Body::AlertChecked(_)))
+    matches!(event.body, Some(Body::ScanAdvanced(_) | Body::AlertChecked(_) | Body::QueueScanned(_)))
 }
 
 pub(crate) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
@@ -131,6 +131,7 @@ pub(super) fn condition_text(alert: &v1::Alert) -> String {
         v1::AlertKind::Denials => ("denials", format!("{} {within}", alert.count)),
         v1::AlertKind::Forecast => ("forecast", format!("runs out {within}")),
         v1::AlertKind::Anomaly => ("anomaly", within),
+        v1::AlertKind::Overdue => ("overdue holds", severity_text(alert.severity()).to_owned()),
         v1::AlertKind::Balance => {
             ("balance", format!("below {}, {}", alert.count, severity_text(alert.severity())))
         }

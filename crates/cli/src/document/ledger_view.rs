@@ -82,12 +82,12 @@ async fn round_sizes(client: &Client, loaded: &mut LoadedPlan, rows: &Rows) -> R
     let mut sizes = Vec::new();
     for v1::PlannedScope { path, quotas, .. } in &mut plan.scopes {
         for v1::ResourcePolicy { resource, policy } in quotas {
-            let Some(v1::Policy { limit, soft, burst, .. }) = policy else { continue };
+            let Some(v1::Policy { limit, soft, burst, guarantee, lend, .. }) = policy else { continue };
             let limit = match limit {
                 Some(v1::Limit { limit: Some(v1::limit::Limit::Amount(amount)) }) => Some(amount),
                 _ => None,
             };
-            for text in limit.into_iter().chain([soft, burst]) {
+            for text in limit.into_iter().chain([soft, burst, guarantee, lend]) {
                 if text.contains('.')
                     && text.trim_end_matches(['B', 'b']).ends_with(['i', 'I'])
                     && let Some((.., mark)) =
@@ -240,6 +240,10 @@ fn inherit_settings(
         autoscale,
         caps,
         rate_refund,
+        guarantee,
+        lend,
+        weight,
+        notice_ms,
         tz_rule: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
@@ -264,6 +268,10 @@ fn inherit_settings(
     keep(&mut policy.rate_burst, rate_burst, has(19) || policy.rate.is_empty());
     keep(&mut policy.rate_refund, rate_refund, has(23) || policy.rate.is_empty());
     keep(&mut policy.count_denials, count_denials, has(20));
+    keep(&mut policy.guarantee, guarantee, has(24));
+    keep(&mut policy.lend, lend, has(25) || policy.guarantee.is_empty());
+    keep(&mut policy.weight, weight, has(26));
+    keep(&mut policy.notice_ms, notice_ms, has(27));
     match (&mut policy.autoscale, autoscale) {
         (Some(settings), Some(present)) => inherit_autoscale(settings, *present, of_autoscale),
         (settings, present) => keep(settings, present, has(AUTOSCALE)),

@@ -14,7 +14,7 @@ use super::problem::{Position, Problem, excerpt};
 use super::source_map::{ITEM, Mark, SourceMap};
 use super::tree::{Documents, Key, Node, Value};
 use super::{limits, words};
-use crate::{arguments, times};
+use crate::arguments;
 
 const NOTHING: &str = "has nothing behind it: write what it shall be, or leave it out";
 const TWICE: &str = "is said twice";
@@ -162,8 +162,11 @@ impl Encoder {
         if self.is_unset(node) && field.name() != "key_prefix" {
             Ok(())
         } else if in_words {
-            let ms = times::span(text_of(node)?).map_err(|problem| node.at.problem(problem))?;
-            write_number(to, field.number(), ms);
+            if let Some(ms) =
+                words::span(field, text_of(node)?).map_err(|problem| node.at.problem(problem))?
+            {
+                write_number(to, field.number(), ms);
+            }
             Ok(())
         } else if field.is_map() {
             pairs(field.number(), node, self.allows_empty, to)

@@ -14,7 +14,7 @@ use super::tree::{Node, Value};
 use crate::arguments;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 30] = [
+const COLUMNS: [&str; 34] = [
     "scope",
     "resource",
     "limit",
@@ -45,8 +45,14 @@ const COLUMNS: [&str; 30] = [
     "autoscale_step",
     "autoscale_cooldown",
     "autoscale_shadow",
+    "guarantee",
+    "lend",
+    "weight",
+    "notice",
 ];
 const REQUIRED: usize = 3;
+/// Read only beside `guarantee`: older tables may have a `weight` or a `notice` with another meaning.
+const SHARING: [&str; 4] = ["guarantee", "lend", "weight", "notice"];
 const SYNONYMS: [(&str, &str); 8] = [
     ("path", "scope"),
     ("scope_path", "scope"),
@@ -57,10 +63,23 @@ const SYNONYMS: [(&str, &str); 8] = [
     ("soft_limit", "soft"),
     ("burst_limit", "burst"),
 ];
-const AMOUNTS: [&str; 6] = ["limit", "soft", "burst", "overcommit", "rollover", "rate_burst"];
+const AMOUNTS: [&str; 9] =
+    ["limit", "soft", "burst", "overcommit", "rollover", "rate_burst", "guarantee", "lend", "weight"];
 /// The texts that `none` clears.
-const CLEARABLE: [&str; 9] =
-    ["soft", "burst", "overcommit", "period", "anchor", "tz", "rollover", "rate", "rate_burst"];
+const CLEARABLE: [&str; 12] = [
+    "soft",
+    "burst",
+    "overcommit",
+    "period",
+    "anchor",
+    "tz",
+    "rollover",
+    "rate",
+    "rate_burst",
+    "guarantee",
+    "lend",
+    "weight",
+];
 const DURATIONS: [(&str, &str); 4] = [
     ("grace", "grace_ms"),
     ("max_burst", "max_burst_ms"),
@@ -402,7 +421,9 @@ fn header(
     cells: &[String],
     notes: &mut Vec<Problem>,
 ) -> Result<Vec<Option<&'static str>>, Problem> {
-    let columns: Vec<_> = cells.iter().map(|cell| column(cell)).collect();
+    let has_guarantees = cells.iter().any(|cell| column(cell) == Some("guarantee"));
+    let is_read = |name: &&str| has_guarantees || !SHARING.contains(name);
+    let columns: Vec<_> = cells.iter().map(|cell| column(cell).filter(is_read)).collect();
     let mut ignored = Vec::new();
     for (index, cell) in cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
         if columns[index].is_some() {
@@ -413,7 +434,7 @@ fn header(
         }
         // Tables from before caps may have a column like `cap` or `maps`, which stays ignored.
         let missing = COLUMNS.into_iter().filter(|name| *name != "caps" && !columns.contains(&Some(name)));
-        if let Some(name) = closest(&heading(cell), missing) {
+        if let Some(name) = closest(&heading(cell), missing.filter(is_read)) {
             return Err(at.problem(format!("is no known column; did you mean {name}?")).under(cell));
         }
         if ["unit", "units"].contains(&heading(cell).as_str()) {
@@ -421,7 +442,8 @@ fn header(
                 "a column of units is not read: remove it, and write units in the amounts, as in 16GB";
             return Err(at.problem(problem).under(cell));
         }
-        ignored.push(excerpt(cell));
+        let hint = if column(cell).is_some() { " (read only beside a column guarantee)" } else { "" };
+        ignored.push(format!("{}{hint}", excerpt(cell)));
     }
     if let Some(name) = COLUMNS[..REQUIRED].iter().find(|name| !columns.contains(&Some(name))) {
         return Err(

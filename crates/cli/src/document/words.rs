@@ -7,18 +7,44 @@ use quorate_client::v1;
 use quorate_proto::FieldMask;
 
 use super::problem::excerpt;
-use crate::arguments;
 use crate::policy::limit_text;
+use crate::{arguments, times};
 
 /// The end of the name of a field with milliseconds.
 const MS: &str = "_ms";
 
 /// Fields that are lengths of time, without that end. Others that have it are points in time.
-const SPANS: [&str; 9] =
-    ["lapse_after", "grace", "max_burst", "default_ttl", "max_ttl", "ttl", "for", "cooldown", "within"];
+const SPANS: [&str; 11] = [
+    "lapse_after",
+    "grace",
+    "max_burst",
+    "default_ttl",
+    "max_ttl",
+    "ttl",
+    "for",
+    "cooldown",
+    "within",
+    "notice",
+    "wait",
+];
+
+/// The only length of time for which 0 differs from none.
+const NOTICE: &str = "notice_ms";
 
 /// Fields that are amounts or ratios: in YAML and JSON they may stand without quotes.
-const AMOUNTS: [&str; 8] = ["soft", "burst", "overcommit", "rollover", "rate_burst", "min", "max", "step"];
+const AMOUNTS: [&str; 11] = [
+    "soft",
+    "burst",
+    "overcommit",
+    "rollover",
+    "rate_burst",
+    "min",
+    "max",
+    "step",
+    "guarantee",
+    "lend",
+    "weight",
+];
 
 pub(super) fn is_limit(message: &MessageDescriptor) -> bool {
     message.full_name() == "quorate.v1.Limit"
@@ -44,6 +70,16 @@ pub(super) fn is_amount(field: &FieldDescriptor) -> bool {
 /// How a field is called when its value is a length of time in words; none of other fields.
 pub(super) fn span_name(field: &FieldDescriptor) -> Option<&str> {
     field.name().strip_suffix(MS).filter(|name| SPANS.contains(name))
+}
+
+/// A length of time in words; `None` leaves its field unset.
+pub(super) fn span(field: &FieldDescriptor, text: &str) -> Result<Option<u64>, String> {
+    if field.name() == NOTICE { arguments::notice(text) } else { times::span(text).map(Some) }
+}
+
+/// The inverse of [`span`].
+pub(super) fn span_word(field: &FieldDescriptor, ms: u64) -> Option<String> {
+    if field.name() == NOTICE && ms == 0 { Some("0s".to_owned()) } else { times::span_argument(ms) }
 }
 
 /// The field that a document calls by this name, and whether its value is a length of time in words.

@@ -13,7 +13,6 @@ use serde::{Serialize, Serializer};
 
 use super::{emit, words};
 use crate::output::{Described, dynamic};
-use crate::times;
 
 /// A plan with more scopes has each on one line of JSON: indented, it could outgrow the limit on files.
 const MOST_INDENTED: usize = 8_192;
@@ -92,7 +91,7 @@ impl Serialize for Written<'_> {
         let mut group = serializer.serialize_map(None)?;
         for field in described.fields().filter(|field| message.has_field(field)) {
             let value = &*message.get_field(&field);
-            match words::span_name(&field).zip(value.as_u64().and_then(times::span_argument)) {
+            match words::span_name(&field).zip(value.as_u64().and_then(|ms| words::span_word(&field, ms))) {
                 Some((name, span)) => group.serialize_entry(name, &span)?,
                 None => group.serialize_entry(field.name(), &Said { field: &field, value })?,
             }

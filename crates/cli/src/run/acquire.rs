@@ -1,57 +1,81 @@
-//! Getting the hold, and waiting for room.
-//!
-//! A request fits only when every quota in its way has changed, so watching one of them is enough. The watch begins
-//! before the check, so no change falls between the two. A check records nothing, so it wakes no other waiter.
+//! Getting the hold: at once, from the ledger's queue, or after rechecks if the queue does not take the request.
 
 use std::time::Duration;
 
-use quorate_client::v1::event::Body;
 use quorate_client::v1::rejection::Reason;
-use quorate_client::v1::watch_request::Start;
-use quorate_client::v1::watch_response::Item;
-use quorate_client::{Client, ClientError, Watcher, v1};
-use quorate_describe::sentence;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use quorate_client::{Client, ClientError, Lease, v1};
+use quorate_describe::{over_text, sentence};
+use tokio::time::{Instant, sleep_until, timeout};
+use tonic::Code;
+use uuid::Uuid;
 
-use super::lease::Lease;
+use super::recheck::{may_pass, until_it_fits};
 use super::signals::Signals;
-use super::{Timing, reason, report};
-use crate::{Failure, now_ms};
+use super::{report, settle};
+use crate::{Failure, now_ms, waiting};
 
-/// Between two checks, however busy the quota is.
-const MIN_PAUSE: Duration = Duration::from_millis(100);
-/// Between checks without a watch.
-const POLL: Duration = Duration::from_secs(1);
-/// Between checks with a watch, for changes that do not name the quota, such as a lower price.
-const RESYNC: Duration = Duration::from_secs(60);
 /// How long a signal waits for a reservation in flight, in order to release it.
 const DRAIN: Duration = Duration::from_secs(2);
 
-pub(super) async fn acquire<'a>(
-    client: &'a Client,
-    request: &'a v1::ReserveRequest,
-    timing: Timing,
+pub(super) async fn acquire(
+    client: &Client,
+    mut request: v1::ReserveRequest,
+    grace: Duration,
     wait: Duration,
     signals: &mut Signals,
-) -> Result<Lease<'a>, Failure> {
-    let deadline = Instant::now() + wait;
+) -> Result<Lease, Failure> {
+    let mut deadline = Instant::now() + wait;
+    let mut may_queue = request.booking_id == 0;
+    // The id of a request whose outcome is unknown. A new one could leave a second waiter behind.
+    let mut unknown = None;
     loop {
-        let mut reservation = Box::pin(Lease::reserve(client, request, timing));
-        let outcome = tokio::select! {
-            outcome = &mut reservation => outcome,
-            code = signals.interruption() => {
-                match timeout(DRAIN, reservation).await {
-                    Ok(Ok(lease)) => lease.release().await,
-                    Ok(Err(ClientError::Rejected { .. })) => {}
-                    _ => report("interrupted while reserving; a hold that was made will expire"),
+        let sent_at = Instant::now();
+        if unknown.is_none() {
+            let left_ms = u64::try_from(deadline.saturating_duration_since(sent_at).as_millis()).ok();
+            request.wait_ms = left_ms.filter(|ms| may_queue && *ms > 0);
+        }
+        let error = match reserve(client, &request, unknown, signals).await? {
+            Ok(response) => {
+                unknown = None;
+                let hold_id = response.hold_id;
+                let Some(grant) = queue(client, &request, response, deadline, signals).await? else {
+                    // One last try, whose denial has the figures of now.
+                    deadline = Instant::now();
+                    continue;
+                };
+                match Box::pin(Lease::new(client, &request, &grant, sent_at, grace)).await {
+                    Ok(lease) => return Ok(lease),
+                    Err(error)
+                        if matches!(error.reason(), Some(Reason::HoldClosed(_)))
+                            && Instant::now() < deadline =>
+                    {
+                        report(&format!(
+                            "waiting again, as hold {hold_id} ended before the command could start"
+                        ));
+                        continue;
+                    }
+                    Err(error) => error,
                 }
-                return Err(Failure::Answered(code));
             }
+            Err(error @ ClientError::Unknown { request_id, .. }) => {
+                unknown = request_id.filter(|_| request.wait_ms.is_some());
+                error
+            }
+            Err(error @ ClientError::Rejected { .. }) => {
+                if unknown.take().is_some() {
+                    continue;
+                }
+                if request.wait_ms.is_some() && refuses_a_place(&error) {
+                    may_queue = false;
+                    continue;
+                }
+                error
+            }
+            Err(error) => error,
         };
-        let error = match outcome {
-            Err(error) if may_pass(&error) && Instant::now() < deadline => error,
-            outcome => return outcome.map_err(Failure::from),
-        };
+        if !may_pass(&error) || Instant::now() >= deadline {
+            return Err(error.into());
+        }
         report(&match &error {
             ClientError::Rejected { rejection: Some(rejection), .. } => {
                 format!("waiting: {}", sentence(rejection))
@@ -59,148 +83,73 @@ pub(super) async fn acquire<'a>(
             error => format!("waiting: {error}"),
         });
         tokio::select! {
-            outcome = Box::pin(until_it_fits(client, request, error)) => outcome?,
-            // One last try, whose denial has the figures of now.
+            outcome = Box::pin(until_it_fits(client, &request, error)) => match outcome {
+                Err(error) if request.wait_ms.is_some() && refuses_a_place(&error) => may_queue = false,
+                outcome => outcome?,
+            },
             () = sleep_until(deadline) => {}
             code = signals.interruption() => return Err(Failure::Answered(code)),
         }
     }
 }
 
-/// Any denial may: even a request above the limit fits once that is raised.
-fn may_pass(error: &ClientError) -> bool {
-    matches!(error, ClientError::Unavailable { .. } | ClientError::Unknown { .. })
-        || matches!(reason(error), Some(Reason::Denied(_) | Reason::Locked(_)))
-}
-
-async fn until_it_fits(
+/// The outer error is an interruption.
+async fn reserve(
     client: &Client,
     request: &v1::ReserveRequest,
-    mut last: ClientError,
-) -> Result<(), ClientError> {
-    let mut forbidden = None;
-    loop {
-        let earliest = Instant::now() + MIN_PAUSE;
-        let quota = reason(&last).and_then(obstacle);
-        let mut watcher = None;
-        if let Some(name) = quota.as_ref().filter(|_| quota != forbidden) {
-            match Box::pin(watch(client, name)).await {
-                Ok(open) => watcher = Some(open),
-                Err(error @ ClientError::Rejected { .. }) => {
-                    report(&format!("checking every second, as the watch is refused: {error}"));
-                    forbidden.clone_from(&quota);
-                }
-                // The check finds the same outage.
-                Err(_) => {}
-            }
+    id: Option<Uuid>,
+    signals: &mut Signals,
+) -> Result<Result<v1::ReserveResponse, ClientError>, Failure> {
+    let mut reservation = Box::pin(async {
+        match id {
+            Some(id) => client.reserve(id, request.clone()).await,
+            None => client.with_new_id(|id| client.reserve(id, request.clone())).await,
         }
-        last = match Box::pin(client.check(request.clone())).await {
-            Err(error) if may_pass(&error) => error,
-            outcome => return outcome.map(drop),
-        };
-        if reason(&last).and_then(obstacle) == quota {
-            let due = Box::pin(time_to_retry(client, &last)).await;
-            tokio::select! {
-                () = sleep(due) => {}
-                () = Box::pin(next_change(watcher)) => {}
-            }
-        }
-        sleep_until(earliest).await;
-    }
-}
-
-/// The deepest quota in the way that the caller can see.
-fn obstacle(reason: &Reason) -> Option<v1::QuotaName> {
-    match reason {
-        Reason::Denied(denied) => {
-            let blocking = denied.blocking.iter().rfind(|blocking| blocking.rule() != v1::Rule::Hidden)?;
-            Some(v1::QuotaName { scope: blocking.scope.clone(), resource: blocking.resource.clone() })
-        }
-        Reason::Locked(locked) => locked.locks.last()?.quota.clone(),
-        _ => None,
-    }
-}
-
-/// Returns once the watch has begun. It covers the scopes below the quota, siblings of the request included.
-async fn watch(client: &Client, quota: &v1::QuotaName) -> Result<Watcher, ClientError> {
-    let filter = v1::EventFilter {
-        scope: quota.scope.clone(),
-        resource: quota.resource.clone(),
-        ..Default::default()
-    };
-    let mut watcher = client.watch(v1::WatchRequest {
-        start: Some(Start::Now(true)),
-        filter: Some(filter),
-        omit_commands: true,
-        ..Default::default()
     });
-    watcher.next().await?;
-    Ok(watcher)
-}
-
-async fn next_change(watcher: Option<Watcher>) {
-    if let Some(mut watcher) = watcher {
-        while let Ok(message) = watcher.next().await {
-            if matches!(&message.item, Some(Item::Events(batch)) if batch.events.iter().any(may_make_room)) {
-                return;
+    tokio::select! {
+        outcome = &mut reservation => Ok(outcome),
+        code = signals.interruption() => {
+            match timeout(DRAIN, reservation).await {
+                Ok(Ok(response)) => settle::release(client, response.hold_id).await,
+                Ok(Err(ClientError::Rejected { .. })) => {}
+                _ => report("interrupted while reserving; a hold that was made will expire"),
             }
+            Err(Failure::Answered(code))
         }
     }
-    sleep(POLL).await;
 }
 
-/// By exclusion, so that a kind of event from a later release wakes too.
-fn may_make_room(event: &v1::Event) -> bool {
-    !matches!(
-        event.body,
-        Some(
-            Body::Rejected(_)
-                | Body::DenialsCounted(_)
-                | Body::Unchanged(_)
-                | Body::Reserved(_)
-                | Body::Renewed(_)
-        )
-    )
+/// The grant; `None` at the deadline.
+async fn queue(
+    client: &Client,
+    request: &v1::ReserveRequest,
+    response: v1::ReserveResponse,
+    deadline: Instant,
+    signals: &mut Signals,
+) -> Result<Option<v1::ReserveResponse>, Failure> {
+    if response.outcome() == v1::Outcome::Waiting {
+        report(&waiting::queued_text(&response, now_ms()));
+    }
+    tokio::select! {
+        biased;
+        outcome = waiting::until_granted(client, request, &response, signals, report) => match outcome {
+            Ok(grant) => {
+                grant.warnings.iter().for_each(|warning| report(&format!("warning: {}", over_text(warning))));
+                Ok(Some(grant))
+            }
+            Err(Failure::WaitTimedOut(_)) => Ok(None),
+            Err(failure) => Err(failure),
+        },
+        // A request that arrived late has a later deadline in the ledger.
+        () = sleep_until(deadline + DRAIN) => {
+            settle::release(client, response.hold_id).await;
+            Ok(None)
+        }
+    }
 }
 
-/// A period turns and a rate refills without an event.
-async fn time_to_retry(client: &Client, error: &ClientError) -> Duration {
-    let Some(Reason::Denied(denied)) = reason(error) else { return RESYNC };
-    let times = denied.blocking.iter().flat_map(|blocking| [blocking.fits_at_ms, blocking.period_ends_at_ms]);
-    let Some(at_ms) = times.filter(|ms| *ms > 0).min() else { return RESYNC };
-    // The clock of this machine may be wrong, but an older release does not tell the time.
-    let time = client.get_time(v1::GetTimeRequest {}).await;
-    let log_time_ms = time.map_or_else(|_| now_ms(), |time| time.log_time_ms.max(time.time_of_day_ms));
-    RESYNC.min(Duration::from_millis(at_ms.saturating_sub(log_time_ms)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn watched(rules: &[(&str, v1::Rule)]) -> Option<String> {
-        let blocking = rules
-            .iter()
-            .map(|&(scope, rule)| v1::Blocking {
-                scope: scope.to_owned(),
-                rule: rule.into(),
-                ..Default::default()
-            })
-            .collect();
-        obstacle(&Reason::Denied(v1::rejection::Denied { blocking })).map(|quota| quota.scope)
-    }
-
-    #[test]
-    fn the_deepest_visible_quota_in_the_way_is_watched() {
-        assert_eq!(watched(&[("a", v1::Rule::HardLimit), ("a/b", v1::Rule::Rate)]).as_deref(), Some("a/b"));
-        assert_eq!(watched(&[("a", v1::Rule::Hidden)]), None);
-    }
-
-    #[test]
-    fn the_denial_of_another_waiter_wakes_nobody() {
-        let wakes = |body| may_make_room(&v1::Event { body, ..Default::default() });
-        assert!(!wakes(Some(Body::Rejected(Default::default()))));
-        assert!(wakes(Some(Body::Released(Default::default()))));
-        assert!(wakes(None));
-    }
+/// Such as a cluster below version 14, or a full queue. Any other precondition fails again without the queue.
+fn refuses_a_place(error: &ClientError) -> bool {
+    matches!(error.reason(), Some(Reason::PreconditionFailed(_)))
+        || matches!(error, ClientError::Rejected { status, .. } if status.code() == Code::Unimplemented)
 }

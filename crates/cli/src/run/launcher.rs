@@ -25,7 +25,7 @@ impl RunArgs {
     }
 
     pub(crate) async fn launch(&self) -> Result<(), Failure> {
-        let grace = self.timing()?.grace;
+        let grace = self.grace()?;
         exit_with(relay(grace).await.map_err(|error| system_failure("start the supervisor", &error))?)
     }
 }

@@ -6,7 +6,9 @@
 mod acquire;
 mod descendants;
 mod launcher;
-mod lease;
+mod notice;
+mod recheck;
+mod settle;
 mod signals;
 mod supervisor;
 
@@ -16,9 +18,11 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::{ClientError, ClientOptions, v1};
+use quorate_client::{ClientOptions, v1};
 use quorate_describe::escape;
 
+use self::notice::NoticeSignal;
+pub(crate) use self::signals::Signals;
 use super::failure::DENIED;
 use super::times::span;
 use super::{Command, Failure, arguments};
@@ -37,13 +41,14 @@ const EXAMPLES: &str = "\
 Examples:
   quorate run acme/ml:concurrent_gpus=2 -- python train.py
   quorate run acme/ml:vcpus=8 acme/ml:cpu_hours=4 --wait 10m --job build-7 -- make -j8
+  quorate run acme/ml:concurrent_gpus=8 --wait 1d --preemptible -- python sweep.py
 
 The hold is renewed while the command runs, and its id is in $QUORATE_HOLD. At the end,
 capacity is released and budgets are spent. If the hold is lost, the command is stopped.
 
 The exit code is the command's, or:
   123    denied or locked, also after --wait
-  124    the hold was lost, and the command was stopped
+  124    the hold was lost or preempted, and the command was stopped
   125    any other failure before the command started
   126    the command cannot be executed
   127    the command was not found
@@ -56,9 +61,30 @@ pub struct RunArgs {
     /// SCOPE:RESOURCE=AMOUNT
     #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]
     lines: Vec<v1::HoldAmount>,
-    /// Wait this long for room [default: fail at once]
+    /// Wait this long for room, in the queue [default: fail at once]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     wait: Option<u64>,
+    /// A higher one is granted earlier, and preempted later
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 0,
+        allow_negative_numbers = true,
+        conflicts_with = "booking"
+    )]
+    priority: i32,
+    /// Borrow the idle guarantees of others, which can reclaim them after a notice
+    #[arg(long, conflicts_with = "booking")]
+    preemptible: bool,
+    /// The signal that tells the command that it is preempted
+    #[arg(long, value_name = "SIGNAL", value_enum, default_value_t = NoticeSignal::Term)]
+    notice_signal: NoticeSignal,
+    /// The signal that warns of a booking or a denied renewal; a command without a handler ignores URG
+    #[arg(long, value_name = "SIGNAL", value_enum, default_value_t = NoticeSignal::Urg)]
+    warning_signal: NoticeSignal,
+    /// Draw on this booking; with --wait, wait for its window
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    booking: Option<u64>,
     /// How long the hold outlives its last renewal; at least 1s
     #[arg(long, value_name = "DURATION", value_parser = span, default_value = "1m")]
     ttl: u64,
@@ -85,8 +111,8 @@ impl RunArgs {
         ClientOptions::default().try_timeout.min(Duration::from_millis(self.ttl / 6))
     }
 
-    fn timing(&self) -> Result<Timing, Failure> {
-        Timing::new(self.ttl, self.grace).map_err(|problem| Failure::Usage(problem.to_owned()))
+    fn grace(&self) -> Result<Duration, Failure> {
+        checked_grace(self.ttl, self.grace).map_err(|problem| Failure::Usage(problem.to_owned()))
     }
 
     fn request(&self) -> Result<v1::ReserveRequest, Failure> {
@@ -100,6 +126,9 @@ impl RunArgs {
             lines: self.lines.iter().cloned().map(line).collect(),
             mode: v1::Mode::Strict.into(),
             ttl_ms: Some(self.ttl),
+            priority: self.priority,
+            preemptible: self.preemptible,
+            booking_id: self.booking.unwrap_or_default(),
             job: self.job.clone(),
             consumer: self.consumer.clone(),
             labels: arguments::labels(self.labels.clone()).map_err(Failure::Usage)?,
@@ -108,30 +137,15 @@ impl RunArgs {
     }
 }
 
-/// The schedule of a hold. It counts from when the last granted request was sent: the ledger counts from later.
-#[derive(Clone, Copy)]
-struct Timing {
-    ttl_ms: u64,
-    renew_after: Duration,
-    stop_after: Duration,
-    grace: Duration,
-}
-
-impl Timing {
-    fn new(ttl_ms: u64, grace_ms: Option<u64>) -> Result<Self, &'static str> {
-        let grace_ms = grace_ms.unwrap_or(DEFAULT_GRACE_MS.min(ttl_ms / 4));
-        if ttl_ms < MIN_TTL_MS {
-            return Err("--ttl is too short to renew: give at least 1s");
-        }
-        if grace_ms > ttl_ms / 2 {
-            return Err(
-                "--grace must end before the hold expires: give at most half of --ttl, or raise that",
-            );
-        }
-        let (ttl, grace) = (Duration::from_millis(ttl_ms), Duration::from_millis(grace_ms));
-        // A tenth is left for clock skew between leaders, and for SIGKILL to take effect.
-        Ok(Self { ttl_ms, renew_after: ttl / 5, stop_after: ttl - ttl / 10 - grace, grace })
+fn checked_grace(ttl_ms: u64, grace_ms: Option<u64>) -> Result<Duration, &'static str> {
+    let grace_ms = grace_ms.unwrap_or(DEFAULT_GRACE_MS.min(ttl_ms / 4));
+    if ttl_ms < MIN_TTL_MS {
+        return Err("--ttl is too short to renew: give at least 1s");
     }
+    if grace_ms > ttl_ms / 2 {
+        return Err("--grace must end before the hold expires: give at most half of --ttl, or raise that");
+    }
+    Ok(Duration::from_millis(grace_ms))
 }
 
 /// Whether the verb is `run`, which has exit codes of its own.
@@ -146,6 +160,7 @@ pub(super) fn exit_code(failure: &Failure) -> u8 {
     match failure {
         Failure::Answered(code) => *code,
         failure if failure.exit_code() == DENIED => NO_ROOM,
+        Failure::Client(error) if recheck::awaits_booking(error) => NO_ROOM,
         _ => FAILED,
     }
 }
@@ -156,13 +171,6 @@ fn exit_with(code: u8) -> Result<(), Failure> {
 
 fn system_failure(action: &str, error: &io::Error) -> Failure {
     Failure::File(format!("{action}: {error}"))
-}
-
-fn reason(error: &ClientError) -> Option<&v1::rejection::Reason> {
-    match error {
-        ClientError::Rejected { rejection: Some(rejection), .. } => rejection.reason.as_ref(),
-        _ => None,
-    }
 }
 
 /// Standard output is the command's, and the prefix tells our lines from its own.
@@ -177,19 +185,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn renewal_comes_before_sigterm_and_sigkill_before_expiry() {
-        for ttl_ms in [1_000, 1_001, 60_000, 86_400_000] {
-            for grace_ms in [None, Some(1), Some(ttl_ms / 2)] {
-                let timing = Timing::new(ttl_ms, grace_ms).unwrap();
-                assert!(timing.renew_after * 2 <= timing.stop_after);
-                assert!(timing.stop_after + timing.grace < Duration::from_millis(ttl_ms));
-            }
-        }
-    }
-
-    #[test]
     fn a_schedule_that_leaves_no_time_to_renew_is_refused() {
-        assert!(Timing::new(999, None).is_err());
-        assert!(Timing::new(60_000, Some(30_001)).is_err());
+        assert!(checked_grace(999, None).is_err());
+        assert!(checked_grace(60_000, Some(30_001)).is_err());
     }
 }

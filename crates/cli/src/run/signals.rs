@@ -12,11 +12,15 @@ use super::launcher;
 const FORWARDED: [Signal; 7] =
     [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM, Signal::USR1, Signal::USR2, Signal::ALARM];
 
-pub(super) struct Signals(Vec<(Signal, unix::Signal)>);
+pub(crate) struct Signals(Vec<(Signal, unix::Signal)>);
 
 impl Signals {
-    pub(super) fn listen() -> io::Result<Self> {
-        let status = std::fs::read_to_string("/proc/self/status")?;
+    pub(crate) fn listen() -> io::Result<Self> {
+        let status = match std::fs::read_to_string("/proc/self/status") {
+            // `reserve --wait` also runs on systems without it.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+            status => status?,
+        };
         // A handler would undo `nohup`: only a signal that stays ignored is ignored by the command.
         let forwarded = FORWARDED.into_iter().filter(|signal| !is_ignored(&status, *signal));
         let mut streams = Vec::new();
@@ -39,8 +43,8 @@ impl Signals {
         .await
     }
 
-    /// Completes with an exit code when the supervisor should no longer start the command. Cancel-safe.
-    pub(super) async fn interruption(&mut self) -> u8 {
+    /// Completes with an exit code when waiting should be given up. Cancel-safe.
+    pub(crate) async fn interruption(&mut self) -> u8 {
         while !launcher::is_dead() {
             let signal = self.next().await;
             if signal != Signal::CHILD {

@@ -5,18 +5,20 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use quorate_client::ClientError;
+use quorate_client::{ClientError, Lease, LeaseEvent};
+use quorate_describe::sentence;
 use rustix::process::{Signal, setsid};
 
 use super::acquire::acquire;
 use super::descendants::Descendants;
-use super::lease::Lease;
+use super::notice::Announcer;
 use super::signals::Signals;
 use super::{
-    FAILED, HOLD_LOST, NOT_EXECUTABLE, NOT_FOUND, RunArgs, descendants, exit_with, launcher, report,
-    system_failure,
+    FAILED, HOLD_LOST, NOT_EXECUTABLE, NOT_FOUND, RunArgs, descendants, exit_with, launcher, report, settle,
+    signals, system_failure,
 };
-use crate::{Context, Failure};
+use crate::times::utc_and_distance;
+use crate::{Context, Failure, now_ms};
 
 enum End {
     Exited(u8),
@@ -26,11 +28,11 @@ enum End {
 
 impl RunArgs {
     pub(crate) async fn supervise(&self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let (timing, request) = (self.timing()?, self.request()?);
+        let (client, grace, request) = (&context.client, self.grace()?, self.request()?);
         let mut processes = Descendants::adopt().map_err(|error| system_failure("adopt orphans", &error))?;
         let mut signals = Signals::listen().map_err(|error| system_failure("listen for signals", &error))?;
         let wait = Duration::from_millis(self.wait.unwrap_or_default());
-        let mut lease = match Box::pin(acquire(&context.client, &request, timing, wait, &mut signals)).await {
+        let mut lease = match Box::pin(acquire(client, request.clone(), grace, wait, &mut signals)).await {
             // The usual advice, to repeat under the same request id, would have two commands share a hold.
             Err(failure @ Failure::Client(ClientError::Unknown { .. })) if !context.output.is_json() => {
                 report(&format!(
@@ -40,43 +42,84 @@ impl RunArgs {
             }
             result => result?,
         };
-        if let Err(code) = self.start(&lease, &mut processes, &mut signals) {
-            lease.release().await;
+        let hold_id = lease.hold_id();
+        if let Err(code) = self.start(hold_id, &mut processes, &mut signals) {
+            settle::release(client, hold_id).await;
             return exit_with(code);
         }
-        let end = tokio::select! {
-            biased;
-            end = follow(&mut processes, &mut signals) => end,
-            why = Box::pin(lease.keep_alive()) => End::HoldLost(why),
-        };
+        let mut announcer = Announcer::default();
+        let end = self.attend(&mut lease, &mut processes, &mut signals, &mut announcer).await;
         // Before any message: writing to a full pipe blocks. The hold lasts for the grace without a renewal.
-        let has_stopped = processes.stop(timing.grace).await;
+        let has_stopped = processes.stop(lease.grace()).await;
+        announcer.flush().await;
         let code = match end {
             End::Exited(code) => code,
             End::HoldLost(why) => {
                 let stopped = if has_stopped { "was stopped" } else { "was told to stop" };
-                report(&format!("the command {stopped}, as hold {} is lost: {why}", lease.hold_id));
+                report(&format!("the command {stopped}, as hold {hold_id} is lost: {why}"));
                 HOLD_LOST
             }
             End::LauncherKilled => {
-                report(&format!("killed; hold {} is left to expire", lease.hold_id));
+                report(&format!("killed; hold {hold_id} is left to expire"));
                 return exit_with(FAILED);
             }
         };
-        if has_stopped {
-            Box::pin(lease.settle()).await;
+        if has_stopped
+            && !lease.is_closed()
+            && let Err(error) = settle::settle(client, hold_id, &request.lines).await
+        {
+            report(&format!("warning: settle hold {hold_id}: {error}"));
         }
         exit_with(code)
     }
 
+    /// Renews the hold and passes its news on, until the command or the hold ends.
+    async fn attend(
+        &self,
+        lease: &mut Lease,
+        processes: &mut Descendants,
+        signals: &mut Signals,
+        announcer: &mut Announcer,
+    ) -> End {
+        let killed_by_notice = signals::exit_code(Signal::from(self.notice_signal).as_raw());
+        let mut is_preempted = false;
+        loop {
+            let event = tokio::select! {
+                biased;
+                end = follow(processes, signals) => return match end {
+                    End::Exited(code) if is_preempted && code == killed_by_notice => {
+                        End::HoldLost("it was preempted".to_owned())
+                    }
+                    end => end,
+                },
+                event = Box::pin(lease.next()) => event,
+            };
+            let time = |ms| utc_and_distance(ms, now_ms());
+            let (signal, news) = match event {
+                LeaseEvent::Lost(why) => return End::HoldLost(why),
+                LeaseEvent::Preempted { until_ms } => {
+                    is_preempted = true;
+                    (self.notice_signal, format!("is preempted, and ends by {}", time(until_ms)))
+                }
+                LeaseEvent::Booked { at_ms } => {
+                    (self.warning_signal, format!("must yield to a booking by {}", time(at_ms)))
+                }
+                LeaseEvent::RenewalDenied(why) => {
+                    (self.warning_signal, format!("ends soon, as its renewal is {}", sentence(&why)))
+                }
+            };
+            announcer.announce(processes, signal, format!("hold {} {news}", lease.hold_id()));
+        }
+    }
+
     /// The error is the exit code.
-    fn start(&self, lease: &Lease<'_>, processes: &mut Descendants, signals: &mut Signals) -> Result<(), u8> {
+    fn start(&self, hold_id: u64, processes: &mut Descendants, signals: &mut Signals) -> Result<(), u8> {
         if let Some(code) = signals.interruption().now_or_never() {
             return Err(code);
         }
         let (program, arguments) = self.command.split_first().expect("clap requires the command");
         let mut command = Command::new(program);
-        command.args(arguments).env_remove(launcher::VARIABLE).env("QUORATE_HOLD", lease.hold_id.to_string());
+        command.args(arguments).env_remove(launcher::VARIABLE).env("QUORATE_HOLD", hold_id.to_string());
         if let Err(error) = processes.spawn(&mut command) {
             report(&format!("{}: {error}", program.to_string_lossy()));
             return Err(if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_EXECUTABLE });

@@ -1,0 +1,150 @@
+//! The verbs that show the queue.
+
+use clap::{Args, Subcommand};
+use quorate_client::v1;
+use quorate_describe::reasons_at;
+
+use super::hold::{HoldName, lines_text, purpose, summary};
+use super::output::{fields, table, text_or_dash};
+use super::pages::{Extent, Page};
+use super::read::ReadArgs;
+use super::times::{distance, utc_and_distance};
+use super::{Context, Failure, arguments};
+
+#[derive(Debug, Subcommand)]
+pub enum QueueCommand {
+    /// Show the waiters, in the order in which they would be examined now
+    List(ListArgs),
+    /// Show the position of a waiter, and why it waits
+    Explain(ExplainArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// With a line at or below this scope [default: any]
+    #[arg(value_parser = arguments::wanted)]
+    scope: Option<String>,
+    /// With a line of this resource
+    #[arg(long, value_parser = arguments::wanted)]
+    resource: Option<String>,
+    #[command(flatten)]
+    extent: Extent,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+#[derive(Debug, Args)]
+pub struct ExplainArgs {
+    #[command(flatten)]
+    name: HoldName,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+impl QueueCommand {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        match self {
+            Self::List(arguments) => arguments.run(context).await,
+            Self::Explain(ExplainArgs { name, read }) => {
+                let (hold_id, hold_key, _) = name.parts();
+                let message = v1::ExplainWaiterRequest { hold_id, hold_key, ..Default::default() };
+                let response = read.client(context).explain_waiter(message).await?;
+                let text = explanation(&response, context.now_ms());
+                Ok(context.output.show(&response, |response| read.told(&text, response.revision))?)
+            }
+        }
+    }
+}
+
+impl ListArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { scope, resource, extent, read } = self;
+        let filters = &v1::ListQueueRequest {
+            scope: scope.unwrap_or_default(),
+            resource: resource.unwrap_or_default(),
+            ..Default::default()
+        };
+        let (client, total) = (&read.client(context), &std::sync::OnceLock::new());
+        let page = |page_size, page_token: String| async move {
+            let page =
+                client.list_queue(v1::ListQueueRequest { page_size, page_token, ..filters.clone() }).await?;
+            total.get_or_init(|| page.total);
+            Ok(Page { items: page.waiters, next_token: page.next_page_token, revision: page.revision })
+        };
+        let listing = extent.collect(page).await?;
+        let cut = extent.cut(&listing);
+        let response = v1::ListQueueResponse {
+            waiters: listing.items,
+            next_page_token: listing.next_token,
+            revision: listing.revision,
+            total: total.get().copied().unwrap_or_default(),
+        };
+        let headers =
+            ["#position", "#hold", "lines", "#priority", "standing", "queued", "deadline", "actor", "for"];
+        let now_ms = context.now_ms();
+        context.output.show(&response, |response| {
+            read.told(
+                &table(&headers, response.waiters.iter().map(|waiter| row(waiter, now_ms))),
+                response.revision,
+            )
+        })?;
+        context.output.note_cut(cut);
+        Ok(())
+    }
+}
+
+fn row(waiter: &v1::Waiter, now_ms: u64) -> Vec<String> {
+    let hold = waiter.hold.clone().unwrap_or_default();
+    vec![
+        waiter.position.to_string(),
+        hold.hold_id.to_string(),
+        lines_text(&hold),
+        hold.priority.to_string(),
+        standing(waiter, &hold),
+        distance(hold.created_at_ms, now_ms),
+        distance(hold.deadline_ms, now_ms),
+        text_or_dash(&hold.actor),
+        text_or_dash(&purpose(&hold)),
+    ]
+}
+
+fn standing(waiter: &v1::Waiter, hold: &v1::Hold) -> String {
+    let kind = if hold.preemptible { "preemptible" } else { "firm" };
+    let words = [Some(kind), waiter.entitled.then_some("entitled"), earmark_text(waiter.earmark())];
+    words.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn earmark_text(earmark: v1::Earmark) -> Option<&'static str> {
+    match earmark {
+        v1::Earmark::Unspecified => None,
+        v1::Earmark::Claim => Some("claimant"),
+        v1::Earmark::DependentClaim => Some("claimant behind earlier claims"),
+        v1::Earmark::Head => Some("head of the queue"),
+    }
+}
+
+fn explanation(response: &v1::ExplainWaiterResponse, now_ms: u64) -> String {
+    let waiter = response.waiter.clone().unwrap_or_default();
+    let hold = waiter.hold.clone().unwrap_or_default();
+    let mut rows = vec![
+        ("waiter", summary(&hold)),
+        ("position", waiter.position.to_string()),
+        ("standing", standing(&waiter, &hold)),
+        ("queued", utc_and_distance(hold.created_at_ms, now_ms)),
+        ("deadline", utc_and_distance(hold.deadline_ms, now_ms)),
+    ];
+    match &response.obstacle {
+        Some(obstacle) => {
+            rows.extend(reasons_at(obstacle, Some(now_ms)).into_iter().map(|why| ("blocked by", why)))
+        }
+        None => rows.push(("blocked by", "nothing: it awaits its turn".to_owned())),
+    }
+    for victim in &response.victims {
+        let end = utc_and_distance(victim.notice_ends_at_ms, now_ms);
+        rows.push(("victim", format!("{}; notice until {end}", summary(victim))));
+    }
+    rows.extend(
+        (response.victims_omitted > 0).then(|| ("victim", format!("and {} more", response.victims_omitted))),
+    );
+    fields(&rows)
+}

@@ -1,0 +1,167 @@
+"""A shared pool on the command line: its guide, its policies in files, and `reserve --wait`."""
+
+import json
+import re
+import signal
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from guide import run_guide
+from harness import PROGRAM, ROOT, eventually
+from jobs import TIMEOUT, events, holds, line
+from nodes import Nodes, start_nodes
+
+TABLE = ROOT / "examples/gpu-pool.csv"
+GPUS = "concurrent_gpus"
+
+
+def sharing(nodes: Nodes, team: str) -> list[Any]:
+    policy = nodes.json("quota", "get", f"pool/{team}", GPUS)["quota"]["policy"]
+    return [policy.get(field) for field in ("guarantee", "lend", "weight", "notice_ms")]
+
+
+def fill(nodes: Nodes) -> str:
+    nodes.run("apply", "-f", TABLE)
+    return str(nodes.json("reserve", f"pool/vision:{GPUS}=32")["hold_id"])
+
+
+@contextmanager
+def blocked(nodes: Nodes, *flags: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
+    """A `reserve` that waits, and the id of its waiter."""
+    command = ["env", "--default-signal", PROGRAM, "reserve", f"pool/vision:{GPUS}=8", "--wait", "1h", *flags]
+    with subprocess.Popen(command, env=nodes.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
+        try:
+            first = line(process.stderr)
+            assert first.startswith("waiting: hold "), first
+            yield process, first.split()[2]
+        finally:
+            process.kill()
+
+
+def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
+    node = closed("")
+    output = run_guide("docs/gpu-pool.md", node.env, tmp_path)
+    assert output.count("a preemptible request would fit") == 1, output
+    assert re.findall(r"would displace hold \d+: (\S+),", output) == ["pool/vision:gpus=16"], output
+    assert re.findall(r"(?m)^(?:share|position|standing|victim) +(.*)", output) == [
+        "guaranteed 32, borrowed 24, idle 0",
+        "1",
+        "firm, entitled, claimant",
+    ], output
+    for text in ("preempted with notice until", "reached its deadline", "serving has its 16", "the launch is on"):
+        assert text in output, output
+    assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 2, output
+    assert [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)] == [("train", "32"), ("asr", "16")]
+    history = node.run("events", "list", "--limit", "1000").stdout
+    assert "something" not in history
+    for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):
+        assert text in history, history
+
+
+def test_shares_survive_an_export_and_show_in_a_diff(node: Nodes) -> None:
+    node.run("apply", "-f", TABLE)
+    assert [sharing(node, team) for team in ("vision", "speech", "serving")] == [
+        ["32", "", "1.5", None],
+        ["16", "", "", 0],
+        ["16", "8", "", None],
+    ]
+    exported = node.run("export", "pool").stdout
+    node.run("diff", "-f", "-", stdin=exported)
+    node.run("diff", "-f", "-", stdin=node.run("export", "pool", "--output", "json").stdout)
+    changed = node.run("diff", "-f", "-", stdin=exported.replace("0s", "1m"), code=5).stdout
+    assert "to inherit, guarantee 16, notice 1 min, before inherit, guarantee 16, notice 0 ms" in changed
+
+
+def test_flags_templates_and_tables_set_keep_and_clear_a_share(node: Nodes) -> None:
+    node.run("apply", "-f", TABLE)
+    node.run("quota", "set", "pool/serving", GPUS, "--patch", "--weight", "3", "--notice", "0s")
+    for columns, cells, expected in [
+        ("weight,lead", "heavy,pat", ["16", "8", "3", 0]),
+        ("guarantee,notice", "12,none", ["12", "8", "3", None]),
+        ("guarantee,weight", "none,none", ["", "", "", None]),
+    ]:
+        node.run("apply", "-f", "-", stdin=f"scope,resource,limit,{columns}\npool/serving,{GPUS},24,{cells}\n")
+        assert sharing(node, "serving") == expected
+    quota = {"resource": GPUS, "policy": {"limit": 9, "guarantee": 4, "lend": 0, "notice": "1s"}}
+    node.run("apply", "-f", "-", stdin=json.dumps({"templates": [{"name": "team", "quotas": [quota]}]}))
+    node.run("template", "apply", "pool/serving", "team")
+    assert sharing(node, "serving") == ["4", "0", "", 1000]
+    node.run("quota", "set", "pool/serving", GPUS, "--patch", "--guarantee", "none", "--notice", "none")
+    assert sharing(node, "serving") == ["", "", "", None]
+    assert "--weight: " in node.run("quota", "set", "pool/serving", GPUS, "9", "--weight", "0", code=2).stderr
+
+
+def test_a_blocked_reserve_ends_by_a_signal_a_cancellation_its_deadline_or_its_grant(node: Nodes) -> None:
+    hold = fill(node)
+    with blocked(node) as (process, waiter):
+        process.send_signal(signal.SIGINT)
+        assert (process.wait(TIMEOUT), line(process.stderr)) == (130, f"interrupted: hold {waiter} is released")
+    with blocked(node) as (process, waiter):
+        node.run("release", waiter)
+        assert process.wait(TIMEOUT) == 3
+        assert line(process.stderr) == f"denied: hold {waiter} was cancelled in the queue; nothing was granted"
+    assert node.json("reserve", f"pool/vision:{GPUS}=8", "--wait", "50ms", code=3)["error"]["code"] == "WAIT_TIMED_OUT"
+    with blocked(node, "--priority", "-1") as (process, low), blocked(node) as (_, high):
+        assert [str(waiter["hold"]["hold_id"]) for waiter in node.json("queue", "list")["waiters"]] == [high, low]
+        assert (len(holds(node)), len(node.json("hold", "list", "--include-waiters")["holds"])) == (1, 3)
+        node.run("release", hold)
+        assert process.wait(TIMEOUT) == 0
+        assert line(process.stdout).startswith(f"granted: hold {low} at revision ")
+
+
+def test_a_waiter_that_has_become_invalid_ends_with_its_rejection(node: Nodes) -> None:
+    hold = fill(node)
+    with blocked(node, "--ttl", "1h") as (process, _):
+        node.run("quota", "set", "pool", GPUS, "--patch", "--max-ttl", "1m")
+        node.run("release", hold)
+        direct = node.run("reserve", f"pool/vision:{GPUS}=8", "--ttl", "1h", code=process.wait(TIMEOUT))
+        assert line(process.stderr) == direct.stderr.strip() != ""
+
+
+def test_a_victim_that_must_confirm_is_shown_as_overdue(node: Nodes) -> None:
+    node.run("apply", "-f", TABLE)
+    victim = node.json("reserve", f"pool/speech:{GPUS}=56", "--preemptible", "--confirm-release")["hold_id"]
+    with blocked(node) as (process, waiter):
+        assert (
+            f"hold {victim}: pool/speech:{GPUS}=56, priority 0; notice" in node.run("queue", "explain", waiter).stdout
+        )
+        eventually(events, node, "preemption_overdue", 1)
+        assert "preemptible, confirms its release, overdue since" in node.run("hold", "list").stdout
+        node.run("release", str(victim))
+        assert process.wait(TIMEOUT) == 0
+
+
+def test_the_settings_of_the_queue_are_set_and_shown(node: Nodes) -> None:
+    node.run("cluster", "settings", "--waiter-limit", "7", "--backfill-window", "90s")
+    shown = re.findall(r"(?:waiter-limit|backfill-window) +(.*)", node.run("cluster", "settings").stdout)
+    assert shown == ["7", "1 min 30 s"]
+
+
+def test_no_new_field_is_sent_below_version_14(tmp_path: Path) -> None:
+    with start_nodes(tmp_path, version=13) as node:
+        for command in (
+            "reserve a:vcpus=1 --wait 1s",
+            "reserve a:vcpus=1 --priority 1",
+            "reserve a:vcpus=1 --preemptible --check",
+            "place vcpus=1 --preemptible --among a",
+            "quota set a vcpus 1 --notice 0s",
+            "cluster settings --waiter-limit 1",
+            "alert put stuck --scope a --on overdue",
+        ):
+            assert "needs cluster version 14" in node.run(*command.split(), code=4).stderr
+        assert events(node, "rejected") == 0
+
+
+@pytest.mark.full
+def test_a_blocked_reserve_outlasts_the_leader(cluster: Nodes) -> None:
+    hold = fill(cluster)
+    with blocked(cluster) as (process, waiter):
+        cluster.kill_leader()
+        cluster.leader()
+        cluster.run("release", hold)
+        assert process.wait(TIMEOUT) == 0
+        assert line(process.stdout).startswith(f"granted: hold {waiter} ")

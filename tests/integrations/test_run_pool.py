@@ -1,0 +1,168 @@
+"""`quorate run` in a shared pool, as the consumer of one team: the queue, notices and bookings."""
+
+import re
+import signal
+from collections.abc import Callable
+from contextlib import ExitStack
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+from harness import eventually
+from jobs import STUBBORN, TIMEOUT, events, holds, is_gone, job, line
+from nodes import Nodes, start_nodes
+
+ML, WEB = "acme/ml:concurrent_gpus", "acme/web:concurrent_gpus"
+
+
+def furnish(nodes: Nodes) -> Nodes:
+    """Four GPUs, of which web is sure of two."""
+    rows = "scope,resource,limit,guarantee\nacme,G,4,\nacme/ml,G,inherit,\nacme/web,G,inherit,2\n"
+    nodes.run("apply", "-f", "-", stdin=rows.replace("G", "concurrent_gpus"))
+    return nodes
+
+
+def token_flag(nodes: Nodes) -> str:
+    return "--token " + nodes.json("auth", "key", "create", "ml", "--role", "consumer", "--scope", "acme/ml")["token"]
+
+
+@pytest.fixture
+def pool(closed: Callable[[str], Nodes]) -> Nodes:
+    return furnish(closed(""))
+
+
+@pytest.fixture
+def consumer(pool: Nodes) -> str:
+    return token_flag(pool)
+
+
+def reserve(nodes: Nodes, words: str) -> str:
+    return str(nodes.json("reserve", *words.split())["hold_id"])
+
+
+def book(nodes: Nodes, words: str) -> str:
+    return str(nodes.json("booking", "create", *words.split())["booking_id"])
+
+
+def test_jobs_start_by_priority_and_a_wait_without_a_grant_gives_123(pool: Nodes, consumer: str) -> None:
+    hold = reserve(pool, f"{ML}=2")
+    assert "denied: " in pool.run("run", f"{ML}=2", "--wait", "200ms", "--", "true", code=123).stderr
+    with ExitStack() as stack:
+        runs = []
+        for priority in (-1, 5, 9):
+            runs.append(stack.enter_context(job(pool, f"{ML}=2 --wait 1h --priority {priority} {consumer}")))
+            waiter = line(runs[-1].stderr).split()[-1]
+        pool.run("release", waiter)
+        assert runs.pop().wait(TIMEOUT) == 123
+        pool.run("release", hold)
+        for run in reversed(runs):
+            assert line(run.stdout).isdigit()
+            assert (run.communicate(timeout=TIMEOUT), run.returncode) == ((b"", b""), 0)
+
+
+def test_a_request_joins_the_queue_once_it_could_fit(pool: Nodes) -> None:
+    hold = reserve(pool, f"{ML}=2")
+    with job(pool, f"{ML}=3 --wait 1h", "true") as run:
+        assert "waiting: denied" in line(run.stderr)
+        pool.run("quota", "set", "acme", "concurrent_gpus", "5")
+        assert "is queued" in line(run.stderr)
+        pool.run("release", hold)
+        assert run.wait(TIMEOUT) == 0
+
+
+def test_a_job_waits_outside_a_full_queue(pool: Nodes, consumer: str) -> None:
+    pool.run("cluster", "settings", "--waiter-limit", "1")
+    hold = reserve(pool, f"{ML}=2")
+    reserve(pool, f"{ML}=1 --wait 1h --no-block")
+    with job(pool, f"{ML}=1 --wait 1h {consumer}", "true") as run:
+        assert "waiting: denied" in line(run.stderr)
+        pool.run("release", hold)
+        assert run.wait(TIMEOUT) == 0
+
+
+@pytest.mark.parametrize("version", [12, 13])
+def test_a_job_waits_without_a_queue_below_version_14(tmp_path: Path, version: int) -> None:
+    with start_nodes(tmp_path, version=version) as node:
+        node.run("apply", "-f", "-", stdin="acme/ml,concurrent_gpus,2\n")
+        node.run("run", f"{ML}=2", "--preemptible", "--wait", "1h", "--", "true", code=125)
+        hold = reserve(node, f"{ML}=2")
+        with job(node, f"{ML}=2 --wait 1h", "true") as run:
+            assert "waiting: denied" in line(run.stderr)
+            node.run("release", hold)
+            assert run.wait(TIMEOUT) == 0
+
+
+@pytest.mark.parametrize("watches", [256, 1])
+def test_a_command_that_handles_its_notice_keeps_its_exit_code(closed: Callable[[str], Nodes], watches: int) -> None:
+    pool = furnish(closed(f"[auth]\nmax_watches = {watches}"))
+    flags = f"{ML}=1 --preemptible --ttl 1h --notice-signal int {token_flag(pool)}"
+    reserve(pool, f"{ML}=2")
+    with job(pool, flags, STUBBORN) as first, job(pool, flags, STUBBORN) as second:
+        assert all(line(run.stdout).isdigit() for run in (first, second))
+        claimant = reserve(pool, f"{WEB}=2 --wait 1h --no-block")
+        for run in (first, second):
+            assert line(run.stdout) == "SIGINT"
+            assert "is preempted, and ends by" in line(run.stderr)
+            run.send_signal(signal.SIGUSR1)
+            assert run.wait(TIMEOUT) == 9
+    assert str(holds(pool)[-1]["hold_id"]) == claimant
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("ttl", ["1h", "15s"])
+def test_a_command_that_ignores_its_notice_is_killed_before_its_hold_ends(pool: Nodes, consumer: str, ttl: str) -> None:
+    pool.run("quota", "set", "acme", "concurrent_gpus", "4", "--notice", "15s")
+    with job(pool, f"{ML}=4 --preemptible --ttl {ttl} {consumer}", STUBBORN) as run:
+        pid = line(run.stdout)
+        reserve(pool, f"{WEB}=2 --wait 1h")
+        is_gone(pid)
+        assert (run.communicate(timeout=TIMEOUT)[0], run.returncode) == (b"SIGTERM\nSIGTERM\n", 124)
+
+
+def test_a_preemption_without_notice_stops_the_command(pool: Nodes, consumer: str) -> None:
+    pool.run("quota", "set", "acme", "concurrent_gpus", "4", "--notice", "0s")
+    with job(pool, f"{ML}=4 --preemptible --ttl 1h {consumer}") as run:
+        line(run.stdout)
+        reserve(pool, f"{WEB}=2 --wait 1h")
+        assert run.wait(TIMEOUT) == 124
+
+
+def test_a_job_draws_on_a_booking_and_waits_for_it(pool: Nodes, consumer: str) -> None:
+    booking, later = book(pool, f"{ML}=2 --until +1h"), book(pool, f"{ML}=2 --from +2h --until +3h")
+    pool.run("run", f"{ML}=2", "--", "true", code=123)
+    pool.run("run", f"{ML}=2", "--booking", later, "--", "true", code=123)
+    hold = reserve(pool, f"{ML}=2 --booking {booking}")
+    # A renewal for this long is denied by the later booking, so the hold ends with its window.
+    with job(pool, f"{ML}=2 --booking {booking} --ttl 4h --wait 1h {consumer}") as run:
+        assert "waiting" in line(run.stderr)
+        pool.run("release", hold)
+        assert line(run.stdout).isdigit()
+        assert pool.json("booking", "get", booking)["booking"]["lines"][0]["drawn"] == "2"
+        run.communicate(timeout=TIMEOUT)
+        assert run.returncode == 0
+
+
+@pytest.mark.parametrize("policy", ["4", pytest.param("4 --max-ttl 3d", marks=pytest.mark.full)])
+def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, consumer: str, policy: str) -> None:
+    pool.run("quota", "set", "acme", "concurrent_gpus", *policy.split())
+    with job(pool, f"{ML}=3 --preemptible --ttl 5s {consumer}", STUBBORN) as run:
+        line(run.stdout)
+        book(pool, f"{WEB}=1 --from +1h --until +2h")
+        for window in ("--from +2d --until +3d", "--from +1d --until +2d"):
+            booking = pool.json("booking", "get", book(pool, f"{WEB}=2 {window}"))["booking"]
+            assert line(run.stdout) == "SIGURG"
+            (announced,) = re.findall(r"must yield to a booking by (\S+)", line(run.stderr))
+            early = booking["windows"][0]["start_ms"] / 1000 - datetime.fromisoformat(announced).timestamp()
+            assert 0 <= early < 60
+        eventually(events, pool, "renewed", events(pool, "renewed") + 2)
+        run.send_signal(signal.SIGUSR1)
+        assert (run.communicate(timeout=TIMEOUT), run.returncode) == ((b"", b""), 9)
+
+
+@pytest.mark.full
+def test_a_booking_ends_a_job_after_two_warnings(pool: Nodes, consumer: str) -> None:
+    with job(pool, f"{ML}=2 --ttl 5s {consumer}", STUBBORN) as run:
+        line(run.stdout)
+        book(pool, f"{ML}=2 --from +12s --until +1h")
+        assert [line(run.stdout) for _ in range(3)] == ["SIGURG", "SIGURG", "SIGTERM"]
+        assert run.wait(TIMEOUT) == 124
