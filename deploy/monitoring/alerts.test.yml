@@ -497,3 +497,20 @@ tests:
             exp_annotations:
               summary: "At this rate the idempotency key table of cluster a is full within 6 hours."
               runbook: docs/idempotency.md#a-full-table
+
+  - name: one victim stays overdue, and another is released late
+    interval: 1m
+    input_series:
+      - series: quorate_overdue_holds{cluster="a", instance="n1"}
+        values: 1x10
+      - series: quorate_overdue_holds{cluster="b", instance="n2"}
+        values: 1x2 0x7
+    alert_rule_test:
+      - {alertname: QuotaPreemptionOverdue, eval_time: 4m, exp_alerts: []}
+      - alertname: QuotaPreemptionOverdue
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Preempted holds of cluster a have outlasted their notice, and block guarantees."
+              runbook: docs/metrics.md#overdue-holds

@@ -235,3 +235,12 @@ groups:
         annotations:
           summary: "The {{ $labels.resource_type }} quota of {{ $labels.entity_id }} keeps denying requests."
           runbook: docs/rules.md#reading-a-denial
+
+      - alert: QuotaPreemptionOverdue
+        expr: max by (cluster) (quorate_overdue_holds) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Preempted holds of cluster {{ $labels.cluster }} have outlasted their notice, and block guarantees."
+          runbook: docs/metrics.md#overdue-holds

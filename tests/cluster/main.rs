@@ -64,6 +64,7 @@ mod race;
 mod reads;
 mod rules;
 mod security;
+mod sharing;
 mod snapshots;
 mod standard_clients;
 mod upgrade;

@@ -37,7 +37,7 @@ def furnish(url, root):
         quota(ml, "vcpus", limit="8", burst="48", max_burst="1h"),
         {"apply_template": {"scope": web, "template": "small"}},
         quota(web, "vcpus", limit="32"),
-        quota(web, "memory_gb", limit="8"),
+        quota(web, "memory_gb", limit="8", guarantee="1", lend="1", weight="2", notice="1m"),
         {"lock_quota": {"scope": web, "resource": "memory_gb", "reason": "audit"}},
         {"transfer_quota": {"resource": "vcpus", "from": web, "to": ml, "amount": "2", "until": LATER}},
         quota(root, "api_calls", limit="1000", period="year", tz="Asia/Tokyo", rollover="10", rate="100/1s"),
@@ -103,6 +103,11 @@ def valid_request(url, tenant, operation):
     if variables["resource"].startswith(root):
         resource = {"name": variables["resource"], "unit": "seat", "kind": "capacity"}
         call("POST", f"{url}/api/v1/resources", {"resource": resource})
+    if name.startswith("ExplainWaiter"):
+        locked = {"scope": f"{root}/web", "resource": "memory_gb", "amount": "1"}
+        request = {"lines": [locked], "wait": "1h", "key": f"{root}-waiter"}
+        waiter = call("POST", f"{url}/api/v1/holds", request, status=202).json()
+        variables |= {"hold_id": waiter["hold_id"], "hold_key": request["key"]}
     grant = {"role": "viewer", "scope": f"{root}/ml"}
     if name in ("RotateApiKey", "RevokeApiKey"):
         call("POST", f"{url}/api/v1/auth/keys", grant | {"name": variables["name"]})
@@ -126,6 +131,8 @@ def valid_request(url, tenant, operation):
         "GetUsageSeries": quota | {"period": "minute"},
         "ListHolders": quota,
         "ListHolds": {"scope": root},
+        "ListQueue": {"scope": root},
+        "ExtendBooking": {"end": "2040-01-03T00:00:00Z"},
         "GetUsage": {"scope": root},
         "GetDenials": {"scope": root},
         "GetDrift": {"scope": root},
@@ -141,14 +148,17 @@ def valid_request(url, tenant, operation):
 
 
 def refusals(tenant, name):
-    """Fields that have the valid request of an operation denied, and locked out. Chance seldom finds them."""
+    """Fields that have the valid request of an operation denied, locked out or queued. Chance seldom finds them."""
     too_much = {"scope": tenant.root, "resource": "memory_gb", "amount": "90"}
     locked = {"scope": f"{tenant.root}/web", "resource": "memory_gb", "amount": "1"}
     explained = {"largest_holders": 3}
-    if name in ("CreateAllocation", "CheckAllocation"):
+    waiting = {"wait_ms": 3_600_000, "priority": -1}
+    if name == "CreateAllocation":
+        return [too_much | explained, locked, locked | waiting]
+    if name == "CheckAllocation":
         return [too_much | explained, locked]
     if name in ("Reserve", "Check"):
-        return [{"lines": [too_much]} | explained, {"lines": [locked]}]
+        return [{"lines": [too_much]} | explained, {"lines": [locked]}, {"lines": [locked]} | waiting]
     too_many = {"scope": tenant.root, "resource": "concurrent_gpus", "amount": "8"}
     if name == "CreateReservation":
         return [too_many, locked]

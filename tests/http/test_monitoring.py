@@ -33,6 +33,7 @@ QUOTAS = [
     ("acme/ml/training/nightly", "memory_gb", "0"),
 ]
 TIMING = {"api_calls": {"period": "year", "rate": "5/1s", "caps": ["9/day"]}}
+SHARING = {"acme/ml": {"guarantee": "10"}}
 ROUNDS = 2
 
 # After all rounds, by scope, resource and kind.
@@ -86,7 +87,8 @@ def prometheus(tmp_path_factory, nodes):
         nodes[0].call("POST", "/api/v1/scopes/acme/quotas/api_calls/credits", {"name": "trial", "amount": "7"})
         for scope, resource, limit in QUOTAS:
             path = f"/api/v1/scopes/{quote(scope, safe='')}/quotas/{resource}"
-            nodes[0].call("PUT", path, {"policy": {"limit": limit} | TIMING.get(resource, {})})
+            policy = {"limit": limit} | TIMING.get(resource, {}) | SHARING.get(scope, {})
+            nodes[0].call("PUT", path, {"policy": policy})
         # A rate needs a scrape before and after a change.
         for _ in range(ROUNDS):
             for node in nodes:
@@ -176,6 +178,10 @@ def expected_panels(nodes):
         "Free disk space": each(POSITIVE),
         "Waiting commands": each(0),
         "Waiting reads": each(0),
+        "Borrowed": [{"acme/ml memory_gb": 8, "acme/ml/training memory_gb": 6}],
+        "Waiters": [{"Waiters": 0}],
+        "Longest wait": [{"Oldest waiter": 0}],
+        "Preemptions": [{"In the last hour": 0}, {"Overdue": 0}],
     }
 
 

@@ -83,4 +83,4 @@ def test_answers_conform_to_the_document(url, tmp_path, capsys):
         print(f"\nschemathesis, seed {SEED}: {len(answered)} requests, {len(successes)} with a 2xx, from {reached}")
     assert {name for name, _ in answered} == tested
     assert tested - set(successes) <= NEVER_SUCCEED, "furnishing.py needs a valid request for these"
-    assert {status for _, status in answered} >= {"200", "201", "400", "409", "423", "429"}
+    assert {status for _, status in answered} >= {"200", "201", "202", "400", "409", "423", "429"}

@@ -27,7 +27,22 @@ pub struct Headroom {
     pub hidden_limit: bool,
 }
 
+/// The room that guarantees and earmarks leave; `None` outside a pool, and where it would give a hidden limit away.
+pub fn pool_room(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+    now: LogTime,
+    preemptible: bool,
+    is_visible: impl Fn(&str) -> bool,
+) -> Option<Amount> {
+    let is_known =
+        |level: &Scope| is_visible(level.path.as_str()) || room(state, level, resource, now).is_none();
+    state.pool_room(scope.id, resource, preemptible, now).filter(|_| state.path_up(scope.id).all(is_known))
+}
+
 impl Headroom {
+    /// For a firm request.
     pub fn of(
         state: &State,
         scope: &Scope,
@@ -35,7 +50,20 @@ impl Headroom {
         now: LogTime,
         is_visible: impl Fn(&str) -> bool,
     ) -> Self {
-        let mut headroom = Self::default();
+        Self::of_request(state, scope, resource, now, false, is_visible)
+    }
+
+    pub fn of_request(
+        state: &State,
+        scope: &Scope,
+        resource: ResourceId,
+        now: LogTime,
+        preemptible: bool,
+        is_visible: impl Fn(&str) -> bool,
+    ) -> Self {
+        let now = now.max(state.time());
+        let obtainable = pool_room(state, scope, resource, now, preemptible, &is_visible);
+        let mut headroom = Self { obtainable, hidden_limit: false };
         // Prices charge the default budget even without a quota.
         if state.resource(resource).name.as_str() != COST
             && !state.path_up(scope.id).any(|level| level.quota(resource).is_some_and(Quota::governs))
@@ -43,7 +71,7 @@ impl Headroom {
             headroom.obtainable = Some(Amount::zero(state.resource(resource).decimals));
         }
         for level in state.path_up(scope.id) {
-            let room = room(state, level, resource, now.max(state.time()));
+            let room = room(state, level, resource, now);
             if is_visible(level.path.as_str()) {
                 headroom.obtainable = headroom.obtainable.into_iter().chain(room).min();
             } else {

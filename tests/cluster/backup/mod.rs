@@ -22,7 +22,7 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
-fn file(shell: &Shell, name: &str) -> String {
+pub fn file(shell: &Shell, name: &str) -> String {
     text(&shell.directory.path().join(name)).to_owned()
 }
 
@@ -46,7 +46,7 @@ async fn held(shell: &Shell) -> String {
 }
 
 /// Replaces the nodes by as many configured ones as there are ids, on other addresses. Returns the old ones as they are.
-fn renew(cluster: &mut Cluster, ids: &[u64]) -> Vec<Node> {
+pub fn renew(cluster: &mut Cluster, ids: &[u64]) -> Vec<Node> {
     let nodes: Vec<_> = ids.iter().map(|id| cluster.node(*id)).collect();
     let members: Vec<_> = nodes.iter().map(Node::member).collect();
     nodes.iter().for_each(|node| node.write_config(&cluster.name, &members, &cluster.settings));
@@ -54,7 +54,7 @@ fn renew(cluster: &mut Cluster, ids: &[u64]) -> Vec<Node> {
 }
 
 /// Restores and starts all nodes, and returns when the epoch has begun and their keys are recorded.
-async fn restore_all(cluster: &mut Cluster, shell: &Shell, words: &str) -> Shell {
+pub async fn restore_all(cluster: &mut Cluster, shell: &Shell, words: &str) -> Shell {
     for node in &mut cluster.nodes {
         shell.answer(&format!("backup restore {words} --config {}", text(&node.config))).await;
         node.start();
@@ -95,7 +95,7 @@ async fn stop_with_an_unapplied_reservation(cluster: &mut Cluster, amount: u32) 
 }
 
 /// Exports all events, and has each decided again.
-async fn audit(shell: &Shell) {
+pub async fn audit(shell: &Shell) {
     let export = file(shell, "audit.jsonl");
     shell.answer(&format!("events export -o {export}")).await;
     assert!(shell.json(&format!("verify {export}")).await["state_digest"].is_string());

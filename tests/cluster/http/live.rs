@@ -37,7 +37,7 @@ impl Socket {
 }
 
 /// The next message of server-sent events, whose id must be its cursor.
-async fn server_sent(lines: &mut Lines) -> Value {
+pub async fn server_sent(lines: &mut Lines) -> Value {
     let mut before = String::new();
     loop {
         let line = lines.next().await;

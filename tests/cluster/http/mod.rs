@@ -4,7 +4,7 @@
 mod allocations;
 pub mod client;
 mod guards;
-mod live;
+pub mod live;
 mod metrics;
 mod quotas;
 mod race;
@@ -36,7 +36,7 @@ fn memory(scope: &str, amount: impl Into<Value>) -> Value {
 }
 
 /// One field of each item.
-fn column(items: &Value, field: &str) -> Value {
+pub fn column(items: &Value, field: &str) -> Value {
     items
         .as_array()
         .unwrap_or_else(|| panic!("no list: {items}"))
@@ -47,7 +47,7 @@ fn column(items: &Value, field: &str) -> Value {
 
 /// Asserts the fields that `expected` has; null is absent.
 #[track_caller]
-fn assert_has(actual: &Value, expected: Value) {
+pub fn assert_has(actual: &Value, expected: Value) {
     for (field, value) in expected.as_object().unwrap() {
         let found = actual.pointer(&format!("/{field}")).unwrap_or(&Value::Null);
         assert_eq!(found, value, "{field} of {actual}");

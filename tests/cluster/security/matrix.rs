@@ -15,7 +15,8 @@ const OTHER: &str = "org/other";
 const MISSING: &str = "org/missing";
 
 /// What makes a request one about a tenant.
-const OF_A_TENANT: [&str; 7] = ["$TENANT", "$TEAM", "$LINE", "$HOLD", "$OWN_KEY", "$BOOKING", "$API_KEY"];
+const OF_A_TENANT: [&str; 8] =
+    ["$TENANT", "$TEAM", "$LINE", "$HOLD", "$WAITER", "$OWN_KEY", "$BOOKING", "$API_KEY"];
 
 struct Row {
     name: String,
@@ -83,6 +84,7 @@ impl Place {
             ("$TENANT", self.tenant),
             ("$NUMBER", &self.number.to_string()),
             ("$HOLD", &self.hold.to_string()),
+            ("$WAITER", &self.hold.to_string()),
             ("$BOOKING", &self.booking.to_string()),
             ("$SCHEDULE", &self.schedule.to_string()),
         ];
@@ -106,7 +108,12 @@ impl Place {
             {"set_quota": {"scope": "$TEAM", "resource": "api_calls", "policy": {"limit": "100"}}},
             {"consume": {"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "5"}]}}
         ]"#;
-        const EXTRAS: [(&str, &str, &str); 11] = [
+        const EXTRAS: [(&str, &str, &str); 12] = [
+            (
+                "$WAITER",
+                "Reserve",
+                r#"{"lines": [{"scope": "$TEAM", "resource": "storage_gb", "amount": "1"}], "wait_ms": 3600000}"#,
+            ),
             ("$HOLD", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000}"#),
             ("$OWN_KEY", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000, "key": "$OWN_KEY"}"#),
             (
@@ -146,7 +153,7 @@ impl Place {
         for (name, rpc, extra) in EXTRAS.into_iter().filter(|(name, ..)| request.contains(name)) {
             let made = if name == "$OWN_KEY" { holder } else { admin }.ok(rpc, place.fill(extra)).await;
             match name {
-                "$HOLD" => place.hold = number(&made["hold_id"]),
+                "$HOLD" | "$WAITER" => place.hold = number(&made["hold_id"]),
                 "$BOOKING" => place.booking = number(&made["booking_id"]),
                 "$SCHEDULE" => {
                     let read =

@@ -36,10 +36,10 @@ use tonic::Code;
 use self::api::Api;
 use crate::harness::{Cluster, Settings, eventually};
 
-const HTTP: &str = "[http]\nlisten = \"127.0.0.1:0\"\n";
+pub const HTTP: &str = "[http]\nlisten = \"127.0.0.1:0\"\n";
 
 /// One node with authentication and without TLS, and its first administrator.
-async fn closed(sections: &'static str) -> (Cluster, Api) {
+pub async fn closed(sections: &'static str) -> (Cluster, Api) {
     let cluster = Cluster::form(Settings { nodes: 1, sections, ..Settings::default() }).await;
     let open = Api::of(&cluster.nodes[0]);
     let admin = open.with(text(&open.ok("InitAuth", json!({})).await["token"]));
@@ -52,7 +52,7 @@ fn text(value: &Value) -> &str {
 }
 
 #[track_caller]
-fn number(value: &Value) -> u64 {
+pub fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or_else(|| panic!("{value} is no number"))
 }
 
@@ -66,7 +66,7 @@ fn set_quota(scope: &str, resource: &str, limit: u32) -> Value {
 
 /// The value of a series in the text of a scrape.
 #[track_caller]
-fn sample(scrape: &str, series: &str) -> u64 {
+pub fn sample(scrape: &str, series: &str) -> u64 {
     let found = scrape.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
     found.unwrap_or_else(|| panic!("no {series} in {scrape}"))
 }

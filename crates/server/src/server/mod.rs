@@ -240,6 +240,8 @@ pub async fn run_with(
     announce(&config, &*clients, &*peers, web.as_ref().map(|(listener, _)| &**listener));
     protection.start(&node, parts.net, &mut tasks);
     channels.start(&node, &mut tasks);
+    let observer = Arc::clone(&metrics);
+    node.observe_events(Box::new(move |events| observer.note_events(events)));
     tasks.spawn(serve_peers(
         listen::incoming(peers, Semaphore::MAX_PERMITS, protection.port(Port::Peer)),
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_codec::command::Message;
-use quorate_codec::headroom::room;
+use quorate_codec::headroom::{pool_room, room};
 use quorate_codec::{command, number};
 use quorate_describe as describe;
 use quorate_ledger as ledger;
@@ -67,6 +67,7 @@ impl Service {
             consumer: request.consumer,
             labels: request.labels,
             largest_holders: request.largest_holders,
+            preemptible: request.preemptible,
             ..Default::default()
         };
         self.check_reservation(caller, reserve, request.read).await.map_err(namer)
@@ -89,7 +90,7 @@ impl Service {
         reserve: v1::ReserveRequest,
         read: Option<v1::Read>,
     ) -> Result<v1::CheckAllocationResponse, Failure> {
-        let holders = reserve.largest_holders as usize;
+        let (holders, preemptible) = (reserve.largest_holders as usize, reserve.preemptible);
         let mut message = Message::Reserve(reserve);
         self.normalize_text(&mut message)?;
         let has_suffixes = amounts::spell_out(&mut message)?;
@@ -120,11 +121,18 @@ impl Service {
             let checked = |line: &v1::Line| v1::CheckedLine {
                 scope: line.scope.clone(),
                 resource: line.resource.clone(),
-                available: available(state, &caller.sight, line, granted, time.max(state.time()))
-                    .into_iter()
-                    .chain(unbooked(line, blocking))
-                    .min()
-                    .map(number::write),
+                available: available(
+                    state,
+                    &caller.sight,
+                    line,
+                    granted,
+                    preemptible,
+                    time.max(state.time()),
+                )
+                .into_iter()
+                .chain(unbooked(line, blocking))
+                .min()
+                .map(number::write),
             };
             let lines: Vec<_> = lines.iter().map(checked).collect();
             (verdict, lines, revision)
@@ -163,6 +171,7 @@ fn available(
     sight: &Sight,
     line: &v1::Line,
     granted: &[v1::Line],
+    preemptible: bool,
     now: LogTime,
 ) -> Option<Decimal> {
     let scope = state.scope_at(&Path::parse(&line.scope).ok()?)?;
@@ -176,16 +185,23 @@ fn available(
         let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
         Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))
     });
-    rooms.min()
+    let pooled = pool_room(state, scope, resource, now, preemptible, |path| sight.sees(path)).map(|left| {
+        let own = taken.iter().filter(|(path, _)| *path == scope.path);
+        own.fold(left.number(), |sum, (_, amount)| sum.saturating_add(*amount))
+    });
+    rooms.chain(pooled).min()
 }
 
-/// The room that bookings leave a denied line, at each level where they stand against it.
+/// The room that bookings leave a denied line, at each visible level where they stand against it. A booking of
+/// another team can do so through the guarantees.
 fn unbooked<'a>(line: &'a v1::Line, blocking: &'a [Blocking]) -> impl Iterator<Item = Decimal> + 'a {
     let is_on_path = |quota: &QuotaName| {
         quota.resource.as_str() == line.resource
             && Path::parse(&line.scope).is_ok_and(|path| path.is_within(&quota.scope))
     };
-    let booked =
-        blocking.iter().filter(move |blocking| blocking.rule == Rule::Booked && is_on_path(&blocking.quota));
+    let is_booked = |blocking: &Blocking| {
+        blocking.rule == Rule::Booked || blocking.rule == Rule::Guaranteed && !blocking.shortfall.is_zero()
+    };
+    let booked = blocking.iter().filter(move |blocking| is_booked(blocking) && is_on_path(&blocking.quota));
     booked.map(|blocking| (blocking.requested - blocking.shortfall).max(Decimal::ZERO))
 }

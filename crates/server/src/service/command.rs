@@ -13,14 +13,14 @@ use quorate_ledger::access::{Permission, Rights};
 use quorate_ledger::command::{LEADER_ONLY, NO_UPGRADE_IN_BATCH, Subject};
 use quorate_ledger::holders::Holder;
 use quorate_ledger::rejection::{Blocking, Rule};
-use quorate_ledger::{Command, Grant, Malformed, Outcome, Rejection, RequestId, Revision, State};
+use quorate_ledger::{Command, Grant, Granted, Malformed, Outcome, Rejection, RequestId, Revision, State};
 use quorate_proto::v1;
 
 use super::access::IssuedKey;
 use super::charged::has_charge;
 use super::failure::Explanation;
 use super::lookalike::NameWarnings;
-use super::{Caller, Failure, Service, identity};
+use super::{Caller, Failure, Service, identity, queue};
 
 /// What came of a command that was carried out, or would be.
 #[derive(Debug)]
@@ -63,6 +63,8 @@ pub(super) struct Preview {
     pub events: Vec<v1::Event>,
     /// The quota it is about, as it would be.
     pub quota: Option<v1::Quota>,
+    /// The holds that a waiter would preempt.
+    pub displaced: Vec<v1::Hold>,
 }
 
 /// What an outcome means for its caller.
@@ -198,6 +200,10 @@ impl Service {
             match verdict {
                 Ok(grant) => {
                     let mut preview = preview(state, &caller.session.rights, applied, &request.command, id);
+                    if let Granted::Waiting { hold, .. } = grant.what {
+                        preview.displaced =
+                            queue::displaced(state, &caller.session.rights, &preview.events, hold);
+                    }
                     caller.sight.events(&mut preview.events);
                     preview.quota = preview.quota.map(|quota| caller.sight.quota(quota));
                     Ok(CommandResult {
@@ -273,7 +279,7 @@ fn preview(
         }
         _ => None,
     };
-    Preview { events: events.collect(), quota }
+    Preview { events: events.collect(), quota, displaced: Vec::new() }
 }
 
 /// A request of the ledger from the message of a client.
@@ -333,7 +339,7 @@ impl Extended {
     }
 }
 
-fn explain(
+pub(super) fn explain(
     state: &State,
     rights: &Rights,
     failure: Failure,

@@ -18,6 +18,7 @@
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `bookings`, `prices`, `credits`, `rates`, `cost` | reads of bookings, prices, credits and token buckets; the cost report |
+//! | `queue` | reads of waiters and their victims |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
 //! | `cost_projection` | the projected cost, for the cost report and the analytics |
 //! | `placement/` | one reservation, judged at many scopes |
@@ -70,6 +71,7 @@ mod prices;
 mod projections;
 mod proofs;
 mod query;
+mod queue;
 mod quotas;
 mod rates;
 mod read;

@@ -197,6 +197,7 @@ impl Service {
         // A number that is no hold has no history.
         let is_made = |event: &v1::Event| match (&subject, &event.body) {
             (Subject::Hold(hold), Some(v1::event::Body::Reserved(reserved))) => reserved.hold_id == *hold,
+            (Subject::Hold(hold), Some(v1::event::Body::Queued(queued))) => queued.hold_id == *hold,
             (Subject::Hold(_), _) => Some(event.revision) != made,
             _ => true,
         };

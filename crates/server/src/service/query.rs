@@ -4,6 +4,7 @@ use quorate_codec::{command, view};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::scope::Account;
+use quorate_ledger::sharing::Waiter;
 use quorate_ledger::{Hold, HoldId, Malformed, Path, Rejection, ResourceId, Scope, State, Tag};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
@@ -61,16 +62,48 @@ impl Filter {
         tagged.into_iter().flatten().chain(all.into_iter().flatten())
     }
 
-    fn passes(&self, state: &State, hold: &Hold) -> bool {
-        let within =
-            self.within.as_ref().is_none_or(|top| state.lines_of(hold).any(|(_, path)| path.is_within(top)));
+    fn passes<'a>(&self, mut paths: impl Iterator<Item = &'a Path>, tags: Option<&Tags>) -> bool {
+        let within = self.within.as_ref().is_none_or(|top| paths.any(|path| path.is_within(top)));
         let is = |wanted: &Option<_>, actual: Option<&_>| wanted.is_none() || wanted.as_ref() == actual;
-        let tags = hold.tags.as_deref();
         within
             && is(&self.tags.job, tags.and_then(|tags| tags.job.as_ref()))
             && is(&self.tags.consumer, tags.and_then(|tags| tags.consumer.as_ref()))
             && tags.map_or(self.tags.labels.is_empty(), |tags| tags.labels.include(&self.tags.labels))
     }
+}
+
+/// The id of the hold that a request names. Another tenant's is unknown.
+pub(super) fn visible_hold(state: &State, caller: &Caller, id: HoldId, key: &str) -> Result<HoldId, Failure> {
+    let unknown = |rejection| Failure::not_found(rejection, state.revision());
+    let id = match (id, key) {
+        (id, "") => id,
+        (0, key) => {
+            let mut key = quorate_codec::idempotency::key("hold_key", key)?;
+            key.own(&caller.session.identity());
+            state.hold_with_key(&key, state.time()).map_err(unknown)?
+        }
+        _ => {
+            return Err(Malformed::new("hold_key", "is given together with hold_id; give one of them").into());
+        }
+    };
+    if caller.sight.sees_hold(state, id) { Ok(id) } else { Err(unknown(Rejection::UnknownHold(id))) }
+}
+
+/// Merges holds and waiters, each ascending by id.
+fn by_id<'a>(
+    holds: impl Iterator<Item = &'a Hold>,
+    waiters: impl Iterator<Item = &'a Waiter>,
+) -> impl Iterator<Item = Listed<'a>> {
+    let (mut holds, mut waiters) = (holds.peekable(), waiters.peekable());
+    std::iter::from_fn(move || {
+        let earlier = waiters.next_if(|waiter| holds.peek().is_none_or(|hold| waiter.id < hold.id));
+        earlier.map(Listed::Waiter).or_else(|| holds.next().map(Listed::Hold))
+    })
+}
+
+enum Listed<'a> {
+    Hold(&'a Hold),
+    Waiter(&'a Waiter),
 }
 
 impl Service {
@@ -146,25 +179,11 @@ impl Service {
     ) -> Result<v1::GetHoldResponse, Failure> {
         let state = self.view(caller, request.read).await?;
         let revision = state.revision();
-        let id = match (request.hold_id, request.hold_key.as_str()) {
-            (id, "") => id,
-            (0, key) => {
-                let mut key = quorate_codec::idempotency::key("hold_key", key)?;
-                key.own(&caller.session.identity());
-                state
-                    .hold_with_key(&key, state.time())
-                    .map_err(|unknown| Failure::not_found(unknown, revision))?
-            }
-            _ => {
-                return Err(
-                    Malformed::new("hold_key", "is given together with hold_id; give one of them").into()
-                );
-            }
-        };
-        let is_seen = caller.sight.confined().is_none_or(|rights| rights.sees_hold(&state, id));
-        let hold = match (state.hold(id), state.closing(id)) {
-            (Some(hold), _) if is_seen => caller.sight.hold(view::hold(&state, hold)),
-            (None, Some(closing)) if is_seen => view::closed_hold(closing),
+        let id = visible_hold(&state, caller, request.hold_id, &request.hold_key)?;
+        let hold = match (state.hold(id), state.waiter(id), state.closing(id)) {
+            (Some(hold), ..) => caller.sight.hold(view::hold(&state, hold)),
+            (_, Some(waiter), _) => caller.sight.hold(view::waiter(&state, waiter)),
+            (.., Some(closing)) => view::closed_hold(closing),
             _ => return Err(Failure::not_found(Rejection::UnknownHold(id), revision)),
         };
         Ok(v1::GetHoldResponse { hold: Some(hold), revision })
@@ -185,11 +204,23 @@ impl Service {
             let rejection = Rejection::UnknownScopes(vec![path.clone()]);
             return Err(Failure::not_found(rejection, state.revision()));
         }
+        let waiters = state.waiters_from(from).take_while(|_| request.include_waiters);
+        let shown = |listed: &Listed<'_>| match listed {
+            Listed::Hold(hold) => filter
+                .passes(state.lines_of(hold).map(|(_, path)| path), hold.tags.as_deref())
+                .then(|| view::hold(&state, hold)),
+            Listed::Waiter(waiter) => filter
+                .passes(
+                    waiter.lines.iter().map(|line| &state.scope(line.scope).path),
+                    waiter.terms.tags.as_deref(),
+                )
+                .then(|| view::waiter(&state, waiter)),
+        };
         let (holds, next_page_token) = page::take(
-            filter.candidates(&state, from),
+            by_id(filter.candidates(&state, from), waiters),
             size,
-            |hold| filter.passes(&state, hold).then(|| caller.sight.hold(view::hold(&state, hold))),
-            |hold| hold.id.to_string(),
+            |listed| shown(listed).map(|hold| caller.sight.hold(hold)),
+            |(Listed::Hold(Hold { id, .. }) | Listed::Waiter(Waiter { id, .. }))| id.to_string(),
         );
         Ok(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision() })
     }

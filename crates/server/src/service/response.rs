@@ -8,7 +8,7 @@ use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
 
 use super::command::CommandResult;
-use super::{ErrorDetail, Failure, size};
+use super::{ErrorDetail, Failure, queue, size};
 
 /// Most bytes that the events of a preview take. With as many warnings as there may be, an answer
 /// stays below the 4 MiB that clients take.
@@ -27,7 +27,7 @@ impl CommandResult {
     fn version(&self) -> u64 {
         match self.grant.what {
             Granted::Version(version) => version,
-            Granted::Hold { .. } | Granted::Booking(_) | Granted::Done => 0,
+            Granted::Hold { .. } | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
         }
     }
 
@@ -43,7 +43,7 @@ impl CommandResult {
     fn expires_at_ms(&self) -> u64 {
         match self.grant.what {
             Granted::Hold { expires_at, .. } => expires_at.map_or(0, NonZeroU64::get),
-            Granted::Version(_) | Granted::Booking(_) | Granted::Done => 0,
+            Granted::Version(_) | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
         }
     }
 
@@ -74,11 +74,18 @@ impl CommandResult {
 }
 
 impl From<CommandResult> for v1::ReserveResponse {
-    fn from(done: CommandResult) -> Self {
+    fn from(mut done: CommandResult) -> Self {
+        let mut displaced =
+            done.preview.as_mut().map(|preview| std::mem::take(&mut preview.displaced)).unwrap_or_default();
+        let displaced_omitted = queue::cut_victims(&mut displaced);
         let granted = done.grant.details().granted.as_deref().unwrap_or_default();
-        let outcome = if granted.is_empty() { v1::Outcome::Granted } else { v1::Outcome::Partial };
+        let (outcome, deadline_ms) = match done.grant.what {
+            Granted::Waiting { deadline, .. } => (v1::Outcome::Waiting, deadline),
+            _ if granted.is_empty() => (v1::Outcome::Granted, 0),
+            _ => (v1::Outcome::Partial, 0),
+        };
         let hold_id = match done.grant.what {
-            Granted::Hold { hold, .. } if done.preview.is_none() => hold,
+            Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } if done.preview.is_none() => hold,
             _ => 0,
         };
         let (warnings, warnings_omitted) = done.warnings();
@@ -92,6 +99,9 @@ impl From<CommandResult> for v1::ReserveResponse {
             expires_at_ms: done.expires_at_ms(),
             warnings,
             warnings_omitted,
+            deadline_ms,
+            displaced,
+            displaced_omitted,
         }
     }
 }
@@ -271,8 +281,8 @@ impl From<CommandResult> for v1::SetPriceResponse {
 impl From<CommandResult> for v1::CreateBookingResponse {
     fn from(done: CommandResult) -> Self {
         let booking_id = booking(&done.grant).filter(|_| done.preview.is_none()).unwrap_or_default();
-        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, .. } = done.into();
-        Self { revision, replayed, would_write, would_write_omitted, booking_id }
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes } = done.into();
+        Self { revision, replayed, would_write, would_write_omitted, booking_id, notes }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use quorate_base::values::quota_id;
 use quorate_codec::headroom::Headroom;
+use quorate_codec::view;
 use quorate_ledger::meter::Standing;
 use quorate_ledger::scope::Account;
 use quorate_ledger::{LogTime, Name, Path, Scope, State};
@@ -59,6 +60,7 @@ pub(super) fn of(
         available: standing.available().map(|available| available.to_string()),
         obtainable: headroom.text(),
         hidden_limit: headroom.hidden_limit,
+        share: view::share(state, scope.id, account.resource, sight.sees_root(scope.path.as_str())),
         utilization: standing.limit.and_then(|limit| percent(standing.taken().number(), limit.number())),
         status: statuses.into_iter().find(|status| has_status(account, &standing, *status))?.into(),
     })

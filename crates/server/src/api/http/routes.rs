@@ -82,7 +82,11 @@ impl Route {
         let field =
             |field| rpc.input().get_field_by_name(field).unwrap_or_else(|| panic!("{name} has no {field}"));
         let variables = path.split('/').filter_map(variable).map(field).collect();
-        let handler = if is_rest(rpc) { rest::handler(rpc.name()) } else { rpc::handler(rpc.name()) };
+        let handler = match rpc.name() {
+            name if is_rest(rpc) => rest::handler(name),
+            "Reserve" => Some((Operation::Reserve, rpc::RESERVE)),
+            name => rpc::handler(name),
+        };
         let (operation, handler) = handler.unwrap_or_else(|| panic!("{name} has no handler"));
         let has_body = rule.has_field_by_name("body");
         Self { rpc: rpc.clone(), method, path, variables, has_body, is_additional, operation, handler }

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::io;
 
 use axum::body::Body;
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use prost::{Message, Name};
@@ -14,6 +14,7 @@ use quorate_proto::v1;
 use super::Problem;
 use super::call::{Answer, Call, Handler};
 use super::json::write;
+use super::rest::located;
 use crate::service::{Command, EncodedBatch, Failure, Operation, Query};
 
 quorate_proto::http_handlers!();
@@ -24,6 +25,19 @@ async fn execute<C: Command<Response: Name> + Message + Default>(call: Call) -> 
 
 async fn query<Q: Query<Response: Name> + Message + Default>(call: Call) -> Answer {
     Ok(write::response(&call.service().query(&call.caller, call.request::<Q>()).await?))
+}
+
+/// Replaces the generated handler, which always answers 200.
+pub(super) const RESERVE: Handler = |call| Box::pin(reserve(call));
+
+async fn reserve(call: Call) -> Answer {
+    let reserved = call.service().execute(&call.caller, call.request::<v1::ReserveRequest>()).await?;
+    let response = write::response(&reserved);
+    // A dry run has no hold.
+    if reserved.outcome() != v1::Outcome::Waiting || reserved.hold_id == 0 {
+        return Ok(response);
+    }
+    Ok(located(response, StatusCode::ACCEPTED, format!("/api/v1/holds/{}", reserved.hold_id)))
 }
 
 async fn batch(call: Call) -> Answer {

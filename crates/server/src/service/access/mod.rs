@@ -31,7 +31,7 @@ use quorate_node::Node;
 
 pub(super) use self::keys::IssuedKey;
 use self::limits::Limits;
-pub(super) use self::need::Need;
+pub(super) use self::need::{Need, READS_HOLD};
 use self::session::Sessions;
 pub(crate) use self::session::{Presented, Session};
 pub(super) use self::sight::Sight;

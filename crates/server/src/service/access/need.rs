@@ -11,6 +11,9 @@ use super::Sight;
 use crate::service::operation::ledger_commands;
 use crate::service::{Caller, Failure, Operation, Service};
 
+/// Either lets a caller read a hold.
+pub(in crate::service) const READS_HOLD: &[Permission] = &[Permission::View, Permission::Settle];
+
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service) enum Need {
     /// A valid identity.
@@ -50,6 +53,7 @@ impl Operation {
             | Self::GetOverview
             | Self::ListUtilization
             | Self::ListHolds
+            | Self::ListQueue
             | Self::GetUsage
             | Self::GetUsageSeries
             | Self::ListHolders
@@ -75,7 +79,7 @@ impl Operation {
             // Its handler checks the scope, and the ledger each repair.
             Self::Reconcile => Need::Filtered(&[P::View]),
             Self::ListTree => Need::Filtered(&[P::View]),
-            Self::GetHold => Need::Filtered(&[P::View, P::Settle]),
+            Self::GetHold | Self::ExplainWaiter => Need::Filtered(READS_HOLD),
             Self::GetBooking => Need::Filtered(&[P::View, P::Book]),
             Self::ListEvents | Self::Watch | Self::GetHistory => Need::Filtered(&[P::Events]),
             Self::ListApiKeys | Self::ListGrants => Need::Filtered(&[P::Grants]),

@@ -29,18 +29,23 @@ impl Sight {
     }
 
     pub(super) fn snapshot(&self, part: v1::Snapshot) -> v1::Snapshot {
-        let v1::Snapshot { resources, mut scopes, quotas, holds } = part;
+        let v1::Snapshot { resources, mut scopes, quotas, holds, waiters } = part;
         scopes.retain(|scope| self.sees(&scope.path));
         let quotas = quotas.into_iter().filter(|quota| self.sees(&quota.scope)).map(|mut quota| {
             // Watchers share a snapshot, so its headroom includes the limits of all ancestors.
-            let root = quota.scope.split('/').next().unwrap_or_default();
-            if let Some(counters) = quota.counters.as_mut().filter(|_| !self.sees(root)) {
-                (counters.obtainable, counters.hidden_limit) = (None, true);
+            if !self.sees_root(&quota.scope) {
+                quota
+                    .counters
+                    .iter_mut()
+                    .for_each(|counters| (counters.obtainable, counters.hidden_limit) = (None, true));
+                quota.share.iter_mut().for_each(|share| share.share_per_mille = None);
             }
             self.quota(quota)
         });
-        let holds = holds.into_iter().map(|hold| self.hold(hold)).filter(|hold| !hold.lines.is_empty());
-        v1::Snapshot { resources, scopes, quotas: quotas.collect(), holds: holds.collect() }
+        let [holds, waiters] = [holds, waiters].map(|all| {
+            all.into_iter().map(|hold| self.hold(hold)).filter(|hold| !hold.lines.is_empty()).collect()
+        });
+        v1::Snapshot { resources, scopes, quotas: quotas.collect(), holds, waiters }
     }
 
     fn path(&self, path: &mut String) {
@@ -128,7 +133,24 @@ impl Sight {
             }
             Body::Refunded(v1::Refunded { lines, .. })
             | Body::BookingCreated(v1::BookingCreated { lines, .. })
-            | Body::BookingEnded(v1::BookingEnded { lines, .. }) => self.lines(lines),
+            | Body::BookingExtended(v1::BookingExtended { lines, .. })
+            | Body::BookingEnded(v1::BookingEnded { lines, .. })
+            | Body::Queued(v1::Queued { lines, .. })
+            | Body::Earmarked(v1::Earmarked { lines, .. })
+            | Body::PreemptionOverdue(v1::PreemptionOverdue { lines, .. }) => self.lines(lines),
+            Body::Dequeued(v1::Dequeued { lines, rejection, .. }) => {
+                // The rejection may name the scope of any line.
+                rejection.take_if(|_| !lines.iter().all(|line| self.sees(&line.scope)));
+                self.encoded_rejection(rejection);
+                self.lines(lines);
+            }
+            Body::Preempted(v1::Preempted { lines, claimant_id, .. }) => {
+                // The claimant may be anywhere in the tree.
+                if !lines.iter().all(|line| self.sees_root(&line.scope)) {
+                    *claimant_id = 0;
+                }
+                self.lines(lines);
+            }
             Body::ScopeMoved(moved) => {
                 [&mut moved.from, &mut moved.to].into_iter().for_each(|path| self.path(path));
                 self.overruns(&mut moved.overruns);
@@ -140,14 +162,7 @@ impl Sight {
                 }
             }
             Body::Rejected(v1::Rejected { rejection, .. })
-            | Body::ScheduleFailed(v1::ScheduleFailed { rejection, .. }) => {
-                *rejection = rejection.take().and_then(|message| rejection::decode(message).ok()).map(
-                    |mut decoded| {
-                        self.rejection(&mut decoded);
-                        rejection::encode(&decoded)
-                    },
-                );
-            }
+            | Body::ScheduleFailed(v1::ScheduleFailed { rejection, .. }) => self.encoded_rejection(rejection),
             Body::AlertFired(notice) | Body::AlertResolved(notice) => return self.sees(&notice.alert_scope),
             Body::RuleApplied(applied) if !self.sees(&applied.rule_scope) => {
                 (applied.rule_scope, applied.rule) = Default::default();
@@ -187,6 +202,7 @@ impl Sight {
             | Body::RuleDeleted(_)
             | Body::RuleApplied(_)
             | Body::ScanAdvanced(_)
+            | Body::QueueScanned(_)
             | Body::LimitScaled(_)
             | Body::AlertPut(_)
             | Body::AlertDeleted(_)
@@ -201,6 +217,13 @@ impl Sight {
             | Body::EpochStarted(_) => {}
         }
         true
+    }
+
+    fn encoded_rejection(&self, message: &mut Option<v1::Rejection>) {
+        *message = message.take().and_then(|message| rejection::decode(message).ok()).map(|mut decoded| {
+            self.rejection(&mut decoded);
+            rejection::encode(&decoded)
+        });
     }
 
     fn lines(&self, lines: &mut Vec<v1::EventLine>) {

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::access::Rights;
+use quorate_ledger::access::{Permission, Permissions, Rights};
 use quorate_ledger::outcome::{Details, Verdict};
 use quorate_ledger::rejection::{Blocking, BookingConflict, QuotaName, Rule};
-use quorate_ledger::{Grant, Path, Rejection, Revision, State};
+use quorate_ledger::{Grant, HoldId, Path, Rejection, Revision, State};
 use rust_decimal::Decimal;
 
 /// The subtrees that exist for a caller.
@@ -17,6 +17,11 @@ impl Sight {
         Self(rights.is_confined().then_some(rights))
     }
 
+    /// The subtrees in which a caller has one of some permissions.
+    pub(in crate::service) fn under(rights: &Rights, permissions: &[Permission]) -> Self {
+        Self::of(rights.narrowed(Permissions::of(permissions)).into())
+    }
+
     /// `None` if it sees everything.
     #[inline]
     pub(in crate::service) fn confined(&self) -> Option<&Rights> {
@@ -25,6 +30,15 @@ impl Sight {
 
     pub(in crate::service) fn sees(&self, path: &str) -> bool {
         self.confined().is_none_or(|rights| rights.sees(path))
+    }
+
+    /// Whether it sees the whole tree of a scope.
+    pub(in crate::service) fn sees_root(&self, path: &str) -> bool {
+        self.sees(path.split('/').next().unwrap_or_default())
+    }
+
+    pub(in crate::service) fn sees_hold(&self, state: &State, id: HoldId) -> bool {
+        self.confined().is_none_or(|rights| rights.sees_hold(state, id))
     }
 
     /// What it sees of an earlier revision, if that is less: not what others had at its paths.
@@ -81,8 +95,14 @@ impl Sight {
                 .fits_at
                 .filter(|_| matches!(blocking.rule, Rule::Rate | Rule::PeriodLimit | Rule::Cap));
             let waiting_can_help = blocking.waiting_can_help;
-            *blocking =
-                Blocking { fits_at, waiting_can_help, ..hidden(blocking.quota.clone(), blocking.requested) };
+            // A tenant needs this rule to know that a preemptible request would fit.
+            let rule = if blocking.rule == Rule::Guaranteed { Rule::Guaranteed } else { Rule::Hidden };
+            *blocking = Blocking {
+                rule,
+                fits_at,
+                waiting_can_help,
+                ..hidden(blocking.quota.clone(), blocking.requested)
+            };
         }
     }
 
@@ -102,6 +122,11 @@ impl Sight {
                     *other = quota.clone();
                 }
             }
+            Rejection::PreconditionFailed { reason, violations } if &**reason == "GUARANTEE_CONFLICT" => {
+                for violation in violations.iter_mut().filter(|text| !self.sees(scope_of_conflict(text))) {
+                    "it does not fit the guarantees above the caller's subtree".clone_into(violation);
+                }
+            }
             Rejection::Unbookable { conflicts, earliest } => {
                 let is_above = |conflict: &mut BookingConflict| !self.sees_quota(&conflict.quota);
                 let above: Vec<_> =
@@ -114,6 +139,14 @@ impl Sight {
             _ => {}
         }
     }
+}
+
+/// A guarantee conflict has its scope only in its text. "" is the top, which no tenant sees.
+fn scope_of_conflict(text: &str) -> &str {
+    let words: Vec<_> = text.split(' ').collect();
+    // The last pair, since the resource comes earlier and may be named like these words.
+    let pair = words.windows(2).rfind(|pair| matches!(pair[0], "below" | "within"));
+    pair.map_or("", |pair| pair[1].trim_end_matches(','))
 }
 
 fn hidden(quota: QuotaName, requested: Decimal) -> Blocking {

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use quorate_ledger::Revision;
-use quorate_ledger::access::{Permission, Permissions};
+use quorate_ledger::access::Permission;
+use quorate_ledger::{HoldId, Revision};
 use quorate_node::Read;
 use quorate_proto::v1;
+use quorate_proto::v1::event::Body;
+use quorate_proto::v1::watch_request::Start;
 use quorate_proto::v1::watch_response::Item;
 use tokio::time::{Instant, timeout};
 
@@ -19,12 +21,17 @@ const POLL: Duration = Duration::from_millis(200);
 /// A replica that cannot confirm to be this current says nothing more: it may have missed a revocation.
 const MAX_LAG_MS: u64 = 750;
 
+/// A caller that may read a hold may follow it, so that a waiter learns of its grant and a victim of its notice.
+const FOLLOWS_HOLD: Need = Need::Filtered(&[Permission::Events, Permission::View, Permission::Settle]);
+
 /// A watch that was authorized.
 pub(in crate::service) struct Guard {
     service: Service,
     caller: Caller,
     need: Need,
     scope: String,
+    /// The one hold that it follows.
+    hold: Option<HoldId>,
     omit_commands: bool,
     _slot: Option<Slot>,
 }
@@ -38,11 +45,15 @@ impl Service {
         request: &mut v1::WatchRequest,
     ) -> Result<Guard, Failure> {
         let mut scope = request.filter.as_ref().map(|filter| filter.scope.clone()).unwrap_or_default();
+        let hold = request.filter.as_ref().map(|filter| filter.hold_id);
+        let hold = hold.filter(|id| *id != 0 && !matches!(request.start, Some(Start::Snapshot(_))));
+        let need = if hold.is_some() { FOLLOWS_HOLD } else { need };
         let caller = self.authorize(caller, need, Some(&mut scope)).await?.unwrap_or_else(|| caller.clone());
         let slot =
             caller.session.account().map(|principal| self.gate.limits.open_watch(principal)).transpose()?;
-        let omit_commands = caller.sight.confined().is_some() && std::mem::take(&mut request.omit_commands);
-        Ok(Guard { service: self.clone(), caller, need, scope, omit_commands, _slot: slot })
+        let omit_commands = (hold.is_some() || caller.sight.confined().is_some())
+            && std::mem::take(&mut request.omit_commands);
+        Ok(Guard { service: self.clone(), caller, need, scope, hold, omit_commands, _slot: slot })
     }
 }
 
@@ -91,13 +102,32 @@ impl Guard {
         Ok(())
     }
 
+    /// Without the permission `events`, only the changes of the hold itself are shown: no commands, counters or cost.
+    fn shown_of_hold(&self, hold: HoldId, events: Vec<v1::Event>) -> Vec<v1::Event> {
+        let auditor = Sight::under(&self.caller.session.rights, &[Permission::Events]);
+        let shown = |mut event: v1::Event| {
+            let mut whole = event.clone();
+            if auditor.event(&mut whole) {
+                return Some(whole);
+            }
+            let is_shown =
+                changed_hold(event.body.as_ref()?) == Some(hold) && self.caller.sight.event(&mut event);
+            let v1::Event { revision, log_time_ms, body, .. } = event;
+            is_shown.then(|| v1::Event { revision, log_time_ms, body, ..Default::default() })
+        };
+        events.into_iter().filter_map(shown).collect()
+    }
+
     fn shown(&self, mut message: v1::WatchResponse) -> v1::WatchResponse {
         let (sight, rights) = (&self.caller.sight, &self.caller.session.rights);
         message.confined = sight.confined().is_some();
         match &mut message.item {
             Some(Item::Events(v1::WatchedEvents { events })) => {
                 let log_time_ms = events.last().map_or(0, |event| event.log_time_ms);
-                sight.events(events);
+                match self.hold {
+                    Some(hold) => *events = self.shown_of_hold(hold, std::mem::take(events)),
+                    None => sight.events(events),
+                }
                 if self.omit_commands {
                     events.iter_mut().for_each(|event| (event.command, event.batch) = (None, None));
                 }
@@ -106,7 +136,7 @@ impl Guard {
                 }
             }
             Some(Item::Snapshot(part)) if !rights.top().has(Permission::View) => {
-                let viewed = Sight::of(rights.narrowed(Permissions::of(&[Permission::View])).into());
+                let viewed = Sight::under(rights, &[Permission::View]);
                 // A subtree may have come to its path while the parts were sent.
                 let viewed = viewed.as_of(message.revision).unwrap_or(viewed);
                 *part = viewed.snapshot(std::mem::take(part));
@@ -114,5 +144,23 @@ impl Guard {
             _ => {}
         }
         message
+    }
+}
+
+fn changed_hold(body: &Body) -> Option<HoldId> {
+    match body {
+        Body::Queued(v1::Queued { hold_id, .. })
+        | Body::Earmarked(v1::Earmarked { hold_id, .. })
+        | Body::Dequeued(v1::Dequeued { hold_id, .. })
+        | Body::Reserved(v1::Reserved { hold_id, .. })
+        | Body::Preempted(v1::Preempted { hold_id, .. })
+        | Body::PreemptionOverdue(v1::PreemptionOverdue { hold_id, .. })
+        | Body::Renewed(v1::Renewed { hold_id, .. })
+        | Body::Committed(v1::Committed { hold_id, .. })
+        | Body::Consumed(v1::Consumed { hold_id, .. })
+        | Body::Resized(v1::Resized { hold_id, .. })
+        | Body::Released(v1::Released { hold_id, .. })
+        | Body::Expired(v1::Expired { hold_id, .. }) => Some(*hold_id),
+        _ => None,
     }
 }

@@ -3,6 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `quotas` | the bounded series per quota |
+//! | `queue` | waiters and preemptions |
 //! | `node` | Raft, queues, disk, projections, backups |
 //! | `fsync` | times the synced writes of the log |
 
@@ -10,6 +11,7 @@ mod automation;
 mod channels;
 mod fsync;
 mod node;
+mod queue;
 mod quotas;
 
 use std::sync::OnceLock;
@@ -23,10 +25,11 @@ use prometheus::{
 use quorate_base::long_work::aside;
 use quorate_base::panics::isolated_count;
 use quorate_config::MetricsSettings;
-use quorate_ledger::{Outcome, Rejection};
+use quorate_ledger::{Event, Outcome, Rejection};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 
+use self::queue::QueueCounters;
 use self::quotas::Violations;
 use super::{Operation, Service, envoy};
 
@@ -70,6 +73,7 @@ pub(crate) struct Metrics {
     failed_sign_ins: [IntCounter; 2],
     drift: [IntCounter; 3],
     violations: Violations,
+    queue: QueueCounters,
 }
 
 fn register<C: Collector + Clone + 'static>(registry: &Registry, collector: prometheus::Result<C>) -> C {
@@ -149,6 +153,7 @@ impl Metrics {
             envoy_answers: envoy::ANSWERS.map(|answer| answers.with_label_values(&[answer])),
             drift: ["leaked", "missing", "differing"].map(|kind| drift.with_label_values(&[kind])),
             violations: Violations::default(),
+            queue: QueueCounters::new(&registry),
             registry,
         }
     }
@@ -181,6 +186,10 @@ impl Metrics {
         for (counter, count) in self.drift.iter().zip([found.leaked, found.missing, found.differing]) {
             counter.inc_by(count.into());
         }
+    }
+
+    pub(crate) fn note_events(&self, applied: &[Event]) {
+        applied.iter().for_each(|event| self.queue.note(event));
     }
 
     /// Commands that were shed before they were decoded.
@@ -249,6 +258,7 @@ impl Service {
         aside(|| {
             channels::collect(&now, self);
             let time = self.now_ms();
+            queue::collect(&now, &self.node.state(), time);
             let selection = quotas::select(&self.node.state(), metrics.settings, time);
             selection.collect(&now, &metrics.violations);
             let families = [now.gather(), metrics.registry.gather()].concat();

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use prometheus::{IntCounter, Registry};
 use quorate_config::MetricsSettings;
 use quorate_ledger::rejection::Blocking;
+use quorate_ledger::sharing::Share;
 use quorate_ledger::{Amount, LogTime, Name, Path, State};
 
 use super::{counters, gauge, gauges, register};
@@ -28,6 +29,8 @@ struct Sample {
     credits: Option<[Amount; 2]>,
     /// The room under the tightest cap.
     cap_room: Option<Amount>,
+    share: Option<Share>,
+    waiters: usize,
 }
 
 /// What is exported, copied out of the state.
@@ -69,6 +72,8 @@ pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> 
                 period_end: standing.period.map(|period| period.end).filter(|end| *end < LogTime::MAX),
                 credits: credits.map(|meter| [meter.balance, meter.debt + meter.arrears].map(amount)),
                 cap_room: state.cap_rooms(id, account, now).map(|(.., room)| amount(room)).min(),
+                share: state.pool_share(id, account.resource),
+                waiters: state.queue_depth(id),
             });
         }
         complete += 1;
@@ -105,6 +110,10 @@ impl Selection {
         let balances =
             gauges(registry, "quota_credit_balance", "Unspent credits, pinned ones included.", &LABELS);
         let debts = gauges(registry, "quota_credit_debt", "Overage that the next credit pays.", &LABELS);
+        let guaranteed = gauges(registry, "quota_guaranteed", "The assured share of a pool.", &LABELS);
+        let borrowed = gauges(registry, "quota_borrowed", "Usage above the guarantee.", &LABELS);
+        let help = "Waiters at and below the scope, for any resource.";
+        let waiters = gauges(registry, "quota_waiters", help, &["entity_id", "level"]);
         let (counts, omitted) = violations.keep_only(&self.samples);
         for (sample, count) in self.samples.iter().zip(counts) {
             let labels = [sample.scope.as_str(), sample.resource.as_str(), sample.kind.as_str()];
@@ -122,6 +131,15 @@ impl Selection {
             if let Some([balance, debt]) = sample.credits {
                 balances.with_label_values(&labels).set(float(balance));
                 debts.with_label_values(&labels).set(float(debt));
+            }
+            if let Some(share) = sample.share {
+                guaranteed.with_label_values(&labels).set(float(share.guaranteed));
+                borrowed.with_label_values(&labels).set(float(share.borrowed));
+            }
+            if sample.share.is_some() || sample.waiters > 0 {
+                waiters
+                    .with_label_values(&[sample.scope.as_str(), sample.kind.as_str()])
+                    .set(sample.waiters as f64);
             }
             let Some(limit) = sample.limit else { continue };
             limits.with_label_values(&labels).set(float(limit));

@@ -310,6 +310,9 @@ impl<'a> Found<'a> {
             rate_burst,
             autoscale,
             caps,
+            guarantee,
+            lend,
+            weight,
             ..
         }) = policy
         else {
@@ -333,6 +336,9 @@ impl<'a> Found<'a> {
         self.limit(limit, resource, || format!("{}policy.", prefix()));
         self.amount(soft, Some(resource), || format!("{}policy.soft", prefix()));
         self.amount(burst, Some(resource), || format!("{}policy.burst", prefix()));
+        self.amount(guarantee, Some(resource), || format!("{}policy.guarantee", prefix()));
+        self.amount(lend, Some(resource), || format!("{}policy.lend", prefix()));
+        self.amount(weight, None, || format!("{}policy.weight", prefix()));
         self.amount(overcommit, None, || format!("{}policy.overcommit", prefix()));
     }
 

@@ -14,13 +14,13 @@ use quorate_ledger::amount::MAX_AMOUNT;
 use quorate_ledger::command::{Command, Line, Reserve};
 use quorate_ledger::outcome::Verdict;
 use quorate_ledger::rejection::Rejection;
-use quorate_ledger::{DryRun, Malformed, Revision, access};
+use quorate_ledger::{DryRun, Grant, Granted, Malformed, Revision, access};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
 use self::count::{Count, Probe};
 use super::access::Sight;
-use super::command::CommandResult;
+use super::command::{CommandResult, identified};
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::{Caller, Failure, Service, abbreviate};
@@ -28,7 +28,7 @@ use super::{Caller, Failure, Service, abbreviate};
 const MAX_CANDIDATES: usize = 1_000;
 /// The limit on candidates times lines.
 const MAX_LINES: usize = 8_000;
-/// The lines that one call may decide in addition, to count under prices and bookings.
+/// The lines that one call may decide in addition, to count under prices, bookings and guarantees.
 const MAX_PROBED_LINES: usize = 12_000;
 const EXPLANATION_BYTES: usize = 400;
 
@@ -61,9 +61,7 @@ impl Service {
         if has_suffixes {
             Units::atomic().convert(&self.node.state(), &mut message)?;
         }
-        let Command::Reserve(first) = command::decode(message)? else {
-            unreachable!("it has no key and no booking")
-        };
+        let first = self.reservation_of(caller, message)?;
         let mut reservations = Vec::with_capacity(paths.len());
         for path in &paths {
             reservations.push(varied(&first, &|line| line.scope = path.clone())?);
@@ -72,7 +70,7 @@ impl Service {
         let mut findings = Vec::with_capacity(paths.len());
         let mut probes = MAX_PROBED_LINES / request.lines.len();
         let mut look = |run: DryRun<'_>, reserve: &Reserve, verdict: Verdict| {
-            findings.push(examine(run, &caller.sight, reserve, verdict, &mut probes));
+            findings.push(examine(run, &caller.sight, reserve, request.preemptible, verdict, &mut probes));
         };
         let revision =
             self.node.dry_run_each(time, &caller.actor, &reservations, caller.deadline, &mut look).await?;
@@ -84,6 +82,21 @@ impl Service {
         let candidates =
             each.map(|(scope, finding)| candidate(scope, &request.lines, finding, revision)).collect();
         Ok(v1::CheckPlacementResponse { candidates, revision })
+    }
+
+    /// Refuses a preemptible one below the cluster version that could grant it.
+    fn reservation_of(&self, caller: &Caller, message: Message) -> Result<Reserve, Failure> {
+        let request = identified(caller, Default::default(), command::decode(message)?).request;
+        match &request.command {
+            Command::Reserve(reserve) => Ok(reserve.clone()),
+            Command::ReserveShared(shared) => {
+                let state = self.node.state();
+                let refused = |rejection| Failure::rejected(Box::new(rejection), state.revision(), false);
+                request.check_version(state.version()).map_err(refused)?;
+                Ok(shared.reserve.clone())
+            }
+            _ => unreachable!("it has no key and no booking"),
+        }
     }
 }
 
@@ -117,6 +130,7 @@ fn first_reservation(request: &v1::CheckPlacementRequest) -> Message {
         lines: lines.collect(),
         commit: request.commit,
         ttl_ms: request.ttl_ms,
+        preemptible: request.preemptible,
         ..Default::default()
     })
 }
@@ -132,21 +146,29 @@ fn examine(
     run: DryRun<'_>,
     sight: &Sight,
     reserve: &Reserve,
+    preemptible: bool,
     mut verdict: Verdict,
     probes: &mut usize,
 ) -> Finding {
+    // The dry run has judged a firm request.
+    if preemptible && verdict.as_ref().is_err_and(|rejection| matches!(**rejection, Rejection::Denied(_))) {
+        verdict = run.check_preemptible(reserve).map(|()| Grant::plain(Granted::Done)).map_err(Box::new);
+    }
     sight.verdict(&mut verdict);
     let mut finding = Finding { verdict, headroom: Vec::new(), count: Count::default() };
     if matches!(finding.rejection(), None | Some(Rejection::Denied(_) | Rejection::Locked(_))) {
-        finding.headroom = reserve.lines().iter().map(|line| headroom(run, sight, line)).collect();
+        finding.headroom =
+            reserve.lines().iter().map(|line| headroom(run, sight, line, preemptible)).collect();
     }
     if finding.verdict.is_ok() {
         let each = reserve.lines().iter().zip(&finding.headroom);
         let counts =
             each.map(|(line, room)| count::quotient(room.unwrap_or(MAX_AMOUNT).min(MAX_AMOUNT), line.amount));
         let most = counts.min().unwrap_or(1);
-        finding.count = match run.state.has_prices_or_bookings() {
-            true => count::search(most, probes, &|times| probe(run, sight, reserve, times)),
+        finding.count = match run.state.has_prices_or_bookings()
+            || reserve.lines().iter().any(|line| is_shared(run, line))
+        {
+            true => count::search(most, probes, &|times| probe(run, sight, reserve, preemptible, times)),
             false => Count::of(most),
         };
     }
@@ -159,16 +181,27 @@ impl Finding {
     }
 }
 
-fn headroom(run: DryRun<'_>, sight: &Sight, line: &Line) -> Option<Decimal> {
+/// Entitlement depends on all lines together, so the headroom of each only bounds the count.
+fn is_shared(run: DryRun<'_>, line: &Line) -> bool {
+    let place = run.state.scope_at(&line.scope).zip(run.state.resource_id(&line.resource));
+    place.is_some_and(|(scope, resource)| run.state.pool_share(scope.id, resource).is_some())
+}
+
+fn headroom(run: DryRun<'_>, sight: &Sight, line: &Line, preemptible: bool) -> Option<Decimal> {
     let (scope, resource) = (run.state.scope_at(&line.scope)?, run.state.resource_id(&line.resource)?);
-    Some(Headroom::of(run.state, scope, resource, run.now, |path| sight.sees(path)).obtainable?.number())
+    Some(
+        Headroom::of_request(run.state, scope, resource, run.now, preemptible, |path| sight.sees(path))
+            .obtainable?
+            .number(),
+    )
 }
 
 /// Decides a multiple of a reservation. Hidden limits are ignored, or the count would give their figures away.
-fn probe(run: DryRun<'_>, sight: &Sight, reserve: &Reserve, times: u32) -> Probe {
+fn probe(run: DryRun<'_>, sight: &Sight, reserve: &Reserve, preemptible: bool, times: u32) -> Probe {
     let factor = Decimal::from(times);
     let multiple = varied(reserve, &|line| line.amount = line.amount.saturating_mul(factor));
-    match multiple.map_err(Rejection::Malformed).and_then(|multiple| run.check(&multiple)) {
+    let check = if preemptible { DryRun::check_preemptible } else { DryRun::check };
+    match multiple.map_err(Rejection::Malformed).and_then(|multiple| check(run, &multiple)) {
         Ok(()) => Probe::Fits,
         Err(Rejection::Denied(all)) => {
             let seen = all.iter().filter(|blocking| sight.sees(blocking.quota.scope.as_str()));

@@ -76,12 +76,15 @@ impl Changes {
         let root = self.root.as_str();
         let is_inside = event.touched.iter().any(|touched| is_within(&touched.scope, root));
         let is_related = |path: &str| is_within(path, root) || is_within(root, path);
+        let has_line_inside = |lines: &[v1::EventLine]| lines.iter().any(|line| is_within(&line.scope, root));
         match &event.body {
             // A move changes the paths of holds, and not their revisions.
             Some(Body::ScopeMoved(moved)) if is_related(&moved.from) || is_related(&moved.to) => {
                 return Err(stale("a scope has been moved since", event.revision));
             }
             Some(Body::Reserved(_)) if is_inside => self.note_key(&event.key),
+            Some(Body::Queued(queued)) if has_line_inside(&queued.lines) => self.note_key(&event.key),
+            Some(Body::Dequeued(ended)) if has_line_inside(&ended.lines) => return Ok(Some(ended.hold_id)),
             Some(
                 Body::Released(v1::Released { hold_id, .. })
                 | Body::Expired(v1::Expired { hold_id, .. })
@@ -115,6 +118,9 @@ impl Changes {
         match events_from(service, made, 1).await {
             Err(NoEvents::Compacted { .. }) => {
                 self.scopes.extend(event.touched.iter().map(|touched| touched.scope.clone()));
+                if let Some(Body::Dequeued(ended)) = &event.body {
+                    self.scopes.extend(ended.lines.iter().map(|line| line.scope.clone()));
+                }
             }
             reserved => reserved?.iter().for_each(|reserved| self.note_key(&reserved.key)),
         }

@@ -43,6 +43,7 @@ pub(super) enum Skip {
     Newer,
     Expiring,
     PartlyOutside,
+    Waiting,
 }
 
 /// Both sides of one key.
@@ -183,6 +184,7 @@ pub(super) fn compare(
             Some(Skip::Newer) => (&mut skipped.newer, None),
             Some(Skip::Expiring) => (&mut skipped.expiring, None),
             Some(Skip::PartlyOutside) => (&mut skipped.partly_outside, None),
+            Some(Skip::Waiting) => (&mut skipped.waiting, None),
             None if entry.takes_nothing && entry.holds.is_empty() => (&mut response.matching, None),
             None if held.0.is_empty() && entry.wanted.0.is_empty() => (&mut skipped.budgets, None),
             None if held == entry.wanted => (&mut response.matching, None),

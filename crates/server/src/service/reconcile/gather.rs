@@ -51,7 +51,13 @@ impl Service {
                 other => other,
             })?;
         }
+        // Waiters go first, so that one which is granted meanwhile is found as a hold.
         let mut next = Some(0);
+        while let Some(from) = next {
+            pause(caller).await?;
+            next = table.add_waiters(&self.node.state(), from);
+        }
+        next = Some(0);
         while let Some(from) = next {
             pause(caller).await?;
             next = table.add_page(&self.node.state(), from)?;
@@ -149,6 +155,20 @@ impl Table<'_> {
         Ok(capacity)
     }
 
+    /// A listed waiter is not missing: its repair would jump the queue. Returns where the next page begins.
+    fn add_waiters(&mut self, state: &State, from: HoldId) -> Option<HoldId> {
+        let mut waiters = state.waiters_from(from);
+        for waiter in waiters.by_ref().take(MOST_LOOKED_AT) {
+            if waiter.lines.iter().any(|line| state.scope(line.scope).path.is_within(self.root))
+                && let Some(key) = state.hold_key(waiter.id).map(|named| base_key(named.key.as_str()))
+                && key.starts_with(self.request.key_prefix.as_str())
+            {
+                self.entries.entry(key.to_owned()).or_default().skip = Some(Skip::Waiting);
+            }
+        }
+        waiters.next().map(|waiter| waiter.id)
+    }
+
     /// Returns where the next page begins.
     fn add_page(&mut self, state: &State, from: HoldId) -> Result<Option<HoldId>, Failure> {
         let mut holds = state.holds_from(from);
@@ -186,6 +206,11 @@ impl Table<'_> {
             entry.skip = Some(Skip::Newer);
         } else if hold.expires_at.is_some() {
             entry.skip = Some(Skip::Expiring);
+        } else if !entry.wanted.0.is_empty()
+            && state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some())
+        {
+            // A victim cannot grow. One whose item is gone is released like any other hold.
+            entry.skip = Some(Skip::Waiting);
         }
         let mut live = LiveHold { id: hold.id, ..LiveHold::default() };
         for (line, path) in state.lines_of(hold) {

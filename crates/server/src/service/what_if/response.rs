@@ -88,7 +88,19 @@ fn caveats(report: &Report, coverage: &Coverage, omitted: u64) -> Vec<v1::WhatIf
             "Newly admitted holds and bookings, whose commits and releases are unknown; they are kept until \
              they expire or the window ends, and may crowd out later requests",
         ),
-        ("orphaned_requests", report.orphaned, "Commands left out because their hold or booking was denied"),
+        (
+            "orphaned_requests",
+            report.orphaned,
+            "Commands left out because their hold or booking was denied, still waits or has ended",
+        ),
+        ("granted_later", report.granted_later, "Requests that the queue grants later under the plan"),
+        ("granted_sooner", report.granted_sooner, "Requests that the queue grants sooner under the plan"),
+        ("preempted_in_fact", report.preempted_in_fact, "Holds that were preempted"),
+        (
+            "preempted_under_plan",
+            report.preempted_under_plan,
+            "Holds that the plan preempts, which are not requested again",
+        ),
         (
             "ignored_plan_items",
             coverage.ignored as u64,

@@ -21,7 +21,7 @@ pub(super) const LARGE_BYTES: usize = 64 << 10;
 pub(super) const MAX_VALUES: usize = 250_000;
 
 /// The strings that may be given as numbers.
-const NUMERIC: [&str; 12] = [
+const NUMERIC: [&str; 15] = [
     "amount",
     "minimum",
     "delta",
@@ -33,11 +33,14 @@ const NUMERIC: [&str; 12] = [
     "min",
     "max",
     "step",
+    "guarantee",
+    "lend",
+    "weight",
     "job",
 ];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 17] = [
+const DURATIONS: [&str; 19] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -55,6 +58,8 @@ const DURATIONS: [&str; 17] = [
     "within_ms",
     "horizon_ms",
     "full_in_ms",
+    "wait_ms",
+    "notice_ms",
 ];
 
 /// The form of one value of a field.

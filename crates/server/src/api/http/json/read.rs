@@ -230,6 +230,11 @@ pub(in crate::api::http) fn scalar(
             let unit = if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') { "s" } else { "" };
             whole(duration::parse(&format!("{text}{unit}"))?)
         }
+        (Shape::Integer, Text(text) | Parameter(text) | Number(text) | Bool(text))
+            if field.kind() == Kind::Int32 =>
+        {
+            text.parse().map(Value::I32).map_err(|_| wrong("a whole number of 32 bits"))
+        }
         (Shape::Time | Shape::Duration | Shape::Integer, Text(text) | Parameter(text) | Number(text))
             if !is_spelled =>
         {

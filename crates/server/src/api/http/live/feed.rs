@@ -123,6 +123,7 @@ pub(super) async fn open(
             LiveType::QuotaExceeded,
             LiveType::QuotaChanged,
             LiveType::CostAlert,
+            LiveType::QueueChanged,
         ];
     }
     let mut filter =

@@ -67,6 +67,15 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
         Body::ScopeDeleted(deleted) => messages.push(changed(of_scope(&deleted.path))),
         _ => {}
     }
+    if let Some((hold_id, lines)) = queue_change(body) {
+        messages.extend(lines.iter().map(|line| {
+            let data = about(event, [&line.scope, &line.resource], ["", ""]);
+            (
+                LiveType::QueueChanged,
+                LiveData { change: text(body.field_name()), hold_id: Some(hold_id), ..data },
+            )
+        }));
+    }
     let (overruns, denials) = match body {
         Body::Reserved(v1::Reserved { overruns, .. })
         | Body::Committed(v1::Committed { overruns, .. })
@@ -81,6 +90,21 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
     );
     messages.extend(denials.iter().map(|blocking| exceeded(event, blocking, true)));
     messages
+}
+
+/// The waiter or the victim of an event, with its lines.
+fn queue_change(body: &Body) -> Option<(u64, &[v1::EventLine])> {
+    match body {
+        Body::Queued(v1::Queued { hold_id, lines, .. })
+        | Body::Earmarked(v1::Earmarked { hold_id, lines, .. })
+        | Body::Dequeued(v1::Dequeued { hold_id, lines, .. })
+        | Body::Preempted(v1::Preempted { hold_id, lines, .. })
+        | Body::PreemptionOverdue(v1::PreemptionOverdue { hold_id, lines, .. })
+        | Body::Reserved(v1::Reserved { hold_id, lines, queued_at_ms: Some(_), .. }) => {
+            Some((*hold_id, lines))
+        }
+        _ => None,
+    }
 }
 
 fn denials(rejection: &v1::Rejection) -> &[v1::Blocking] {

@@ -15,6 +15,7 @@ use self::schemas::{Direction, Schemas};
 use super::json::{Shape, names};
 use super::routes::{POOL, Route};
 use super::{parameters, rate_limit, routes};
+use crate::service::Operation;
 
 const DESCRIPTION: &str = "\
 A replicated quota ledger. Any node answers every route.
@@ -206,6 +207,12 @@ fn responses(route: &Route, schemas: &mut Schemas) -> Value {
         done["headers"]["RateLimit-Policy"] = text(RATE_LIMIT_POLICY);
     }
     let mut responses = Map::new();
+    if route.operation == Operation::Reserve {
+        let mut queued = done.clone();
+        queued["description"] = "Queued: nothing is granted yet.".into();
+        queued["headers"]["Location"] = text("The path at which to read its state.");
+        responses.insert("202".to_owned(), queued);
+    }
     if route.is_rest() && name.starts_with("Create") {
         let mut created = done.clone();
         (created["description"], done["description"]) = ("Created.".into(), "A dry run.".into());

@@ -92,6 +92,7 @@ impl Schemas {
             }
             Shape::Duration | Shape::Integer => match field.kind() {
                 Kind::Uint64 => json!({"type": "integer", "format": "uint64", "minimum": 0}),
+                Kind::Int32 => json!({"type": "integer", "minimum": i32::MIN, "maximum": i32::MAX}),
                 _ => json!({"type": "integer", "minimum": 0, "maximum": u32::MAX}),
             },
             Shape::Float => json!({"type": "number"}),

@@ -5,7 +5,7 @@ use quorate_ledger::Malformed;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
 
-use super::created;
+use super::located;
 use crate::api::http::Problem;
 use crate::api::http::call::{Answer, Call};
 use crate::api::http::json::write;
@@ -37,11 +37,20 @@ pub(super) async fn create(call: Call) -> Answer {
         largest_holders: asked.largest_holders,
         key: asked.key,
         booking_id: asked.booking_id,
+        wait_ms: asked.wait_ms,
+        priority: asked.priority,
+        preemptible: asked.preemptible,
+        confirm_release: asked.confirm_release,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
+    let (status, state) = match granted.outcome() {
+        v1::Outcome::Waiting => (StatusCode::ACCEPTED, v1::HoldState::Waiting),
+        _ if commit => (StatusCode::CREATED, v1::HoldState::Committed),
+        _ => (StatusCode::CREATED, v1::HoldState::Held),
+    };
     let allocation = rest::Allocation {
         id: granted.hold_id.to_string(),
-        state: if commit { v1::HoldState::Committed } else { v1::HoldState::Held }.into(),
+        state: state.into(),
         lines: Vec::new(),
         job: asked.job,
         expires_at_ms: granted.expires_at_ms,
@@ -51,15 +60,18 @@ pub(super) async fn create(call: Call) -> Answer {
         replayed: granted.replayed,
         revision: granted.revision,
         notes: granted.notes,
+        deadline_ms: granted.deadline_ms,
+        notice_ends_at_ms: 0,
     };
-    Ok(created(write::response(&allocation), format!("/api/v1/allocations/{}", allocation.id)))
+    Ok(located(write::response(&allocation), status, format!("/api/v1/allocations/{}", allocation.id)))
 }
 
 pub(super) async fn read(call: Call) -> Answer {
     let rest::AllocationRequest { id, read } = call.request();
     let request = v1::GetHoldRequest { hold_id: hold_id(&id)?, read, ..Default::default() };
     let found = call.service().query(&call.caller, request).await?;
-    let v1::Hold { hold_id, state, lines, job, expires_at_ms, .. } = found.hold.unwrap_or_default();
+    let v1::Hold { hold_id, state, lines, job, expires_at_ms, deadline_ms, notice_ends_at_ms, .. } =
+        found.hold.unwrap_or_default();
     let (id, revision) = (hold_id.to_string(), found.revision);
     Ok(write::response(&rest::Allocation {
         id,
@@ -67,6 +79,8 @@ pub(super) async fn read(call: Call) -> Answer {
         lines,
         job,
         expires_at_ms,
+        deadline_ms,
+        notice_ends_at_ms,
         revision,
         ..Default::default()
     }))

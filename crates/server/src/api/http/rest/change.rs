@@ -231,11 +231,12 @@ pub(super) async fn update(call: Call) -> Answer {
     };
     let mut paths = given.clone();
     // A field that is cleared takes with it those that need it.
-    let needs: [(&str, &str, &[&str]); 4] = [
+    let needs: [(&str, &str, &[&str]); 5] = [
         ("soft", &policy.soft, &["grace_ms"]),
         ("burst", &policy.burst, &["max_burst_ms"]),
         ("period", &policy.period, &["anchor", "tz", "rollover", "carry_overage"]),
         ("rate", &policy.rate, &["rate_burst"]),
+        ("guarantee", &policy.guarantee, &["lend"]),
     ];
     for (field, value, dependents) in needs {
         let cleared = dependents.iter().filter(|dependent| value.is_empty() && is_alone(field, dependent));

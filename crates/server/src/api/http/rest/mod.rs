@@ -66,8 +66,12 @@ async fn ready(call: Call) -> Answer {
 }
 
 /// Makes a response a 201 for what is at a path.
-fn created(mut response: Response, path: String) -> Response {
-    *response.status_mut() = StatusCode::CREATED;
+fn created(response: Response, path: String) -> Response {
+    located(response, StatusCode::CREATED, path)
+}
+
+pub(super) fn located(mut response: Response, status: StatusCode, path: String) -> Response {
+    *response.status_mut() = status;
     response.headers_mut().insert(header::LOCATION, HeaderValue::try_from(path).expect("ids are URL-safe"));
     response
 }

@@ -31,7 +31,7 @@ pub(super) async fn create(call: Call) -> Answer {
         key: asked.key,
         ..Default::default()
     };
-    let v1::CreateBookingResponse { booking_id, revision, replayed, would_write, .. } =
+    let v1::CreateBookingResponse { booking_id, revision, replayed, would_write, notes, .. } =
         call.service().execute(&call.caller, request).await.map_err(flat)?;
     if !asked.validate_only
         && let Some(booked) = booked(&call, booking_id, revision).await
@@ -49,6 +49,7 @@ pub(super) async fn create(call: Call) -> Answer {
         replayed,
         revision,
         would_write,
+        notes,
     });
     Ok(if asked.validate_only {
         response
