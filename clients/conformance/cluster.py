@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import uuid
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -140,11 +141,15 @@ class Cluster:
                     process.send_signal(signal.SIGCONT)
                 self.start()
                 return {"leader": self.leader()}
-            case ["quota", scope, resource, limit]:
+            case ["quota", scope, resource, limit, *flags]:
                 if scope not in self.scopes:
                     self.run("scope", "create", scope)
                     self.scopes.add(scope)
-                self.run("quota", "set", scope, resource, limit)
+                self.run("quota", "set", scope, resource, limit, *flags)
+            case ["consumer", scope]:
+                name = f"consumer-{uuid.uuid4().hex}"
+                key = self.run("auth", "key", "create", name, "--role", "consumer", "--scope", scope)
+                return {"token": json.loads(key)["token"]}
             case ["gateway", scope]:
                 if not self.has_prices:
                     self.price_tokens()

@@ -11,11 +11,10 @@ import os
 import shlex
 import sys
 
-from quorate import AsyncClient, AsyncHold, Denied, Line, QuorateError
+from quorate import AsyncClient, AsyncHold, Line, QuorateError
 
 GPUS = "concurrent_gpus"
-# Rarer causes of room, such as the end of a booking, are found by asking again.
-RECHECK_SECONDS = 60
+WAIT_SECONDS = 24 * 3600
 
 
 async def supervise(hold: AsyncHold, command: str) -> int:
@@ -32,18 +31,9 @@ async def supervise(hold: AsyncHold, command: str) -> int:
 
 
 async def schedule(client: AsyncClient, name: str, gpus: Line, command: str) -> int:
-    # The watch begins first, so that no release is missed. It has no scope, since a sibling's release helps too.
-    async with client.watch(resource=GPUS, kinds=["released", "expired", "resized", "quota_set"]) as changes:
-        while True:
-            try:
-                async with client.hold(gpus, ttl=30, job=name) as hold:
-                    print(f"{name}: started", flush=True)
-                    return await supervise(hold, command)
-            except Denied as denial:
-                if not all(quota.waiting_can_help or quota.limit is None for quota in denial.blocking):
-                    raise
-            print(f"{name}: waiting", flush=True)
-            await changes.next(RECHECK_SECONDS)
+    async with client.hold(gpus, ttl=30, wait=WAIT_SECONDS, job=name) as hold:
+        print(f"{name}: started", flush=True)
+        return await supervise(hold, command)
 
 
 async def report(client: AsyncClient, name: str, scope: str, job: str) -> bool:

@@ -3,13 +3,14 @@
 import asyncio
 import inspect
 import json
+from concurrent.futures import Future
 from contextlib import AsyncExitStack
 from decimal import Decimal
 from pathlib import Path
 
 import pytest
 
-from quorate import AsyncClient, CircuitBreaker, Client, Fault, HoldLost, Line, OutcomeUnknown, Rejected
+from quorate import AsyncClient, CircuitBreaker, Client, Fault, HoldLost, Line, OutcomeUnknown, Rejected, rpc, v1
 
 SCENARIOS = json.loads((Path(__file__).parents[2] / "conformance/scenarios.json").read_text())
 ERRORS = {"rejection": Rejected, "fault": Fault, "unknown": OutcomeUnknown}
@@ -21,14 +22,22 @@ async def result(value):
 
 
 async def enter(stack, manager):
-    return stack.enter_context(manager) if hasattr(manager, "__enter__") else await stack.enter_async_context(manager)
+    if hasattr(manager, "__enter__"):
+        return await asyncio.to_thread(stack.enter_context, manager)
+    return await stack.enter_async_context(manager)
 
 
 class Runner:
-    def __init__(self, cluster, kind, quotas, stack):
+    def __init__(self, cluster, kind, scenario, stack):
         self.cluster, self.kind, self.stack = cluster, kind, stack
         self.leader = cluster.execute("restart")["leader"]
-        self.scope = cluster.scope(**quotas)
+        self.scope = cluster.scope(**scenario["quotas"])
+        for team, quotas in scenario.get("teams", {}).items():
+            for resource, limit in quotas.items():
+                cluster.execute(f"quota {self.scope}/{team} {resource} {limit}")
+        self.admin = AsyncClient(cluster.urls, **cluster.options)
+        stack.push_async_exit(self.admin)
+        self.entries, self.notices = {}, {}
         self.ids, self.holds, self.revision = {}, {}, 0
 
     async def run(self, step):
@@ -45,13 +54,20 @@ class Runner:
         for name, value in step.get("expect", {}).items():
             assert actual[name] == (Decimal(value) if step["do"] == "usage" else value), step
 
+    def scope_of(self, step: dict) -> str:
+        return f"{self.scope}/{step['team']}" if "team" in step else self.scope
+
     def lines(self, step):
-        return [Line(self.scope, resource, Decimal(amount)) for resource, amount in step.get("lines", {}).items()]
+        return [
+            Line(self.scope_of(step), resource, Decimal(amount)) for resource, amount in step.get("lines", {}).items()
+        ]
 
     async def do_client(self, step):
         options = dict(self.cluster.options)
         if "token" in step:
             options["token"] = step["token"]
+        if "consumer" in step:
+            options["token"] = self.cluster.execute(f"consumer {self.scope_of(step)}")["token"]
         if "timeout_ms" in step:
             options["timeout"] = step["timeout_ms"] / 1000
         if breaker := step.get("breaker"):
@@ -89,9 +105,37 @@ class Runner:
 
     async def do_hold(self, step):
         block = await enter(self.stack, AsyncExitStack())
-        hold = await enter(block, self.client.hold(*self.lines(step), ttl=step["ttl_ms"] / 1000))
+        terms = {name: step[name] for name in ("priority", "preemptible", "confirm_release") if name in step}
+        terms |= {name: step[f"{name}_ms"] / 1000 for name in ("ttl", "wait") if f"{name}_ms" in step}
+        key = self.scope + step["key"] if "key" in step else ""
+        notice = self.notices[step.get("as")] = Future()
+        hold = await enter(block, self.client.hold(*self.lines(step), key=key, on_notice=notice.set_result, **terms))
         self.ids[step.get("as")], self.holds[step.get("as")] = hold.id, (hold, block)
         return {"granted": hold.granted}
+
+    async def do_enqueue(self, step: dict) -> None:
+        now = (await self.admin.call(rpc.Query.ListQueue, v1.ListQueueRequest(scope=self.scope))).revision
+        async with self.admin.watch(scope=self.scope, kinds=["queued"], from_revision=now + 1) as events:
+            self.entries[step["as"]] = asyncio.create_task(self.do_hold(step))
+            self.ids[step["as"]] = (await events.next(PATIENCE_SECONDS)).queued.hold_id
+
+    async def do_join(self, step: dict) -> dict:
+        return await asyncio.wait_for(self.entries[step["hold"]], PATIENCE_SECONDS)
+
+    async def do_give_up(self, step: dict) -> None:
+        self.entries[step["hold"]].cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await self.do_join(step)
+
+    async def do_state(self, step: dict) -> dict:
+        hold = (await self.admin.call(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=self.ids[step["hold"]]))).hold
+        return {"state": v1.HoldState.Name(hold.state).removeprefix("HOLD_STATE_").lower(), "overdue": hold.overdue}
+
+    async def do_notice(self, step: dict) -> dict:
+        notice = await asyncio.wait_for(asyncio.wrap_future(self.notices[step["hold"]]), PATIENCE_SECONDS)
+        hold = self.holds[step["hold"]][0]
+        assert (notice, notice.hold_id) == (hold.notice, hold.id)
+        return {"has_time": notice.remaining > 0, "lost": hold.lost is not None}
 
     async def do_leave(self, step):
         await self.holds[step["hold"]][1].aclose()
@@ -128,12 +172,20 @@ class Runner:
         return {"state": self.client.breaker.state}
 
 
-@pytest.mark.parametrize("kind", [Client, AsyncClient])
-@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario["name"])
+# A thread cannot be cancelled; test_queue.py interrupts the blocking client with a signal.
+CASES = [
+    pytest.param(kind, scenario, id=f"{scenario['name']}-{kind.__name__}")
+    for scenario in SCENARIOS
+    for kind in (Client, AsyncClient)
+    if kind is AsyncClient or all(step["do"] != "give_up" for step in scenario["steps"])
+]
+
+
+@pytest.mark.parametrize(("kind", "scenario"), CASES)
 def test_scenario(cluster, kind, scenario, caplog, run_async):
     async def run():
         async with AsyncExitStack() as stack:
-            runner = Runner(cluster, kind, scenario["quotas"], stack)
+            runner = Runner(cluster, kind, scenario, stack)
             for step in [{"do": "client"}, *scenario["steps"]]:
                 for _ in range(step.get("times", 1)):
                     await runner.run(step)

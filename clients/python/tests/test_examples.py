@@ -26,9 +26,9 @@ def test_the_scheduler_waits_for_gpus_and_refuses_what_never_fits(cluster, clien
     command = [sys.executable, ROOT / "clients/python/examples/gpu_scheduler.py", scope, "3:true", "3:true", "5:true"]
     with subprocess.Popen(command, env=cluster.environment, stdout=subprocess.PIPE, text=True) as scheduler:
         try:
-            reports = (line.split()[:2] for line in scheduler.stdout if line.startswith("job-"))
-            first = dict(next(reports) for _ in range(3))
-            assert first == {"job-1:": "waiting", "job-2:": "waiting", "job-3:": "denied:"}
+            assert scheduler.stdout.readline().startswith("job-3: denied:")
+            with client.watch(scope=scope, kinds=["queued"], from_revision=other.revision) as events:
+                assert {events.next(30).queued.origin.job for _ in range(2)} == {"job-1", "job-2"}
             client.release(other.hold_id)
             assert scheduler.wait(30) == 1
             assert scheduler.stdout.read().count("exited with 0") == 2

@@ -4,13 +4,15 @@ import { Breaker, type BreakerState, isOutage } from "./breaker.js";
 import { HoldLostError } from "./errors.js";
 import { Mode } from "./gen/quorate/v1/command_pb.js";
 import { type Event, WatchRequestSchema, type WatchResponse } from "./gen/quorate/v1/events_pb.js";
-import { Ledger } from "./gen/quorate/v1/ledger_pb.js";
+import { Ledger, Outcome } from "./gen/quorate/v1/ledger_pb.js";
 import { Query } from "./gen/quorate/v1/query_pb.js";
 import { Quotas } from "./gen/quorate/v1/quotas_pb.js";
 import { GrantedHold, type Hold, type HoldRequest, UngrantedHold } from "./hold.js";
 import { Nodes } from "./nodes.js";
 import { type ClientOptions, positiveInteger } from "./options.js";
+import { awaitGrant } from "./queue.js";
 import { bind, Caller, type Methods, validated } from "./rpc.js";
+import { Tracked } from "./tracker.js";
 import { watch } from "./watch.js";
 
 type WatchInit = MessageInitShape<typeof WatchRequestSchema>;
@@ -51,20 +53,33 @@ export class Client implements Disposable {
     return this.#caller.newRequestId();
   }
 
-  /** Reserves, and renews the hold until it is committed or closed. */
+  /** Reserves, waits in the queue for up to `waitMs`, and renews the hold until it is committed or closed. */
   async hold(request: HoldRequest): Promise<Hold> {
     const ttlMs = positiveInteger("ttlMs", Number(request.ttlMs ?? 30_000));
     if (request.mode === Mode.CHECK) throw new TypeError("a check makes no hold: use ledger.check");
+    const waitMs = request.waitMs === undefined ? undefined : Number(request.waitMs);
+    if (waitMs !== undefined && !(Number.isSafeInteger(waitMs) && waitMs > 0))
+      throw new RangeError("waitMs must be a positive integer");
+    request.signal?.throwIfAborted();
     let sentAt = performance.now();
     let reservation;
     try {
-      reservation = await this.ledger.reserve({ ...request, ttlMs: BigInt(ttlMs) });
+      reservation = await this.ledger.reserve({
+        ...request,
+        ttlMs: BigInt(ttlMs),
+        waitMs: waitMs ? BigInt(waitMs) : undefined,
+      });
     } catch (error) {
-      if (this.#failOpen && isOutage(error)) return new UngrantedHold(error);
+      if (this.#failOpen && isOutage(error) && !request.signal?.aborted) return new UngrantedHold(error);
       throw error;
     }
-    // A replayed or late grant may have expired already.
-    if (reservation.replayed || performance.now() - sentAt > ttlMs / 2) {
+    const tracked = new Tracked(this.#nodes, this.#caller, reservation, ttlMs);
+    if (reservation.outcome === Outcome.WAITING || request.signal?.aborted) {
+      // The ledger has answered, so nothing fails open from here on.
+      const deadline = performance.now() + (waitMs ?? 0) + this.#nodes.timeoutMs;
+      sentAt = await awaitGrant(tracked, this.#holdLedger, ttlMs, deadline, request.signal);
+    } else if (reservation.replayed || performance.now() - sentAt > ttlMs / 2) {
+      // A replayed or late grant may have expired already.
       sentAt = performance.now();
       try {
         await this.#holdLedger.renew({ holdId: reservation.holdId, ttlMs: BigInt(ttlMs) });
@@ -72,7 +87,7 @@ export class Client implements Disposable {
         throw new HoldLostError(reservation.holdId, error);
       }
     }
-    return new GrantedHold(reservation, this.#holdLedger, this.#nodes.closed, ttlMs, sentAt);
+    return new GrantedHold(reservation, this.#holdLedger, this.#nodes.closed, ttlMs, sentAt, tracked, request);
   }
 
   /** Runs `work` under a hold and closes it. If both fail, an AggregateError has both errors. */

@@ -4,13 +4,30 @@ import { HoldLostError, type QuorateError, RejectionError, UnknownOutcomeError }
 import type { CommitRequestSchema, ReserveRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import type { CommitResponse, Ledger, ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
 import type { Methods } from "./rpc.js";
+import type { Tracked } from "./tracker.js";
 
 type Plain<Init> = Extract<Init, { $typeName?: undefined }>;
 
-export type HoldRequest = Omit<Plain<MessageInitShape<typeof ReserveRequestSchema>>, "ttlMs" | "commit"> & {
+export type HoldRequest = Omit<Plain<MessageInitShape<typeof ReserveRequestSchema>>, "ttlMs" | "waitMs" | "commit"> & {
   /** 30,000 by default. */
   ttlMs?: number | bigint;
+  /** How long it may wait in the queue. Without it, a request that does not fit is denied. */
+  waitMs?: number | bigint;
+  /** Gives up the request and cancels its waiter. It has no effect once the hold is returned. */
+  signal?: AbortSignal;
+  /** Called once if a `preemptible` hold is preempted. */
+  onNotice?: (notice: Notice) => unknown;
 };
+
+/** A hold was preempted. */
+export interface Notice {
+  readonly holdId: bigint;
+  /** The end of the notice in log time. */
+  readonly endsAtMs: bigint;
+  /** Counts down. */
+  readonly remainingMs: number;
+}
+
 export type HoldCommit = Omit<
   Plain<MessageInitShape<typeof CommitRequestSchema>>,
   "holdId" | "holdKey" | "final" | "validateOnly"
@@ -22,6 +39,7 @@ export class UngrantedHold implements AsyncDisposable {
   readonly granted = false;
   /** Never aborts. */
   readonly signal: AbortSignal = new AbortController().signal;
+  readonly notice = undefined;
 
   constructor(readonly cause: QuorateError) {}
 
@@ -41,7 +59,8 @@ export class GrantedHold implements AsyncDisposable {
   /** Aborts with a HoldLostError when the hold is lost. */
   readonly signal: AbortSignal = this.#lost.signal;
   readonly #onClientClosed = () => this.#lose(this.clientClosed.reason);
-  #active = true;
+  readonly #stopped = new AbortController();
+  #notice?: Notice;
   #hasActuals = false;
   #renewal?: NodeJS.Timeout;
   #expiry?: NodeJS.Timeout;
@@ -55,11 +74,23 @@ export class GrantedHold implements AsyncDisposable {
     private readonly clientClosed: AbortSignal,
     private readonly ttlMs: number,
     sentAt: number,
+    tracked: Tracked,
+    terms: HoldRequest,
   ) {
     this.id = reservation.holdId;
     this.#schedule(sentAt);
     clientClosed.addEventListener("abort", this.#onClientClosed);
     if (clientClosed.aborted) this.#onClientClosed();
+    if (terms.preemptible) void this.#followPreemption(tracked, terms);
+  }
+
+  /** Set once it is preempted. */
+  get notice(): Notice | undefined {
+    return this.#notice;
+  }
+
+  get #active(): boolean {
+    return !this.#stopped.signal.aborted;
   }
 
   /**
@@ -133,6 +164,30 @@ export class GrantedHold implements AsyncDisposable {
     }
   }
 
+  async #followPreemption(hold: Tracked, { onNotice, confirmRelease }: HoldRequest): Promise<void> {
+    const { signal } = this.#stopped;
+    try {
+      await hold.until(() => hold.isClosed || hold.noticeEndsAtMs > 0n, signal);
+      if (hold.noticeEndsAtMs > 0n) {
+        const deadline = await hold.localTime(hold.noticeEndsAtMs, signal);
+        const notice = (this.#notice = {
+          holdId: this.id,
+          endsAtMs: hold.noticeEndsAtMs,
+          get remainingMs() {
+            return Math.max(0, deadline - performance.now());
+          },
+        });
+        // Its errors are uncaught, like those of an event listener.
+        queueMicrotask(() => void onNotice?.(notice));
+        // Renewals succeed until the notice ends, but do not outlast it.
+        await hold.until(() => hold.isClosed, signal, confirmRelease ? Infinity : deadline);
+      }
+      await this.#loseUnlessCommitted(new Error(this.#notice ? "it was preempted" : "it was closed"));
+    } catch (error) {
+      await this.#loseUnlessCommitted(error);
+    }
+  }
+
   /** A renewal is also rejected when the holder's own commit overtakes it. */
   async #loseUnlessCommitted(cause: unknown): Promise<void> {
     await this.#commits;
@@ -145,13 +200,13 @@ export class GrantedHold implements AsyncDisposable {
   }
 
   #stop(): void {
-    this.#active = false;
+    this.#stopped.abort();
     clearTimeout(this.#renewal);
     clearTimeout(this.#expiry);
     this.clientClosed.removeEventListener("abort", this.#onClientClosed);
   }
 }
 
-function isGone(error: unknown): boolean {
+export function isGone(error: unknown): boolean {
   return error instanceof RejectionError && (error.reason === "HOLD_CLOSED" || error.reason === "UNKNOWN_HOLD");
 }

@@ -10,6 +10,8 @@ export class Nodes {
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly tokenMayChange: boolean;
+  /** The open watches that follow holds. */
+  holdWatches = 0;
   readonly #connections: Connection[];
   readonly #closed = new AbortController();
   #index = 0;

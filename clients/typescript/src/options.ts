@@ -30,7 +30,7 @@ export interface BreakerOptions {
 }
 
 // A longer timer would fire at once.
-const MAX_TIMER_MS = 2 ** 31 - 1;
+export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export function positiveInteger(name: string, value: number): number {
   if (Number.isInteger(value) && value > 0 && value <= MAX_TIMER_MS) return value;

@@ -12,13 +12,15 @@ import {
   toBinary,
   toJson,
 } from "@bufbuild/protobuf";
+import { reflect } from "@bufbuild/protobuf/reflect";
 import { RejectionError } from "./errors.js";
 import { Cluster, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
-import { BatchRequestSchema, CommitRequestSchema } from "./gen/quorate/v1/command_pb.js";
+import { BatchRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import { ReconcileRequestSchema } from "./gen/quorate/v1/reconcile_pb.js";
 import type { Nodes } from "./nodes.js";
 import { numberedId, refusesTimestamp, RequestIds } from "./request-id.js";
 import { send } from "./retry.js";
+import { newField, VERSION } from "./version.js";
 
 /** The unary methods of a service. */
 export type Methods<Service extends DescService> = {
@@ -30,7 +32,6 @@ export type Methods<Service extends DescService> = {
 type Request = Message & { requestId?: string; validateOnly?: boolean };
 
 const READ = /^(Get|List|Check|Export|Status$)/;
-const ACTUALS_VERSION = 14;
 
 export function bind<Service extends DescService>(
   service: Service,
@@ -54,11 +55,6 @@ export function validated<Schema extends DescMessage>(schema: Schema, init: Mess
   }
 }
 
-function hasActuals(request: unknown): boolean {
-  if (isMessage(request, BatchRequestSchema)) return request.commands.some(({ command }) => hasActuals(command.value));
-  return isMessage(request, CommitRequestSchema) && (request.actual || Object.keys(request.labels).length > 0);
-}
-
 export class Caller {
   readonly #ids = new RequestIds();
   #clusterVersion = 0;
@@ -66,7 +62,8 @@ export class Caller {
   constructor(private readonly nodes: Nodes) {}
 
   async call(method: DescMethod, request: Request): Promise<Message> {
-    if (hasActuals(request)) await this.#requireActuals();
+    const field = this.#clusterVersion < VERSION && newField(reflect(method.input, request));
+    if (field) await this.#requireVersion(field);
     const onlyLists = isMessage(request, ReconcileRequestSchema) && !request.apply;
     const read = READ.test(method.name) || onlyLists || request.validateOnly;
     if (read || request.requestId === undefined) {
@@ -98,11 +95,10 @@ export class Caller {
     return this.#ids.next();
   }
 
-  /** An older node would ignore the fields, and make a plain commit. */
-  async #requireActuals(): Promise<void> {
-    if (this.#clusterVersion < ACTUALS_VERSION) await this.#synchronize();
-    if (this.#clusterVersion >= ACTUALS_VERSION) return;
-    const message = `a commit of actual use needs cluster version ${ACTUALS_VERSION}`;
+  async #requireVersion(field: string): Promise<void> {
+    await this.#synchronize();
+    if (this.#clusterVersion >= VERSION) return;
+    const message = `${field} needs cluster version ${VERSION}`;
     throw new RejectionError("UPGRADE_REQUIRED", message, undefined, {});
   }
 

@@ -2,11 +2,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { FaultError, HoldLostError, RejectionError, UnknownOutcomeError } from "@quorate/client";
+import { HoldState } from "@quorate/client/v1/types";
 
 const ERRORS = { rejection: RejectionError, fault: FaultError, unknown: UnknownOutcomeError };
 
 const STEPS = {
-  client(run, { token, timeout_ms, breaker = {} }) {
+  async client(run, { token, consumer, team, timeout_ms, breaker = {} }) {
+    if (consumer) ({ token } = await run.cluster.command(`consumer ${scopeOf(run.scope, team)}`));
     const { threshold, cooldown_ms: cooldownMs, fail_open: failOpen } = breaker;
     run.client = run.cluster.client(run.t, {
       token,
@@ -21,7 +23,38 @@ const STEPS = {
   renew: (run, step) => run.client.ledger.renew(request(run, step)),
   release: (run, step) => run.client.ledger.release(request(run, step)),
   usage: async ({ client, scope }, { resource }) => (await client.query.getQuota({ scope, resource })).quota.counters,
-  hold: (run, step) => run.client.hold(request(run, step)),
+  hold(run, step, signal) {
+    const { wait_ms: waitMs, priority, preemptible, confirm_release: confirmRelease } = step;
+    let onNotice;
+    run.notices[step.as] = new Promise((resolve) => (onNotice = resolve));
+    return run.client.hold({ ...request(run, step), waitMs, priority, preemptible, confirmRelease, onNotice, signal });
+  },
+  async enqueue(run, step) {
+    const { admin, scope } = run;
+    const start = { case: "fromRevision", value: (await admin.query.listQueue({ scope })).revision + 1n };
+    const controller = new globalThis.AbortController();
+    const entry = STEPS.hold(run, step, controller.signal);
+    // A later step awaits it.
+    entry.catch(() => {});
+    for await (const { body } of admin.events({ start, filter: { scope, kinds: ["queued"] } })) {
+      return { id: body.value.holdId, entry, controller };
+    }
+  },
+  join: async ({ holds }, { hold }) => (holds[hold] = await holds[hold].entry),
+  async give_up({ holds }, { hold }) {
+    holds[hold].controller.abort();
+    await assert.rejects(holds[hold].entry, { name: "AbortError" });
+  },
+  async state(run, step) {
+    const { hold } = await run.admin.query.getHold(request(run, step));
+    return { ...hold, state: HoldState[hold.state].toLowerCase() };
+  },
+  async notice(run, step) {
+    const [hold, notice] = [run.holds[step.hold], await run.notices[step.hold]];
+    assert.equal(notice, hold.notice);
+    assert.equal(notice.holdId, hold.id);
+    return { has_time: notice.remainingMs > 0, lost: hold.signal.aborted };
+  },
   leave: (run, step) => run.holds[step.hold].close(),
   breaker: (run) => ({ state: run.client.breakerState }),
   async lost(run, step) {
@@ -62,9 +95,15 @@ const STEPS = {
   },
 };
 
+const scopeOf = (scope, team) => (team ? `${scope}/${team}` : scope);
+
 function request({ scope, holds }, step) {
   return {
-    lines: Object.entries(step.lines ?? {}).map(([resource, amount]) => ({ scope, resource, amount })),
+    lines: Object.entries(step.lines ?? {}).map(([resource, amount]) => ({
+      scope: scopeOf(scope, step.team),
+      resource,
+      amount,
+    })),
     ttlMs: step.ttl_ms && BigInt(step.ttl_ms),
     key: step.key && `${scope}/${step.key}`,
     holdId: step.hold && (holds[step.hold].id ?? holds[step.hold].holdId),
@@ -91,10 +130,22 @@ async function runStep(run, step) {
   });
 }
 
-export async function runScenario(t, cluster, scope, { quotas, steps }) {
-  for (const [resource, limit] of Object.entries(quotas)) await cluster.command(`quota ${scope} ${resource} ${limit}`);
+export async function runScenario(t, cluster, scope, { quotas, teams, steps }) {
+  for (const [team, limits] of Object.entries({ "": quotas, ...teams })) {
+    for (const [resource, limit] of Object.entries(limits))
+      await cluster.command(`quota ${scopeOf(scope, team)} ${resource} ${limit}`);
+  }
   await cluster.command("leader");
-  const run = { t, cluster, scope, client: cluster.client(t), holds: {}, revision: 0n };
+  const run = {
+    t,
+    cluster,
+    scope,
+    client: cluster.client(t),
+    admin: cluster.client(t),
+    holds: {},
+    notices: {},
+    revision: 0n,
+  };
   for (const step of steps.flatMap((step) => Array(step.times ?? 1).fill(step))) {
     await runStep(run, step).catch((cause) => {
       throw new Error(JSON.stringify(step), { cause });

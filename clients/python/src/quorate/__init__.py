@@ -7,6 +7,7 @@ from ._breaker import CircuitBreaker
 from ._client import AsyncClient
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
 from ._hold import AsyncHold
+from ._notice import Notice
 from ._watch import AsyncWatch
 
 __all__ = [
@@ -20,6 +21,7 @@ __all__ = [
     "Hold",
     "HoldLost",
     "Line",
+    "Notice",
     "OutcomeUnknown",
     "QuorateError",
     "Rejected",

@@ -1,6 +1,8 @@
 """The blocking client. It runs the asyncio one on a background thread, so both behave alike."""
 
 import functools
+import inspect
+import threading
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
@@ -10,6 +12,7 @@ from ._errors import HoldLost, QuorateError
 from ._hold import AsyncHold
 from ._loop import Result, run
 from ._method import Method, Request, Response
+from ._notice import Notice
 from ._transport import Options
 from ._watch import AsyncWatch
 
@@ -38,9 +41,20 @@ class Hold:
 
     def __init__(self, inner: AsyncHold) -> None:
         self._inner = inner
+        if callback := inner._on_notice:
+            if inspect.iscoroutinefunction(callback):
+                raise TypeError("on_notice is a coroutine function, which needs AsyncClient")
+            # On the shared loop it would stall renewals, and could not call the client.
+            inner._on_notice = lambda notice: threading.Thread(target=callback, args=[notice], daemon=False).start()
 
     def __enter__(self) -> Self:
-        run(self._inner.__aenter__())
+        is_first = self._inner._entered_by is None
+        try:
+            run(self._inner.__aenter__())
+        except BaseException as raised:
+            if is_first:
+                run(self._inner._abandon(raised))
+            raise
         return self
 
     def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
@@ -61,6 +75,10 @@ class Hold:
     @property
     def lost(self) -> HoldLost | None:
         return self._inner.lost
+
+    @property
+    def notice(self) -> Notice | None:
+        return self._inner.notice
 
     wait_lost = _blocking(AsyncHold.wait_lost)
     commit = _blocking(AsyncHold.commit)

@@ -7,7 +7,7 @@ import uuid
 from typing import Any
 
 import grpc
-from google.protobuf.message import DecodeError
+from google.protobuf.message import DecodeError, Message
 
 from . import rpc, v1
 from ._errors import Fault, Rejected
@@ -15,18 +15,11 @@ from ._method import Method, Request, Response
 from ._retry import retry
 from ._status import AttemptError, Kind
 from ._transport import Transport
-
-ACTUALS_VERSION = 14
+from ._version import VERSION, new_field
 
 
 def uuid7(time_ms: int) -> str:
     return str(uuid.UUID(int=time_ms << 80 | 7 << 76 | secrets.randbits(12) << 64 | 2 << 62 | secrets.randbits(62)))
-
-
-def _has_actuals(request: object) -> bool:
-    if isinstance(request, v1.BatchRequest):
-        return any(_has_actuals(command.commit) for command in request.commands)
-    return isinstance(request, v1.CommitRequest) and (request.actual or bool(request.labels))
 
 
 class Caller:
@@ -40,8 +33,7 @@ class Caller:
     ) -> Response:
         if not isinstance(request, method.request):
             raise TypeError(f"{method.path} takes a {method.request.__name__}")
-        if _has_actuals(request):
-            await self._require_actuals()
+        await self._check_version(request)
         # The caller's message gets no id, so that sending it again is a new command.
         message: Any = copy.deepcopy(request)
         if isinstance(message, v1.BatchRequest) and not message.atomic:
@@ -69,12 +61,11 @@ class Caller:
         command.request_id = uuid7(time.time_ns() // 1_000_000 + self._clock_offset_ms)
         return True
 
-    async def _require_actuals(self) -> None:
-        """An older node would ignore the fields, and make a plain commit."""
-        if self._cluster_version < ACTUALS_VERSION:
+    async def _check_version(self, request: Message) -> None:
+        if self._cluster_version < VERSION and (field := new_field(request)):
             self._cluster_version = (await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())).cluster_version
-        if self._cluster_version < ACTUALS_VERSION:
-            raise Rejected(f"a commit of actual use needs cluster version {ACTUALS_VERSION}", "UPGRADE_REQUIRED")
+            if self._cluster_version < VERSION:
+                raise Rejected(f"{field} needs cluster version {VERSION}", "UPGRADE_REQUIRED")
 
     async def _synchronize_clock(self) -> None:
         answer = await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())

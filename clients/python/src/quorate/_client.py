@@ -9,6 +9,8 @@ from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._hold import AsyncHold
 from ._method import Method, Request, Response
+from ._notice import OnNotice
+from ._tracker import Tracker
 from ._transport import Options, Transport
 from ._watch import AsyncWatch
 
@@ -28,10 +30,18 @@ class Tags(Identity, total=False):
     labels: Mapping[str, str]
 
 
-def _milliseconds(ttl: float) -> int:
-    if not 0.001 <= ttl < float("inf"):
-        raise ValueError(f"ttl {ttl!r}: give a number of seconds, from 0.001")
-    return round(ttl * 1000)
+class Terms(Tags, total=False):
+    """Also the standing of a reservation in the queue, and in a reclaim."""
+
+    priority: int
+    preemptible: bool
+    confirm_release: bool
+
+
+def _milliseconds(seconds: float, name: str = "ttl") -> int:
+    if not 0.001 <= seconds < float("inf"):
+        raise ValueError(f"{name} {seconds!r}: give a number of seconds, from 0.001")
+    return round(seconds * 1000)
 
 
 class AsyncClient:
@@ -41,6 +51,7 @@ class AsyncClient:
         self.breaker = options.get("breaker") or CircuitBreaker()
         self._transport = Transport(endpoints, options)
         self._caller = Caller(self._transport)
+        self._tracker = Tracker(self._transport, self._caller)
 
     async def __aenter__(self) -> Self:
         return self
@@ -58,7 +69,7 @@ class AsyncClient:
             return await self._caller.call(method, request)
 
     async def reserve(
-        self, *lines: Line, ttl: float | None = None, commit: bool = False, **tags: Unpack[Tags]
+        self, *lines: Line, ttl: float | None = None, commit: bool = False, **tags: Unpack[Terms]
     ) -> v1.ReserveResponse:
         """Takes all lines or none. Nothing renews the hold."""
         ttl_ms = None if ttl is None else _milliseconds(ttl)
@@ -97,19 +108,31 @@ class AsyncClient:
         request = v1.ConsumeRequest(lines=encode(v1.HoldAmount, lines), force=force, **tags)
         return await self.call(rpc.Ledger.Consume, request)
 
-    async def check(self, *lines: Line) -> v1.CheckAllocationResponse:
+    async def check(self, *lines: Line, preemptible: bool = False) -> v1.CheckAllocationResponse:
         """Says whether the lines would be granted, and takes nothing."""
-        return await self.call(rpc.Ledger.CheckAllocation, v1.CheckAllocationRequest(lines=encode(v1.Line, lines)))
+        request = v1.CheckAllocationRequest(lines=encode(v1.Line, lines), preemptible=preemptible)
+        return await self.call(rpc.Ledger.CheckAllocation, request)
 
     async def usage(self, scope: str, resource: str) -> Usage:
         """Reads the counters of a quota, linearizably."""
         response = await self.call(rpc.Query.GetQuota, v1.GetQuotaRequest(scope=scope, resource=resource))
         return Usage.decode(response.quota.counters)
 
-    def hold(self, *lines: Line, ttl: float = 60, **tags: Unpack[Tags]) -> AsyncHold:
-        """A context manager that reserves, renews and releases."""
-        request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=_milliseconds(ttl), **tags)
-        return AsyncHold(self._caller, self.breaker, request)
+    def hold(
+        self,
+        *lines: Line,
+        ttl: float = 60,
+        wait: float | None = None,
+        on_notice: OnNotice | None = None,
+        **tags: Unpack[Terms],
+    ) -> AsyncHold:
+        """A context manager that reserves, renews and releases.
+
+        It waits in the queue for up to `wait`. `on_notice` is called once if a `preemptible` hold is preempted.
+        """
+        wait_ms = None if wait is None else _milliseconds(wait, "wait")
+        request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=_milliseconds(ttl), wait_ms=wait_ms, **tags)
+        return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice)
 
     def watch(
         self,

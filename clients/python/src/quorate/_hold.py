@@ -1,37 +1,54 @@
 """A hold that renews itself. Only its reservation passes the circuit breaker: an open one must not cost a hold."""
 
 import asyncio
+import time
 from collections.abc import Mapping
-from typing import Self
+from contextlib import suppress
+from typing import Any, Self
 
 from . import rpc, v1
 from ._amounts import Line, encode
 from ._breaker import CircuitBreaker
 from ._caller import Caller
-from ._errors import Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
+from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
+from ._notice import Notice, OnNotice, deliver
+from ._tracker import Tracker, is_closed
 
 RENEWALS_PER_TTL = 3
+GONE = ("HOLD_CLOSED", "UNKNOWN_HOLD")
 
 
 class AsyncHold:
     """Reserves on entry, renews meanwhile, and releases on exit unless it was committed.
 
     `id` is None and `outage` says why if the client failed open. `lost` is set once the hold cannot be relied on.
+    `notice` is set once it is preempted.
     """
 
-    def __init__(self, caller: Caller, breaker: CircuitBreaker, request: v1.ReserveRequest) -> None:
+    def __init__(
+        self,
+        caller: Caller,
+        breaker: CircuitBreaker,
+        request: v1.ReserveRequest,
+        tracker: Tracker,
+        on_notice: OnNotice | None,
+    ) -> None:
         self.id: int | None = None
         self.outage: QuorateError | None = None
         self.lost: HoldLost | None = None
+        self.notice: Notice | None = None
         self._caller = caller
+        self._tracker = tracker
+        self._on_notice = on_notice
         self._breaker = breaker
         self._request = request
         self._ttl = request.ttl_ms / 1000
         self._interval = self._ttl / RENEWALS_PER_TTL
         self._renewed_at = 0.0
-        self._renewer: asyncio.Task[None] | None = None
+        self._tasks: list[asyncio.Task[None]] = []
+        self._delivery: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
-        self._is_entered = False
+        self._entered_by: asyncio.Task[Any] | None = None
         self._skip_release = False
         # A renewal that raced with the commit would report a loss.
         self._lock = asyncio.Lock()
@@ -81,18 +98,24 @@ class AsyncHold:
         return response
 
     async def __aenter__(self) -> Self:
-        if self._is_entered:
+        if self._entered_by:
             raise RuntimeError("a hold can be entered only once")
-        self._is_entered = True
+        self._entered_by = asyncio.current_task()
         try:
             with self._breaker.guard():
-                self.id = await self._reserve()
+                hold = await self._reserve()
         except QuorateError as error:
             if not (error.is_outage and self._breaker.fail_open):
                 raise
             self.outage = error
-        else:
-            self._renewer = asyncio.create_task(self._keep_alive(self.id))
+            return self
+        # The ledger has said that there is no room, so a waiter never fails open.
+        if hold.state == v1.HOLD_STATE_WAITING:
+            await self._wait(hold)
+        self.id = hold.hold_id
+        self._tasks.append(asyncio.create_task(self._keep_alive(self.id)))
+        if self._request.preemptible:
+            self._tasks.append(asyncio.create_task(self._follow_preemption(hold)))
         return self
 
     async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
@@ -105,14 +128,76 @@ class AsyncHold:
         if error and raised is not None and raised is not error:
             raised.add_note(f"hold {self.id} was not released: {error}")
 
-    async def _reserve(self) -> int:
+    async def _abandon(self, raised: BaseException) -> None:
+        """For a blocking caller whose entry was interrupted: waits for its cleanup, or undoes its success."""
+        if self._entered_by:
+            await asyncio.wait([self._entered_by])
+        await self.__aexit__(None, raised, None)
+
+    async def _reserve(self) -> v1.Hold:
         now = asyncio.get_running_loop().time
         self._renewed_at = now()
-        response = await self._caller.call(rpc.Ledger.Reserve, self._request)
+        response = await self._send()
+        is_waiting = response.outcome == v1.OUTCOME_WAITING
         # A replayed or late grant may be about to expire, or closed already.
-        if response.replayed or now() > self._renewed_at + self._interval:
+        if not is_waiting and (response.replayed or now() > self._renewed_at + self._interval):
             await self._renew(response.hold_id)
-        return response.hold_id
+        state = v1.HOLD_STATE_WAITING if is_waiting else v1.HOLD_STATE_HELD
+        return v1.Hold(hold_id=response.hold_id, state=state, revision=0 if response.replayed else response.revision)
+
+    async def _send(self) -> v1.ReserveResponse:
+        call = self._caller.call(rpc.Ledger.Reserve, self._request)
+        if not self._request.wait_ms:
+            return await call
+        # Only the answer names the waiter to cancel.
+        answer = asyncio.create_task(call)
+        try:
+            await asyncio.wait([answer])
+        except asyncio.CancelledError as cancelled:
+            try:
+                await self._cancel((await answer).hold_id)
+            except QuorateError as error:
+                cancelled.add_note(str(error))
+            raise
+        return answer.result()
+
+    async def _wait(self, hold: v1.Hold) -> None:
+        try:
+            await self._await_grant(hold)
+        except BaseException as raised:
+            try:
+                if hold.state in (v1.HOLD_STATE_WAITING, v1.HOLD_STATE_HELD):
+                    await self._cancel(hold.hold_id)
+            except OutcomeUnknown as error:
+                if isinstance(raised, QuorateError):
+                    raise
+                raised.add_note(str(error))
+            raise
+
+    async def _await_grant(self, hold: v1.Hold) -> None:
+        try:
+            async with asyncio.timeout(self._request.wait_ms / 1000 + self._tracker.timeout):
+                await self._tracker.follow(hold, lambda _: hold.state != v1.HOLD_STATE_WAITING, self._interval)
+        except TimeoutError:
+            raise Fault(
+                f"no node told how the wait of hold {hold.hold_id} ended", "UNAVAILABLE", is_outage=True
+            ) from None
+        if hold.state == v1.HOLD_STATE_EXPIRED:
+            raise Denied(f"hold {hold.hold_id} expired in the queue", "WAIT_EXPIRED")
+        if hold.state != v1.HOLD_STATE_HELD:
+            raise Rejected(f"hold {hold.hold_id} was released or committed by another call", "HOLD_CLOSED")
+        # Its time to live began at the grant.
+        await self._renew(hold.hold_id)
+
+    async def _cancel(self, hold_id: int) -> None:
+        """Also releases a grant that came first."""
+        request = v1.ReleaseRequest(hold_id=hold_id)
+        try:
+            await self._caller.call(rpc.Ledger.Release, request)
+        except QuorateError as error:
+            if error.reason not in GONE:
+                message = f"hold {hold_id} was not cancelled, and may be granted: {error}"
+                raise OutcomeUnknown(message, request, is_outage=error.is_outage) from error
 
     async def _renew(self, hold_id: int) -> None:
         # Counted from before the call, the hold ends here no later than in the ledger.
@@ -137,22 +222,47 @@ class AsyncHold:
         except Exception as error:  # noqa: BLE001 - a token callback may raise anything, and the user must hear of it
             self._lose(str(error), error)
 
+    async def _follow_preemption(self, hold: v1.Hold) -> None:
+        try:
+            await self._tracker.follow(hold, lambda _: is_closed(hold) or hold.notice_ends_at_ms > 0, self._interval)
+            ends_at = await self._announce(hold) if hold.notice_ends_at_ms else None
+            # Renewals succeed until the notice ends, but do not outlast it.
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(None if self._request.confirm_release else ends_at):
+                    await self._tracker.follow(hold, is_closed, self._interval)
+            async with self._lock:
+                self._lose("it was preempted" if self.notice else "it was closed")
+        except Exception as error:  # noqa: BLE001 - as in _keep_alive
+            self._lose(str(error), error)
+
+    async def _announce(self, hold: v1.Hold) -> float:
+        ends_at = await self._tracker.local_time(hold.notice_ends_at_ms)
+        deadline = time.monotonic() + ends_at - asyncio.get_running_loop().time()
+        self.notice = Notice(hold.hold_id, hold.notice_ends_at_ms, deadline)
+        if self._on_notice:
+            self._delivery = asyncio.create_task(deliver(self.notice, self._on_notice))
+        return ends_at
+
     async def _stop_renewing(self) -> None:
+        self._end()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+
+    def _end(self) -> None:
         self._ended.set()
-        if self._renewer:
-            self._renewer.cancel()
-            await asyncio.wait([self._renewer])
+        for task in self._tasks:
+            task.cancel()
 
     async def _release(self) -> QuorateError | None:
         try:
             await self._caller.call(rpc.Ledger.Release, v1.ReleaseRequest(hold_id=self.id))
         except QuorateError as error:
-            if isinstance(error, Rejected) and error.reason in ("HOLD_CLOSED", "UNKNOWN_HOLD"):
+            if isinstance(error, Rejected) and error.reason in GONE:
                 self._lose(str(error), error)
             return self.lost or error
         return None
 
-    def _lose(self, why: str, cause: Exception) -> None:
+    def _lose(self, why: str, cause: Exception | None = None) -> None:
         self.lost = HoldLost(f"hold {self.id} is lost: {why}", "HOLD_LOST")
         self.lost.__cause__ = cause
-        self._ended.set()
+        self._end()

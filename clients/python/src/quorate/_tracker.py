@@ -1,0 +1,96 @@
+"""Follows holds through the queue and a preemption, by a watch or else by polling. Changes nothing."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import AsyncExitStack, suppress
+
+from . import rpc, v1
+from ._caller import Caller
+from ._errors import Fault, QuorateError, Rejected
+from ._method import Method, Request, Response
+from ._transport import Transport
+from ._watch import AsyncWatch
+
+KINDS = ["reserved", "dequeued", "preempted", "released", "expired"]
+# A node bounds the watches of a principal, and the streams of the connection that renewals need too.
+MAX_WATCHES = 64
+POLL_SECONDS = 1.0
+
+Condition = Callable[[v1.Hold], bool]
+
+
+def is_closed(hold: v1.Hold) -> bool:
+    return hold.state in (v1.HOLD_STATE_RELEASED, v1.HOLD_STATE_EXPIRED)
+
+
+def _apply(event: v1.Event, hold: v1.Hold) -> None:
+    hold.revision = event.revision
+    match event.WhichOneof("body"):
+        case "reserved":
+            hold.state = v1.HOLD_STATE_HELD
+        case "dequeued":
+            is_cancelled = event.dequeued.cause == v1.WAIT_END_CANCELLED
+            hold.state = v1.HOLD_STATE_RELEASED if is_cancelled else v1.HOLD_STATE_EXPIRED
+        case "preempted":
+            hold.notice_ends_at_ms = event.preempted.notice_ends_at_ms
+        case "released" if not event.released.HasField("after"):
+            hold.state = v1.HOLD_STATE_RELEASED
+        case "expired" if not event.expired.HasField("after"):
+            hold.state = v1.HOLD_STATE_EXPIRED
+
+
+class Tracker:
+    def __init__(self, transport: Transport, caller: Caller) -> None:
+        self.timeout = transport.timeout
+        self._transport = transport
+        self._caller = caller
+        self._watches = asyncio.Semaphore(MAX_WATCHES)
+
+    async def follow(self, hold: v1.Hold, until: Condition, interval: float) -> None:
+        """Updates the state and notice of `hold` until it meets the condition. Without a revision it is read first."""
+        if not hold.revision:
+            await self._refresh(hold)
+        if not until(hold) and not self._watches.locked():
+            event = await self._watch(hold, until, interval)
+            if event and event.dequeued.HasField("rejection"):
+                rejection = event.dequeued.rejection
+                why = "; ".join(rejection.precondition_failed.violations) or rejection.WhichOneof("reason")
+                raise Rejected(f"hold {hold.hold_id} was rejected in the queue: {why}", "WAIT_REJECTED", rejection)
+        while not until(hold):
+            await self._refresh(hold)
+            if not until(hold):
+                await asyncio.sleep(min(interval, POLL_SECONDS))
+
+    async def local_time(self, log_time_ms: int) -> float:
+        """The time of the event loop, erring early. The local time of day may be wrong."""
+        sent_at, time = await self._read(rpc.Cluster.GetTime, v1.GetTimeRequest())
+        return sent_at + (log_time_ms - time.log_time_ms) / 1000
+
+    async def _watch(self, hold: v1.Hold, until: Condition, interval: float) -> v1.Event | None:
+        """The event that met the condition, or None if the watch failed."""
+        wanted = v1.EventFilter(hold_id=hold.hold_id, kinds=KINDS)
+        watch = AsyncWatch(self._transport, v1.WatchRequest(filter=wanted, from_revision=hold.revision + 1))
+        with suppress(QuorateError, TimeoutError):
+            async with self._watches, AsyncExitStack() as stack:
+                # A node without a free watch would be retried while a grant expires.
+                async with asyncio.timeout(min(interval, self._transport.attempt_timeout)):
+                    await stack.enter_async_context(watch)
+                async for event in watch:
+                    _apply(event, hold)
+                    if until(hold):
+                        return event
+        return None
+
+    async def _refresh(self, hold: v1.Hold) -> None:
+        _, response = await self._read(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=hold.hold_id))
+        hold.state, hold.notice_ends_at_ms = response.hold.state, response.hold.notice_ends_at_ms
+        hold.revision = response.revision
+
+    async def _read(self, method: Method[Request, Response], request: Request) -> tuple[float, Response]:
+        """Outlasts outages, as a waiter does. Also returns when the successful call began."""
+        while True:
+            try:
+                return asyncio.get_running_loop().time(), await self._caller.call(method, request)
+            except Fault as error:
+                if not error.is_outage and error.reason != "OVERLOADED":
+                    raise

@@ -1,0 +1,53 @@
+// The wait for a grant, which leaves no waiter behind.
+import { FaultError, QuorateError, RejectionError, UnknownOutcomeError } from "./errors.js";
+import type { Ledger } from "./gen/quorate/v1/ledger_pb.js";
+import { HoldState } from "./gen/quorate/v1/types_pb.js";
+import { isGone } from "./hold.js";
+import type { Methods } from "./rpc.js";
+import type { Tracked } from "./tracker.js";
+
+/** Returns the time from which the granted hold lives for `ttlMs`. */
+export async function awaitGrant(
+  hold: Tracked,
+  ledger: Methods<typeof Ledger>,
+  ttlMs: number,
+  deadline: number,
+  signal?: AbortSignal,
+): Promise<number> {
+  try {
+    await hold.until(() => hold.state !== HoldState.WAITING, signal, deadline);
+    if (hold.state !== HoldState.HELD) throw failureOf(hold);
+    const sentAt = performance.now();
+    await ledger.renew({ holdId: hold.id, ttlMs: BigInt(ttlMs) });
+    signal?.throwIfAborted();
+    return sentAt;
+  } catch (error) {
+    if (hold.state === HoldState.WAITING || hold.state === HoldState.HELD) await cancel(hold.id, ledger);
+    throw error;
+  }
+}
+
+function failureOf({ id, state, rejection }: Tracked): QuorateError {
+  if (state === HoldState.WAITING)
+    return new FaultError("UNAVAILABLE", `no node told how the wait of hold ${id} ended`);
+  const rejected = (reason: string, text: string) => new RejectionError(reason, `hold ${id} ${text}`, rejection, {});
+  if (rejection) {
+    const { reason } = rejection;
+    const why = reason.case === "preconditionFailed" ? reason.value.violations.join("; ") : String(reason.case);
+    return rejected("WAIT_REJECTED", `was rejected in the queue: ${why}`);
+  }
+  if (state === HoldState.EXPIRED) return rejected("WAIT_EXPIRED", "expired in the queue");
+  return rejected("HOLD_CLOSED", "was released or committed by another call");
+}
+
+/** Also releases a grant that came first. */
+async function cancel(holdId: bigint, ledger: Methods<typeof Ledger>): Promise<void> {
+  try {
+    await ledger.release({ holdId });
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    if (isGone(error)) return;
+    const message = `hold ${holdId} was not cancelled, and may be granted: ${error.message}`;
+    throw new UnknownOutcomeError(error.reason, message, undefined);
+  }
+}

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { WaitEnd } from "@quorate/client/v1/events";
+import { Outcome } from "@quorate/client/v1/ledger";
+import { HoldState } from "@quorate/client/v1/types";
+import { failure, fakeNode } from "./fake-node.js";
+
+const waiting = { holdId: 7n, revision: 7n, outcome: Outcome.WAITING };
+const script = {
+  getTime: [{ clusterVersion: 14, logTimeMs: 1000n }],
+  reserve: [waiting],
+  watch: [failure("RESOURCE_EXHAUSTED", "OVERLOADED")],
+};
+const stream = (body) => (call) =>
+  call.write({ revision: 8n, item: { case: "events", value: { events: [{ revision: 8n, body }] } } });
+const ids = (requests) => requests.map(({ holdId }) => holdId);
+
+test("the fields of sharing are not sent below cluster version 14", async (t) => {
+  const { client, requests } = await fakeNode(t, { getTime: [{ clusterVersion: 13 }] });
+  const refusal = { name: "RejectionError", reason: "UPGRADE_REQUIRED" };
+  for (const terms of [{ waitMs: 1 }, { priority: -1 }, { preemptible: true }, { confirmRelease: true }])
+    await assert.rejects(client.hold(terms), refusal);
+  await assert.rejects(client.ledger.checkPlacement({ preemptible: true }), refusal);
+  const plan = { scopes: [{ quotas: [{ policy: { noticeMs: 0n } }] }] };
+  await assert.rejects(client.quotas.applyPlan({ plan }), { message: "Policy.notice_ms needs cluster version 14" });
+  await assert.rejects(client.hold({ waitMs: 0 }), RangeError);
+  await client.hold({ priority: 0, preemptible: false });
+  assert.equal(requests.reserve.length, 1);
+});
+
+test("polling finds a grant and its notice, whose end no renewal outlasts", async (t) => {
+  const getHold = [{ hold: { state: HoldState.WAITING } }, { hold: { state: HoldState.HELD, noticeEndsAtMs: 1100n } }];
+  const { client, requests } = await fakeNode(t, { ...script, getHold });
+  const notices = [];
+  const hold = await client.hold({
+    waitMs: 2 ** 32,
+    preemptible: true,
+    onNotice: ({ endsAtMs }) => notices.push(endsAtMs),
+  });
+  assert.deepEqual(ids(requests.renew), [7n]);
+  await once(hold.signal, "abort");
+  assert.deepEqual([notices, hold.signal.reason.message], [[1100n], "hold 7 is lost: it was preempted"]);
+});
+
+test("a waiter that is rejected says why", async (t) => {
+  const rejection = { reason: { case: "preconditionFailed", value: { violations: ["no price"] } } };
+  const watch = [stream({ case: "dequeued", value: { cause: WaitEnd.REJECTED, rejection } })];
+  const { client, requests } = await fakeNode(t, { ...script, watch });
+  await assert.rejects(client.hold({ waitMs: 60_000 }), { reason: "WAIT_REJECTED", message: /no price$/ });
+  assert.deepEqual([requests.watch[0].start.value, requests.release], [8n, []]);
+});
+
+for (const outcome of ["WAITING", "GRANTED"]) {
+  test(`an abort before the answer ${outcome} releases its hold`, async (t) => {
+    const controller = new globalThis.AbortController();
+    const reserve = () => {
+      controller.abort();
+      return { ...waiting, outcome: Outcome[outcome] };
+    };
+    const { client, requests } = await fakeNode(t, { ...script, reserve: [reserve] });
+    await assert.rejects(client.hold({ waitMs: 60_000, signal: controller.signal }), { name: "AbortError" });
+    assert.deepEqual(ids(requests.release), [7n]);
+  });
+}
+
+test("a waiter does not fail open", async (t) => {
+  const down = [failure("UNAVAILABLE")];
+  const { client } = await fakeNode(
+    t,
+    { ...script, getHold: down, release: down },
+    { timeoutMs: 2000, breaker: { failOpen: true } },
+  );
+  await assert.rejects(client.hold({ waitMs: 1 }), {
+    name: "UnknownOutcomeError",
+    message: /hold 7 was not cancelled/,
+  });
+});
