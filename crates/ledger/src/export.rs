@@ -14,7 +14,7 @@ use super::sharing::load::View;
 use super::state::State;
 use super::template::Template;
 use super::tree::ChildPolicy;
-use super::{Amount, Limit, LogTime, ResourceId};
+use super::{Amount, Limit, LogTime, Quota, ResourceId};
 
 /// All resources and templates, and the scopes at and below one; all scopes without one.
 pub fn export(state: &State, within: Option<ScopeId>) -> Plan {
@@ -146,7 +146,9 @@ pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
     let name = |id| QuotaName { scope: scope.path.clone(), resource: state.resource(id).name.clone() };
     let assigned =
         state.assignment(scope.id).into_iter().flat_map(|assignment| assignment.quotas.keys().copied());
-    let counted = scope.accounts().iter().map(|account| account.resource);
+    let pooled =
+        state.pool.resources_at(scope.id).map(|(_, id)| id).filter(|id| scope.account(*id).is_none());
+    let counted = scope.accounts().iter().map(|account| account.resource).chain(pooled);
     Supplement {
         prices: state.prices_at(scope.id).flat_map(|key| current_prices(state, key, now)).collect(),
         absent: assigned
@@ -188,8 +190,22 @@ fn compared_units(state: &State, scope: &Scope, above: crate::ScopeId, resource:
     lasting_units(state, scope, resource).filter(|units| *units == i128::MAX || state.compares(own, other))
 }
 
-/// Whether the lasting limits below a quota exceed its own: after a cut, or because they rely on a loan.
 fn is_oversubscribed(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    has_excess_limits(state, scope, resource) || has_excess_guarantees(state, scope, resource)
+}
+
+/// Whether a cut has left guarantees above the guarantee or the ceiling of a scope.
+fn has_excess_guarantees(state: &State, scope: &Scope, resource: ResourceId) -> bool {
+    let place = (scope.id, resource);
+    let (own, below) =
+        (state.sharing_at(place).guarantee.map(Amount::units), state.load_at(place, View::Promised));
+    let ceilings = [scope.quota(resource).and_then(Quota::assured), lasting_units(state, scope, resource)];
+    own.or_else(|| state.limit_above(place).map(|_| 0)).is_some_and(|bound| below > bound)
+        || ceilings.into_iter().flatten().any(|ceiling| below.max(own.unwrap_or(0)) > ceiling)
+}
+
+/// Whether the lasting limits below a quota exceed its own: after a cut, or because they rely on a loan.
+fn has_excess_limits(state: &State, scope: &Scope, resource: ResourceId) -> bool {
     let policy = state.rules(scope.id).child_policy;
     let units = |scope: &Scope| lasting_units(state, scope, resource);
     let Some(ceiling) = units(scope).filter(|_| policy != ChildPolicy::Unchecked) else { return false };

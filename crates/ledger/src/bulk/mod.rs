@@ -333,7 +333,7 @@ impl Parts<'_> {
             Place::Quota(scope, resource, trend) => self.check_nesting(*scope, *resource, *trend),
             Place::Tree(root, rules) => check_tree(self.state, *root, *rules),
         })?;
-        self.guarantees.check(self.context())
+        self.check_baseline()
     }
 
     fn batch(&mut self, batch: &Batch) -> Done {

@@ -9,7 +9,7 @@ use crate::decide::price::check_form;
 use crate::decide::{check_where_it_is, exceeded_limits};
 use crate::price::{PriceKey, step_at};
 use crate::rejection::QuotaName;
-use crate::{Name, Rejection, ResourceId, ScopeId, prune};
+use crate::{Name, Path, Rejection, ResourceId, ScopeId, prune};
 
 impl Parts<'_> {
     pub(super) fn supplement(&mut self, supplement: &Supplement) -> Done {
@@ -83,8 +83,23 @@ impl Parts<'_> {
                 .ok_or(conflict)
         });
         for path in forced.collect::<Result<Vec<_>, _>>()? {
-            self.permit(|may| may.quota(&path).and_then(|()| may.change(Permission::Force, &path)))?;
+            self.permit_forced_cut(&path)?;
         }
         Ok(())
+    }
+
+    /// As [`Self::check_nesting`], for guarantees.
+    pub(super) fn check_baseline(&mut self) -> Done {
+        let mut baseline = std::mem::take(&mut self.guarantees);
+        for place in std::mem::take(&mut self.oversubscribed) {
+            if baseline.waive(self.context(), place) {
+                self.permit_forced_cut(&self.state.scope(place.0).path.clone())?;
+            }
+        }
+        baseline.check(self.context())
+    }
+
+    fn permit_forced_cut(&mut self, path: &Path) -> Done {
+        self.permit(|may| may.quota(path).and_then(|()| may.change(Permission::Force, path)))
     }
 }

@@ -235,6 +235,12 @@ impl Baseline {
         }
     }
 
+    /// Exempts a place from the check, and says whether it would have failed.
+    pub(crate) fn waive(&mut self, cx: Context<'_>, place: Place) -> bool {
+        let conflict = |before| Scenario::present(cx).balance(place).conflict(before, cx.state, place);
+        self.0.remove(&place).and_then(conflict).is_some()
+    }
+
     pub(crate) fn check(&self, cx: Context<'_>) -> Result<(), Rejection> {
         let (state, present) = (cx.state, Scenario::present(cx));
         let live = self.0.iter().filter(|(place, _)| state.find_scope(place.0).is_some());
