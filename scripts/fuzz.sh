@@ -56,6 +56,7 @@ ethnum = "1"
 libfuzzer-sys = "0.4"
 prost = "0.14"
 quorate = { path = "$QUORATE_ROOT" }
+quorate-ledger = { path = "$QUORATE_ROOT/crates/ledger" }
 rust_decimal = { version = "1", default-features = false, features = ["std"] }
 serde = "1"
 serde_json = "1"
