@@ -90,6 +90,7 @@ impl Outcome {
     pub(super) fn of_reserve(response: &v1::ReserveResponse) -> Self {
         match response.outcome() {
             v1::Outcome::Partial => Self::Partial,
+            v1::Outcome::Waiting => Self::Unknown,
             v1::Outcome::Granted | v1::Outcome::Unspecified => Self::Done,
         }
     }
