@@ -67,7 +67,7 @@ impl Pool {
                 )?;
             }
             Some(Body::PreemptionOverdue(it)) => {
-                require(is_over(self.notices.remove(&it.hold_id)), "a victim is overdue early")?
+                require(is_over(self.notices.remove(&it.hold_id)), "a victim is overdue early")?;
             }
             Some(Body::Renewed(it)) => {
                 self.holds.entry(it.hold_id).and_modify(|hold| hold.expires_at_ms = it.expires_at_ms);

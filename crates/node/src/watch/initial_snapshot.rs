@@ -180,7 +180,7 @@ impl InitialSnapshot {
                 }
             }
             Next::Waiters(from) => {
-                self.next = part.add_waiters(&state, from, filter).map_or(Next::Done, Next::Waiters)
+                self.next = part.add_waiters(&state, from, filter).map_or(Next::Done, Next::Waiters);
             }
             Next::Done => return Ok(None),
         }

@@ -1,6 +1,5 @@
 //! The invariants of waiters and victims.
 
-use quorate::codec::view;
 use quorate::ledger::{Body, Event, LogTime, State};
 use quorate_ledger::sharing::{QueueChange, WaitEnd};
 
@@ -57,7 +56,6 @@ pub fn check_waiters(state: &State, now: LogTime) {
     assert_eq!(queued, Vec::from_iter(state.waiters_from(0).map(|waiter| waiter.id)), "the queues");
     let is_due = state.next_deadline().is_some_and(|deadline| deadline <= now);
     for waiter in state.waiters_from(0) {
-        view::queue_entry(state, waiter, 1);
         assert!(now < waiter.terms.deadline, "a waiter outlasts its deadline: {waiter:?}");
         assert!(
             is_due || state.obstacle(waiter, now).is_some(),
