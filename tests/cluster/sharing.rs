@@ -222,6 +222,10 @@ async fn a_tenant_learns_that_it_could_borrow_and_nothing_of_its_neighbour() {
     }
     let view = a.ok("GetConsumerView", json!({})).await;
     assert_has(&view["quotas"][0], json!({"available": "8", "hidden_limit": true}));
+    a.ok("CreateScope", json!({"path": "pool/a/x"})).await;
+    a.ok("SetQuota", quota("pool/a/x", json!({"limit": "8", "guarantee": "3"}))).await;
+    assert_eq!(a.ok("GetConsumerView", json!({})).await["quotas"][0]["available"], "5");
+    a.ok("DeleteScope", json!({"path": "pool/a/x"})).await;
 
     let request = gpus("a", 4, json!({"wait_ms": WAIT_MS}));
     assert_has(

@@ -119,7 +119,7 @@ def before_call(context, case, kwargs):
     cases_of[name] += 1
     if number == 0:
         make_valid(case, operation, {})
-    elif number <= 2 and (refused := refusals(tenant(), name)):
+    elif number <= 3 and number <= len(refused := refusals(tenant(), name)):
         make_valid(case, operation, refused[number - 1])
     elif case.meta.phase.name == "coverage":
         feed_boundary(case, operation, generated)

@@ -27,7 +27,7 @@ pub struct Headroom {
     pub hidden_limit: bool,
 }
 
-/// The room that guarantees and earmarks leave; `None` outside a pool, and where it would give a hidden limit away.
+/// The room that guarantees and earmarks leave at the visible scopes; `None` outside a pool.
 pub fn pool_room(
     state: &State,
     scope: &Scope,
@@ -36,9 +36,8 @@ pub fn pool_room(
     preemptible: bool,
     is_visible: impl Fn(&str) -> bool,
 ) -> Option<Amount> {
-    let is_known =
-        |level: &Scope| is_visible(level.path.as_str()) || room(state, level, resource, now).is_none();
-    state.pool_room(scope.id, resource, preemptible, now).filter(|_| state.path_up(scope.id).all(is_known))
+    let is_visible = |id| is_visible(state.scope(id).path.as_str());
+    state.visible_pool_room(scope.id, resource, preemptible, now, &is_visible)
 }
 
 impl Headroom {
