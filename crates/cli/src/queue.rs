@@ -135,7 +135,7 @@ fn explanation(response: &v1::ExplainWaiterResponse, now_ms: u64) -> String {
     ];
     match &response.obstacle {
         Some(obstacle) => {
-            rows.extend(reasons_at(obstacle, Some(now_ms)).into_iter().map(|why| ("blocked by", why)))
+            rows.extend(reasons_at(obstacle, Some(now_ms)).into_iter().map(|why| ("blocked by", why)));
         }
         None => rows.push(("blocked by", "nothing: it awaits its turn".to_owned())),
     }

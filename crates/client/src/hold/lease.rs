@@ -14,7 +14,7 @@ use crate::{Client, ClientError, Read, v1};
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// News for the holder of a [`Lease`]. Times are log times.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum LeaseEvent {
     /// The hold is being reclaimed: save the work, and release it.
     Preempted {
