@@ -96,8 +96,8 @@ async fn standing(cluster: &Cluster) -> [Value; 2] {
 async fn places_and_notices_survive_the_leader_a_restart_and_a_restore() {
     let (mut cluster, api) = pool(3, HOUR_MS).await;
     let victim = borrow(&api, "b", 8).await;
-    let last = wait(&api, gpus("b", 4, json!({"preemptible": true, "priority": -1}))).await;
-    let second = wait(&api, gpus("b", 4, json!({"preemptible": true}))).await;
+    let last = wait(&api, gpus("b", 8, json!({"preemptible": true, "priority": -1}))).await;
+    let second = wait(&api, gpus("b", 8, json!({"preemptible": true}))).await;
     let claimant = wait(&api, gpus("a", 4, json!({"key": "train"}))).await;
     let before = standing(&cluster).await;
     assert_has(
@@ -130,7 +130,7 @@ async fn places_and_notices_survive_the_leader_a_restart_and_a_restore() {
         &api.ok("GetHold", json!({"hold_key": "train"})).await,
         json!({"hold/hold_id": claimant, "hold/state": "HOLD_STATE_HELD"}),
     );
-    assert_eq!(places(&api.ok("ListQueue", json!({})).await), json!([[1, last]]));
+    assert_eq!(places(&api.ok("ListQueue", json!({})).await), json!([[1, second], [2, last]]));
     let history = api.ok("GetHistory", json!({"hold_id": claimant})).await;
     assert_has(
         &history["events"],
