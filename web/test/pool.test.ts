@@ -109,9 +109,9 @@ scenario(
   { expected: /status of 401/ },
   async (page, node) => {
     await pool(node);
+    await initAuth(node);
     await reserve(node, "pool/a", "8", {});
     await reserve(node, "pool/a", "1", { wait: "1h" });
-    await initAuth(node);
     const token = await createKey(node, "ada", "viewer", "pool/a");
     await page.goto("/#/queue");
     await signIn(page, token);

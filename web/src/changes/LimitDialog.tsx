@@ -68,7 +68,7 @@ export function LimitDialog({ quota }: { quota: Quota }) {
         {field("burst", "Burst", "none")}
         {field("max_burst", "Longest burst", "such as 5m")}
       </div>
-      {base.kind === "capacity" && (
+      {!base.period && (
         <div class="fields">
           {field("guarantee", "Guarantee", "none")}
           {field("lend", "Lending limit", "all")}
