@@ -29,7 +29,7 @@ esac
 
 if [[ -n $full ]]; then seed=$((RANDOM * 32768 + RANDOM + 8)); else seed=1; fi
 readonly seed=${QUORATE_TEST_SEED:-$seed}
-export PROPTEST_RNG_SEED=$seed QUORATE_FUZZ_SEED=$seed QUORATE_HTTP_SEED=$seed QUORATE_CHAOS_SEED=$seed
+export PROPTEST_RNG_SEED=$seed QUORATE_FUZZ_SEED=$seed QUORATE_HTTP_SEED=$seed QUORATE_CHAOS_SEED=$seed QUORATE_POOL_SEED=$seed
 echo "QUORATE_TEST_SEED=$seed"
 
 minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
