@@ -196,7 +196,7 @@ impl<'a> Run<'a> {
         let permitted = self.state.permit_waiter(&waiter, self.now);
         match permitted.and_then(|()| queue::grant(self.context(), &waiter, false)) {
             _ if waiter.terms.deadline <= self.now => {
-                self.change(id, QueueChange::Dequeued(WaitEnd::TimedOut))
+                self.change(id, QueueChange::Dequeued(WaitEnd::TimedOut));
             }
             Ok(_) if stage == Stage::Outranking => return Examined::Blocked(1),
             Ok(_) if stage == Stage::Ageing => return Examined::Blocked(LOOKAHEAD),

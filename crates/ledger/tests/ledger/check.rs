@@ -61,6 +61,9 @@ impl Replica {
         check_clocks(state);
         for other in [&self.by_events, &loaded] {
             assert_eq!(state.next_deadline(), other.next_deadline(), "a deadline was moved");
+            for root in state.trees() {
+                assert_eq!(state.queue(root.id), other.queue(root.id), "the queue has another order");
+            }
         }
     }
 }

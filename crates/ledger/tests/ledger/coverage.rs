@@ -14,6 +14,7 @@ use quorate_ledger::credit::CreditChange;
 use quorate_ledger::event::{OverrunReason, Reserved};
 use quorate_ledger::quota::{ClockKind, Enforcement, OnReduce, Planned};
 use quorate_ledger::rejection::Rule;
+use quorate_ledger::sharing::{Earmark, QueueChange, WaitEnd};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::*;
 
@@ -59,7 +60,7 @@ kinds! {
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit;
+        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -71,13 +72,17 @@ kinds! {
         VersionMismatch TemplateVersionMismatch SequenceMismatch SchemaConflict ScheduleConflict
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
         RequestIdExpired PreconditionFailed Unbookable PartFailed;
-    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden Cap;
+    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden Cap Guaranteed LendingLimit Earmarked;
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
-        BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed;
+        BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
+        Queue QueueScanned;
+    QueueChange: Queued Earmarked Dequeued Preempted Overdue;
+    Earmark: Claim DependentClaim Head;
+    WaitEnd: Cancelled TimedOut Rejected;
     CreditChange: Added Started Expired Voided;
     AutomationChange: PutRule DeleteRule PutAlert DeleteAlert SilenceAlert TestAlert AdvanceChannel ReportFinding;
     AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
@@ -161,6 +166,7 @@ impl Seen {
             Body::Annotated(annotated) => self.event(&annotated.body),
             Body::Itemized(itemized) => self.event(&itemized.0),
             Body::Credit(credit) => self.note(&credit.change),
+            Body::Queue(queue) => self.queue(&queue.change),
             Body::AccessChanged(change) => self.0.extend([("AccessChange", change.name())]),
             Body::Automation(event) => self.automation(event),
             Body::BookingEnded { cause, .. } => self.note(cause),
@@ -171,6 +177,15 @@ impl Seen {
             | Body::ScopeMoved { overruns, .. } => {
                 overruns.iter().for_each(|overrun| self.note(&overrun.reason));
             }
+            _ => {}
+        }
+    }
+
+    fn queue(&mut self, change: &QueueChange) {
+        self.note(change);
+        match change {
+            QueueChange::Earmarked(Some(earmark)) => self.note(earmark),
+            QueueChange::Dequeued(end) => self.note(end),
             _ => {}
         }
     }

@@ -25,7 +25,7 @@
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
 //! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N] [hold_limit=N] [accrual_batch=N]
-//!     [booking_horizon=DURATION]
+//!     [booking_horizon=DURATION] [waiter_limit=N] [backfill_window=DURATION]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -38,7 +38,7 @@
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N] [force]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
-//!   [booking=BOOKING]
+//!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]]
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
 //! commit HOLD PATH@RESOURCE=AMOUNT … actual [label.KEY=VALUE …]
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
@@ -74,7 +74,7 @@
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
-//! caps="AMOUNT/WINDOW,…" rate_refund=true|false
+//! caps="AMOUNT/WINDOW,…" rate_refund=true|false guarantee= lend= weight= notice=
 //! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
@@ -103,6 +103,7 @@
 //! show PATH RESOURCE                counters, policy, clocks, schedule and credits
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
 //! show bookings; show principals; show rules; show explain PATH; show incidents; show outbox
+//! show queue PATH; show pool PATH RESOURCE
 //! show drift PATH                   where quotas are not what the template of the scope says
 //! show holders PATH RESOURCE N      the holds that take most
 //! ```

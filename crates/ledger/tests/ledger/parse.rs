@@ -7,6 +7,7 @@ use quorate_ledger::command::{NewLimit, NewPolicy};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::quota::{Enforcement, OnReduce, PolicyField};
 use quorate_ledger::settings::{Setting, Settings};
+use quorate_ledger::sharing::Scheduling;
 use quorate_ledger::tree::{ChildPolicy, Schema};
 use quorate_ledger::version::{UnusedIds, UpgradeCluster};
 use quorate_ledger::*;
@@ -19,7 +20,7 @@ use super::{Result, parse_access, parse_automation, parse_time};
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 21] = [
+const TERMS: [(&str, PolicyField); 25] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -41,6 +42,10 @@ const TERMS: [(&str, PolicyField); 21] = [
     ("autoscale", PolicyField::Autoscale),
     ("caps", PolicyField::Caps),
     ("rate_refund", PolicyField::RateRefund),
+    ("guarantee", PolicyField::Guarantee),
+    ("lend", PolicyField::Lend),
+    ("weight", PolicyField::Weight),
+    ("notice", PolicyField::Notice),
 ];
 
 /// What a client would send.
@@ -74,6 +79,8 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 "hold_limit",
                 "accrual_batch",
                 "booking_horizon",
+                "waiter_limit",
+                "backfill_window",
             ])?;
             let values = [
                 (Setting::RequestCapacity, arguments.number("request_capacity")?),
@@ -83,6 +90,8 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 (Setting::HoldLimit, arguments.number("hold_limit")?),
                 (Setting::AccrualBatch, arguments.number("accrual_batch")?),
                 (Setting::BookingHorizon, arguments.key("booking_horizon").map(duration).transpose()?),
+                (Setting::WaiterLimit, arguments.number("waiter_limit")?),
+                (Setting::BackfillWindow, arguments.duration("backfill_window")?),
             ];
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))
@@ -399,7 +408,18 @@ pub fn tags(arguments: &Arguments) -> Made<Tags> {
 }
 
 fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
-    arguments.check_keys(&["@", "label.", "min", "if_sequence", "ttl", "job", "consumer", "booking"])?;
+    arguments.check_keys(&[
+        "@",
+        "label.",
+        "min",
+        "if_sequence",
+        "ttl",
+        "job",
+        "consumer",
+        "booking",
+        "wait",
+        "priority",
+    ])?;
     let booking = arguments.number("booking")?;
     let tags = match tags(arguments) {
         Ok(tags) => tags,
@@ -412,10 +432,23 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         (true, true) => return Err("one mode, please".into()),
     };
     let (lines, ttl) = (arguments.lines()?, arguments.duration("ttl")?);
-    Ok(command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags))).map(
-        |reserve| match booking {
-            Some(booking) => Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking })),
-            None => Command::Reserve(reserve),
-        },
-    ))
+    let wait_ms = arguments.duration("wait")?;
+    let scheduling = Scheduling {
+        priority: arguments.key("priority").map_or(Ok(0), str::parse)?,
+        preemptible: arguments.has_word("preemptible"),
+        confirm_release: arguments.has_word("confirm_release"),
+    };
+    let is_shared = wait_ms.is_some() || scheduling != Scheduling::default();
+    if is_shared && booking.is_some() {
+        return Err("a draw on a booking is firm, and does not wait".into());
+    }
+    let reserve =
+        command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags)));
+    Ok(reserve.and_then(|reserve| match booking {
+        Some(booking) => Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking }))),
+        None if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
+            .map(Box::new)
+            .map(Command::ReserveShared),
+        None => Ok(Command::Reserve(reserve)),
+    }))
 }

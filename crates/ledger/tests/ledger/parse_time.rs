@@ -2,6 +2,7 @@
 
 use quorate_ledger::calendar::{Anchor, Every, Zone};
 use quorate_ledger::pacing::{Cap, Pacing};
+use quorate_ledger::sharing::Sharing;
 use quorate_ledger::timing::{Rate, Timing};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
@@ -47,10 +48,17 @@ pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
         let (amount, every) = text.split_once('/').ok_or("a cap is like 20/day")?;
         Ok(Cap { amount: decimal(amount)?, every: Every::parse(every)? })
     };
-    let caps = arguments.key("caps").filter(|caps| *caps != "none").unwrap_or("").split_terminator(',');
+    let said = |key: &str| arguments.key(key).filter(|value| *value != "none");
+    let caps = said("caps").unwrap_or("").split_terminator(',');
     Ok(Pacing {
         caps: caps.map(cap).collect::<Result<_>>()?,
         rate_refund: arguments.key("rate_refund") == Some("true"),
+        sharing: Sharing {
+            guarantee: said("guarantee").map(decimal).transpose()?,
+            lend: said("lend").map(decimal).transpose()?,
+            weight: said("weight").map(decimal).transpose()?,
+            notice_ms: said("notice").map(duration).transpose()?,
+        },
     })
 }
 

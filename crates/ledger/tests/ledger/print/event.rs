@@ -12,7 +12,7 @@ use super::super::Result;
 use super::outcome::{blocked, explain};
 use super::{
     access, automation, counters, joined, labelled, limit, over_time, place, policy_text, ruled, scheduled,
-    tagged, time,
+    sharing, tagged, time,
 };
 
 pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
@@ -157,6 +157,8 @@ fn body(state: &State, event: &Event) -> String {
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
         Body::Automation(event) => automation::event(event),
+        Body::Queue(queue) => sharing::event(queue),
+        Body::QueueScanned(scanned) => sharing::scanned(scanned),
         Body::AccessChanged(change) => access::change(change),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
@@ -257,7 +259,7 @@ fn hold_body(event: &Event) -> String {
             let until =
                 reserved.expires_at.map_or(String::new(), |end| format!(" until {}", time(end.get())));
             let tags = reserved.tags.as_deref().map_or(String::new(), tagged);
-            format!("{word}{force}{until}: {lines}{tags}")
+            format!("{word}{force}{until}: {lines}{tags}{}", sharing::scheduled(&event.body, reserved.hold))
         }
         Body::Committed { hold, after, .. } => format!("hold {hold} committed{}", left(after.as_ref())),
         Body::Released { hold, after, .. } => format!("hold {hold} released{}", left(after.as_ref())),

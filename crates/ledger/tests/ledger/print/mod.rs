@@ -7,6 +7,7 @@
 //! | `over_time` | periods, rates, cost and bookings |
 //! | `access` | API keys, grants and roles |
 //! | `automation` | rules, autoscaling and alerts |
+//! | `sharing` | guarantees, waiters and victims |
 //! | `show` | what can be looked up |
 //!
 //! What more than one of them speaks of stands here.
@@ -16,6 +17,7 @@ mod automation;
 mod event;
 mod outcome;
 mod over_time;
+mod sharing;
 mod show;
 
 use std::fmt::Write;
@@ -209,6 +211,7 @@ fn policy_text(policy: &Policy) -> String {
     said.extend(over_time::timing(policy.timing()));
     said.extend(policy.pacing().caps.iter().map(|cap| format!("cap {}/{}", cap.amount, cap.every)));
     said.extend(policy.pacing().rate_refund.then(|| "refunds tokens".into()));
+    said.extend(sharing::terms(policy.sharing()));
     said.extend(policy.autoscale().map(automation::autoscale));
     match said.is_empty() {
         true => limit(policy.limit),

@@ -50,6 +50,7 @@ fn granted(grant: &Grant) -> String {
         }
         Granted::Version(version) => format!("{word}: version {version}"),
         Granted::Booking(id) => format!("{word}: booking {id}"),
+        Granted::Waiting { hold, deadline } => format!("waiting: hold {hold} until {}", time(deadline)),
         Granted::Done => format!("{word}: done"),
     };
     if let Some(lines) = &details.granted {
@@ -173,6 +174,9 @@ pub fn blocked(line: &Blocking) -> String {
         Rule::Rate => format!("rate with a burst of {}", line.limit),
         Rule::Cap => format!("cap {}", line.limit),
         Rule::Booked => format!("limit {} beside bookings", line.limit),
+        Rule::Guaranteed => format!("limit {} beside guarantees", line.limit),
+        Rule::LendingLimit => format!("limit {} beside lending limits", line.limit),
+        Rule::Earmarked => format!("limit {} beside earmarks", line.limit),
         Rule::SoftLimit => format!("soft limit {}", line.limit),
         Rule::Hidden => unreachable!("the ledger hides no figures"),
     };

@@ -13,7 +13,7 @@ use super::super::Result;
 use super::super::arguments::Arguments;
 use super::{
     access, automation, counters, deadline, joined, labelled, over_time, place, policy_text, ruled,
-    scheduled, tagged, time, time_left,
+    scheduled, sharing, tagged, time, time_left,
 };
 
 pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String> {
@@ -24,6 +24,14 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
         "rules" => output = automation::rules(state),
         "explain" => {
             output = automation::explain(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?);
+        }
+        "queue" => {
+            output = sharing::queue(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?)
+        }
+        "pool" => {
+            let scope = state.scope_at(&arguments.path(1)?).ok_or("no such scope")?;
+            let resource = state.resource_id(&arguments.name(2)?).ok_or("no such resource")?;
+            output = sharing::pool(state, scope, resource, now);
         }
         "incidents" => output = automation::incidents(state),
         "outbox" => output = automation::outbox(state),
@@ -114,6 +122,14 @@ fn show_quota(output: &mut String, state: &State, scope: &Scope, id: ResourceId,
 }
 
 fn show_hold(output: &mut String, state: &State, id: HoldId, now: LogTime) -> Result<()> {
+    if let Some(waiter) = state.waiter(id) {
+        return Ok(writeln!(
+            output,
+            "{}; {}",
+            sharing::waiter(state, waiter),
+            sharing::obstacle(state, waiter, now)
+        )?);
+    }
     let Some(hold) = state.hold(id) else {
         match state.closing(id) {
             Some(closing) => {

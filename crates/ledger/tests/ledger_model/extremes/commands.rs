@@ -10,6 +10,7 @@ use quorate_ledger::hold::Tags;
 use quorate_ledger::quota::PolicyField;
 use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::settings::{Setting, Settings};
+use quorate_ledger::sharing::Scheduling;
 use quorate_ledger::tree::{ChildPolicy, Schema};
 use quorate_ledger::version::{NEWEST, UpgradeCluster};
 use quorate_ledger::{Command, HoldId, HoldState, Name, Resource, ResourceKind, command};
@@ -100,6 +101,7 @@ kinds! { d;
     CreateBooking, 6 => d.create_booking()?.into();
     CancelBooking, 1 => d.booking();
     ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
+    ReserveShared, 30 => d.reserve_shared()?.into();
     Forced, 16 => command::Forced::new(d.command()?).ok()?.into();
     CompactEvents, 1 => d.pick(&[1, d.state.revision().max(1), u64::MAX]);
     UpgradeCluster, 1 => UpgradeCluster::to(d.rng.random_range(13..=NEWEST)).ok().filter(|_| d.chance(30))?;
@@ -252,9 +254,21 @@ impl Draw<'_> {
         command::Reserve::with(lines, mode, commit, ttl_ms, Some(self.tags().into())).ok()
     }
 
+    fn reserve_shared(&mut self) -> Option<command::ReserveShared> {
+        let (reserve, preemptible) = (self.reserve()?, self.chance(70));
+        let priority = self.pick(&[i32::MIN, 0, 0, 1, i32::MAX]);
+        let scheduling =
+            Scheduling { priority, preemptible, confirm_release: preemptible && self.chance(20) };
+        let wait_ms = self.maybe(if reserve.mode == Mode::Strict { 90 } else { 0 }, Self::duration);
+        command::ReserveShared::new(reserve, scheduling, wait_ms).ok()
+    }
+
     /// Mostly a live hold, and amounts for some of its lines.
     fn hold(&mut self) -> (HoldId, Vec<HoldAmount>) {
         let state = self.state;
+        if let Some(waiter) = self.any(state.waiters_from(0)).filter(|_| self.chance(10)) {
+            return (waiter.id, Vec::new());
+        }
         let Some(hold) = self.any(state.holds_from(0)).filter(|_| self.chance(97)) else {
             return (self.pick(&[1, u64::MAX]), self.lines(ResourceKind::Capacity));
         };

@@ -30,6 +30,7 @@ struct Coverage {
     has_wide_total: bool,
     has_orphan: bool,
     payments: usize,
+    has_victim: bool,
 }
 
 #[test]
@@ -44,7 +45,7 @@ fn no_command_makes_apply_panic() {
     }
     if commands >= GATE_COMMANDS {
         assert_eq!(coverage.granted, KINDS.iter().map(|(kind, ..)| *kind).collect());
-        assert!(coverage.has_wide_total && coverage.has_orphan);
+        assert!(coverage.has_wide_total && coverage.has_orphan && coverage.has_victim);
         assert!(coverage.payments >= 100, "credits paid {} times", coverage.payments);
     }
 }
@@ -89,6 +90,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         let has_orphan = state.holds_from(0).any(|hold| state.lines_of(hold).count() < hold.lines.len());
         assert!(was_capping || !has_orphan, "the scope of a live hold was deleted");
         coverage.has_orphan |= has_orphan;
+        coverage.has_victim |= state.victims().next().is_some();
         coverage.commands += requests.len() as u64;
         let granted = requests.iter().zip(&outcomes).filter(|(_, outcome)| outcome.verdict.is_ok());
         coverage.granted.extend(granted.map(|(request, _)| kind_of(&request.command)));

@@ -132,10 +132,30 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
             commands.extend(draw.add_credit(credit).map(Box::new).map(Command::AddCredit));
         }
     }
+    if version >= 14 && draw.chance(40) {
+        commands.extend(pool(draw));
+    }
     if draw.chance(15) {
         commands.extend(refunded_and_moved(draw).expect("well-formed commands"));
     }
     commands
+}
+
+/// Two teams that share a limit, which random commands seldom set up.
+fn pool(draw: &mut Draw<'_>) -> [Command; 3] {
+    let (resource, half) = (draw.name(&["vcpus"]), draw.pick(&[2, 5, 500, 500_000_000_000_000_000i64]));
+    ["t", "t/a", "t/b"].map(|scope| {
+        let mut policy =
+            command::NewPolicy { limit: command::NewLimit::Amount((2 * half).into()), ..Default::default() };
+        if scope != "t" {
+            policy.pacing.sharing = draw.sharing(&resource, half.into());
+        }
+        let (scope, resource) = (Path::parse(scope).expect("a path"), resource.clone());
+        Command::SetQuota(
+            command::SetQuota { scope, resource, policy, fields: None, effective_at: None, if_version: None }
+                .into(),
+        )
+    })
 }
 
 /// A hold below a scope that has no account of its resource, which random commands all but never reach.

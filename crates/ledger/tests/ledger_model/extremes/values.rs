@@ -7,6 +7,7 @@ use quorate_ledger::command::{NewLimit, NewPolicy};
 use quorate_ledger::pacing::{Cap, Pacing};
 use quorate_ledger::quota::{Enforcement, MAX_DURATION_MS, OnReduce};
 use quorate_ledger::scope::Account;
+use quorate_ledger::sharing::Sharing;
 use quorate_ledger::timing::{Rate, Timing};
 use quorate_ledger::{Amount, Labels, LogTime, Name, Path, ResourceKind, State};
 use rand::RngExt;
@@ -183,8 +184,19 @@ impl Draw<'_> {
             let cap = |draw: &mut Self| Some(Cap { amount: draw.amount(resource), every: draw.every() });
             policy.pacing.caps = self.term(|draw| draw.some(cap)).unwrap_or_default();
             policy.pacing.rate_refund = policy.timing.rate.is_some() && self.chance(50);
+        } else if self.state.version() > 13 && self.chance(50) {
+            policy.pacing.sharing = self.sharing(resource, amounts[0]);
         }
         policy.checked("").ok()
+    }
+
+    pub fn sharing(&mut self, resource: &Name, guarantee: Decimal) -> Sharing<Decimal> {
+        Sharing {
+            guarantee: Some(guarantee),
+            lend: self.term(|draw| draw.amount(resource)),
+            weight: self.term(|draw| Decimal::new(draw.pick(&[1, 1500, 999_999_999, 1_000_000_000]), 3)),
+            notice_ms: self.maybe(60, |draw| draw.duration() - 1),
+        }
     }
 
     fn is_budget(&self, resource: &Name) -> bool {
