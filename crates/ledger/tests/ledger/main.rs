@@ -99,6 +99,7 @@
 //! sign_in PRINCIPAL [token=TEXT] [groups=NAME/NAME…]   signs the requests that follow, as a node does
 //! sign_out
 //! itemize                           from here on, events show their invoice data instead of their counters
+//! checkpoint; rewind                saves the ledger and the time; returns to them
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks, schedule and credits
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
@@ -125,6 +126,7 @@ mod parse_access;
 mod parse_automation;
 mod parse_time;
 mod planning;
+mod pool;
 mod precedence;
 mod print;
 #[path = "../requests/mod.rs"]
@@ -304,6 +306,15 @@ scripts! {
     credits_are_spent_once_after_the_allowance: "credits",
     holds_pin_credits_and_overage_is_debt: "credit_pins",
     credits_raise_the_hard_limit_alone: "credit_limits",
+    only_preemptible_holds_borrow_what_is_guaranteed: "guarantees",
+    a_change_leaves_guarantees_their_room: "guarantee_conflicts",
+    a_waiter_is_granted_cancelled_or_timed_out: "queue",
+    waiters_go_by_entitlement_share_priority_and_arrival: "queue_order",
+    a_waiter_preempts_a_minimal_set_of_victims: "reclaim",
+    locks_rates_budgets_and_bookings_are_checked_before_a_reclaim_and_at_the_grant: "reclaim_checks",
+    a_victim_counts_until_it_is_released_or_its_notice_ends: "notices",
+    a_waiter_needs_its_permissions_until_the_grant: "auth_queue",
+    guarantees_and_the_queue_need_version_14: "sharing_needs_14",
     a_low_balance_alerts: "alert_balance",
     the_nearest_price_with_the_most_labels_wins: "prices_by_label",
     actual_use_and_credits_are_permissions_of_their_own: "auth_gateway",

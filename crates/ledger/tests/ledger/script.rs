@@ -28,6 +28,7 @@ pub struct Script {
     /// Revisions that scripts gave a name.
     named: BTreeMap<String, Revision>,
     block: Option<Block>,
+    checkpoint: Option<(State, LogTime)>,
     /// Those of the plan that is gathered.
     grants: Vec<Assignment>,
     rules: Vec<(Named, AssignmentRule)>,
@@ -61,7 +62,7 @@ impl Default for Script {
             made: 0,
             named_ids: BTreeMap::new(),
             named: BTreeMap::new(),
-            block: None,
+            block: None, checkpoint: None,
             grants: Vec::new(),
             rules: Vec::new(),
             signature: "".into(),
@@ -117,6 +118,15 @@ impl goldenscript::Runner for Script {
             }
             "itemize" => {
                 self.is_itemized = true;
+                Ok(String::new())
+            }
+            "checkpoint" => {
+                self.checkpoint = Some((self.state.clone(), self.time));
+                Ok(String::new())
+            }
+            "rewind" => {
+                (self.state, self.time) = self.checkpoint.clone().ok_or("there is no checkpoint")?;
+                self.replica = Replica::of(&mut self.state);
                 Ok(String::new())
             }
             "tick" => self.enter(self.time.into(), &[]),

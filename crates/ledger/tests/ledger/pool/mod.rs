@@ -1,0 +1,50 @@
+//! Shared pools, beyond their scripts.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `model` | loads, admission and victims, computed from the rows alone |
+//! | `laws` | the checks of each event, and of a queue at rest |
+//! | `trial` | runs a script under the laws, and shrinks one that fails |
+//! | `random` | random trees and commands |
+//! | `kueue` | the cases of Kueue's unit tests |
+//! | `scale` | long queues, the bounds on work, and fairness over time |
+
+/// Fails with the name of a law, and the evidence on a second line.
+macro_rules! ensure {
+    ($holds:expr, $law:literal, $evidence:expr) => {
+        if !$holds {
+            return Err(format!("{}\n{:?}", $law, $evidence));
+        }
+    };
+}
+
+mod kueue;
+mod laws;
+mod model;
+mod random;
+mod scale;
+mod trial;
+
+use quorate_ledger::{Name, Path, ResourceId, ScopeId, State};
+
+use super::driver::Ledger;
+
+type Checked<T = ()> = Result<T, String>;
+
+const RESOURCES: [&str; 2] = ["gpu", "cpu"];
+
+fn ledger(decimals: u8) -> Ledger {
+    let mut ledger = Ledger::at(14);
+    for name in RESOURCES {
+        ledger.grant(&format!("resource {name} unit=unit decimals={decimals} kind=capacity"));
+    }
+    ledger
+}
+
+fn scope_id(state: &State, path: &str) -> ScopeId {
+    state.scope_at(&Path::parse(path).unwrap()).unwrap().id
+}
+
+fn resource_id(state: &State, name: &str) -> ResourceId {
+    state.resource_id(&Name::parse(name).unwrap()).unwrap()
+}

@@ -1,0 +1,125 @@
+//! Runs the steps of a script under the laws.
+
+use std::collections::BTreeMap;
+
+use quorate_ledger::command::Batch;
+use quorate_ledger::{Command, HoldId, LogTime, Request, State, apply, preview};
+
+use super::laws::Laws;
+use super::{Checked, RESOURCES};
+use crate::arguments::{Arguments, duration};
+use crate::parse;
+use crate::print::BEGIN_MS;
+use crate::requests::request_id;
+use crate::script::Script;
+
+/// More events or ticks than these, for a few waiters, are a loop.
+const MAX_EVENTS: usize = 500;
+const MAX_TICKS: usize = 4;
+
+pub struct Trial {
+    pub state: State,
+    pub now: LogTime,
+    pub laws: Laws,
+    pub steps: Vec<String>,
+    /// Holds and bookings have names, which survive the removal of other steps.
+    pub named: BTreeMap<String, HoldId>,
+    /// Also checks the reads, and has a reloaded and a folded state decide each entry.
+    is_thorough: bool,
+}
+
+impl Trial {
+    pub fn new(empty: &State, is_thorough: bool) -> Self {
+        Self { state: empty.clone(), now: BEGIN_MS, laws: Laws::new(empty.clone()), steps: Vec::new(), named: BTreeMap::new(), is_thorough }
+    }
+
+    /// `None` if it is malformed, or names the hold of a removed step.
+    fn request(&self, step: &str) -> Option<Request> {
+        let command = |line: &str| {
+            let (verb, rest) = line.split_once(' ')?;
+            let mut arguments = Arguments::of_text(rest);
+            arguments.replace(0, &self.named);
+            arguments.replace_value("booking", &self.named);
+            parse::command(verb, &arguments, self.now).ok()?.ok()
+        };
+        let command = match step.strip_prefix("batch\n").and_then(|lines| lines.strip_suffix("\nend")) {
+            Some(lines) => Command::Batch(Batch::new(lines.lines().map(command).collect::<Option<_>>()?).ok()?),
+            None => command(step)?,
+        };
+        let id = request_id(self.now, self.state.revision());
+        Some(Request { id, fingerprint: [0; 16], actor: Default::default(), reason: "".into(), command })
+    }
+
+    pub fn step(&mut self, step: &str) -> Checked {
+        if let Some(span) = step.strip_prefix("wait ") {
+            self.steps.push(step.into());
+            self.now += duration(span).unwrap();
+        } else if let Some(request) = self.request(step.trim_start_matches("preview ")) {
+            self.steps.push(step.into());
+            if step.starts_with("preview ") {
+                preview(&mut self.state, self.now, &request);
+            } else {
+                self.classify(step);
+                let revision = self.enter(&[request])?;
+                self.named.extend(step.split_once("named=").map(|(_, name)| name.into()).zip(revision));
+            }
+        }
+        for ticks in 0.. {
+            if self.state.next_deadline().is_none_or(|due| due > self.now) {
+                break;
+            }
+            ensure!(ticks < MAX_TICKS, "ticks come to rest", ticks);
+            self.steps.push("tick".into());
+            self.enter(&[])?;
+        }
+        if self.named.is_empty() {
+            return Ok(());
+        }
+        if self.is_thorough {
+            self.laws.check_reads(&self.state, self.now)?;
+        }
+        self.laws.check_rest(&self.state, self.now)
+    }
+
+    fn classify(&mut self, step: &str) {
+        let keeps_calm = |line: &str| match line.split(' ').next() {
+            Some("reserve" | "release" | "commit" | "renew" | "resize" | "settings" | "scope" | "batch" | "end") => true,
+            verb => verb == Some("quota") && self.named.is_empty(),
+        };
+        self.laws.has_forced |= step.contains(" force");
+        self.laws.is_calm &= !self.laws.has_forced && step.lines().all(keeps_calm);
+    }
+
+    /// The revision of the request's outcome.
+    fn enter(&mut self, requests: &[Request]) -> Checked<Option<u64>> {
+        let is_compared = self.is_thorough && !self.named.is_empty();
+        let others = is_compared.then(|| [State::from_rows(self.state.rows()).unwrap(), self.laws.state.clone()]);
+        let applied = apply(&mut self.state, self.now, requests);
+        ensure!(applied.events.len() < MAX_EVENTS, "an entry comes to rest", applied.events.len());
+        for mut other in others.into_iter().flatten() {
+            let theirs = apply(&mut other, self.now, requests);
+            ensure!(theirs == applied, "a reloaded or folded state decides the same", theirs.events);
+            let view = |state: &State| (state.queue(state.trees().next().unwrap().id), state.next_deadline());
+            ensure!(view(&other) == view(&self.state), "a reloaded or folded state has the same queue", view(&other));
+        }
+        applied.events.iter().try_for_each(|event| self.laws.follow(event))?;
+        Ok(applied.outcomes.first().map(|outcome| outcome.revision))
+    }
+
+    /// The failure, with a shortest script that breaks the same law.
+    pub fn report(self, empty: &State, mut failure: String) -> String {
+        let (mut steps, mut position) = (self.steps, 0);
+        while position < steps.len() {
+            let (mut trial, skipped) = (Self::new(empty, self.is_thorough), steps.len() - 1 - position);
+            match steps[..skipped].iter().chain(&steps[skipped + 1..]).try_for_each(|step| trial.step(step)) {
+                Err(found) if found.lines().next() == failure.lines().next() && trial.steps.len() < steps.len() => {
+                    (steps, failure) = (trial.steps, found);
+                }
+                _ => position += 1,
+            }
+        }
+        let resources = RESOURCES.map(|name| format!("(resource {name} unit=unit decimals=0 kind=capacity)\n")).concat();
+        let script = format!("(upgrade 14 new)\n(scope acme)\n{resources}itemize\n{}\n---\n", steps.join("\n"));
+        format!("{failure}\n{}", goldenscript::generate(&mut Script::default(), &script).unwrap_or(script))
+    }
+}
