@@ -11,7 +11,7 @@
 //! 2. The quotas of as many children of one scope, each of which must fit what its siblings leave
 //!    of their parent.
 //! 3. Periods, rates and bookings: see `over_time`. Prices by label and credits: see `prices`.
-//! 4. Rules and alerts: see `automation`.
+//! 4. Rules and alerts: see `automation`. Waiters and guarantees: see `queue`.
 //! 5. Memory, each part in a process of its own: what a state takes that is loaded from rows, as
 //!    after a restart.
 
@@ -19,6 +19,7 @@ mod automation;
 mod memory;
 mod over_time;
 mod prices;
+mod queue;
 mod tree;
 
 use std::time::Duration;
@@ -46,6 +47,9 @@ fn main() {
     }
     if arguments.iter().any(|argument| argument == "prices") {
         return prices::measure(quick);
+    }
+    if arguments.iter().any(|argument| argument == "queue") {
+        return queue::measure(quick);
     }
     let holds = if quick { 2_000 } else { 200_000 };
     let (small, large, rounds) = if quick { (100, 1_000, 1) } else { (1_000, 1_000_000, 7) };
@@ -89,6 +93,9 @@ fn main() {
 
     println!("automation");
     automation::measure(quick);
+
+    println!("the queue");
+    queue::measure(quick);
 
     println!("memory");
     let things = 1_000_000;

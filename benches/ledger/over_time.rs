@@ -15,8 +15,8 @@ use crate::tree::processor_time;
 
 const MIDNIGHT_MS: u64 = 1_767_225_600_000;
 const HOUR_MS: u64 = 3_600_000;
-const ENTRY: usize = 1_000;
-const TEAMS: usize = 10;
+pub const ENTRY: usize = 1_000;
+pub const TEAMS: usize = 10;
 pub const CALLS: &str = "api_calls";
 pub const GPUS: &str = "concurrent_gpus";
 
