@@ -60,7 +60,7 @@ kinds! {
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared;
+        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -79,7 +79,7 @@ kinds! {
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
         BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
-        Queue QueueScanned;
+        Queue QueueScanned BookingExtended;
     QueueChange: Queued Earmarked Dequeued Preempted Overdue;
     Earmark: Claim DependentClaim Head;
     WaitEnd: Cancelled TimedOut Rejected;
@@ -88,7 +88,7 @@ kinds! {
     AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
         AlertFired AlertResolved AlertChecked ChannelAdvanced;
     Source: Rule Clamped Blocked Manual;
-    AlertKind: Utilization Budget Grace Denials Forecast Anomaly Balance;
+    AlertKind: Utilization Budget Grace Denials Forecast Anomaly Balance Overdue;
     BookingEnd: Elapsed Lapsed Cancelled;
     ClockKind: Grace Burst;
     Planned: Change Override;

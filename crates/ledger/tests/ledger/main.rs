@@ -54,7 +54,7 @@
 //! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]; void PATH RESOURCE NAME
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
 //!   [repeat=daily|weekly count=N [tz=ZONE]]
-//! cancel_booking BOOKING
+//! cancel_booking BOOKING; extend_booking BOOKING end_in=DURATION
 //! init_auth NAME [keep_open]
 //! api_key NAME ROLE SCOPE [token=TEXT] [expires_in=DURATION]   the token is NAME unless given; "/" is the top
 //! rotate_key NAME token=TEXT [expires_in=DURATION]
@@ -127,6 +127,7 @@ mod parse_automation;
 mod parse_time;
 mod planning;
 mod pool;
+mod pool_planning;
 mod precedence;
 mod print;
 #[path = "../requests/mod.rs"]
@@ -242,6 +243,11 @@ scripts! {
     a_priced_capacity_costs_per_hour: "cost_per_hour",
     a_booking_is_accepted_only_if_it_always_fits: "bookings",
     a_hold_draws_on_a_booking: "booking_draws",
+    a_booking_is_extended_with_its_holds_or_not_at_all: "booking_extension",
+    a_booking_names_the_holds_that_it_may_keep_from_renewing: "booking_notes",
+    an_overdue_victim_alerts: "alert_overdue",
+    rules_autoscaling_and_pruning_respect_guarantees_and_waiters: "pool_automation",
+    a_waiter_is_the_payer_of_its_grant: "queue_payer",
     a_limit_stays_above_what_is_booked: "booking_limits",
     a_scope_moves_only_where_bookings_allow: "booking_moves",
     a_first_time_to_live_is_checked_like_a_longer_one: "renew_unending",

@@ -69,6 +69,10 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "price" => parse_time::price(arguments, now),
         "credit" | "void" => parse_time::credit(name, arguments, now),
         "book" => parse_time::booking(arguments, now),
+        "extend_booking" => {
+            let end = arguments.time_in("end_in", now)?.unwrap_or(0);
+            Ok(command::ExtendBooking::new(arguments.word(0)?.parse()?, end).map(Command::ExtendBooking))
+        }
         "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
             arguments.check_keys(&[

@@ -84,6 +84,7 @@ fn alert(arguments: &Arguments) -> Result<Alert> {
             "denials" => AlertKind::Denials,
             "forecast" => AlertKind::Forecast,
             "balance" => AlertKind::Balance,
+            "overdue" => AlertKind::Overdue,
             "anomaly" => AlertKind::Anomaly,
             other => return Err(format!("no alert on {other:?}").into()),
         },

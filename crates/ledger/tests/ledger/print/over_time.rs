@@ -106,6 +106,9 @@ pub fn body(state: &State, body: &Body) -> Option<String> {
             lapse_after_ms.map_or(String::new(), |ms| format!("; lapses after {}", duration_text(ms))),
             if purpose.is_empty() { String::new() } else { format!("; for {purpose}") },
         ),
+        Body::BookingExtended { id, window, previous_end, .. } => {
+            format!("booking {id} extended from {} to {}", time(*previous_end), time(window.end))
+        }
         Body::BookingEnded { id, cause, windows_left, .. } => {
             format!("booking {id}: {cause:?}, windows left: {windows_left}")
         }
