@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
+use super::explain::{coming_limits, returns};
 use super::joint::Step;
 use super::shared::overrun;
 use super::{Context, Rejection, State};
@@ -10,17 +11,43 @@ use crate::booking::Booking;
 use crate::booking::timeline::{Jump, Place};
 use crate::event::Overrun;
 use crate::hold::HoldLine;
+use crate::quota::Planned;
 use crate::rejection::Rule;
 use crate::sharing::Waiter;
 use crate::sharing::load::{Demand, Loads, View};
-use crate::{Hold, LogTime};
+use crate::{Amount, Hold, LogTime, Quota, Revision};
 
 /// Holds beyond so many deadlines count as lasting.
 const MAX_EXPIRIES: usize = 16_384;
 
 /// The bound on the firm load of a place with guarantees below it.
 pub(super) fn ceiling(state: &State, place: Place) -> Option<i128> {
-    state.quota_at(place)?.assured().filter(|_| state.load_at(place, View::Promised) > 0)
+    let quota = state.quota_at(place).filter(|_| state.load_at(place, View::Promised) > 0)?;
+    lowest_ceiling(state, place, quota, None)
+}
+
+/// From now on, through scheduled changes, overrides and the ends of loans other than `returned`.
+pub(super) fn lowest_ceiling(
+    state: &State,
+    place: Place,
+    quota: &Quota,
+    returned: Option<Revision>,
+) -> Option<i128> {
+    let loans = returns(state, place.0, place.1).filter(|(id, back)| Some(*id) != returned && back.1 < 0);
+    let mut loans = loans.map(|(_, back)| back).peekable();
+    if quota.schedule().is_empty() && loans.peek().is_none() {
+        return quota.assured();
+    }
+    let limits =
+        coming_limits(state, state.time(), quota, Amount::zero(state.resource(place.1).decimals), loans);
+    // A change may also bring a soft limit, or lie under a raising override.
+    let lasting = quota.schedule().iter().scan(Quota::new(quota.policy.clone()), |later, item| {
+        if let Planned::Change { policy, fields } = &item.plan {
+            later.policy = later.policy.changed(policy, fields.as_deref());
+        }
+        Some(later.assured())
+    });
+    limits.into_iter().map(|(_, limit)| limit).chain(lasting).chain([quota.assured()]).flatten().min()
 }
 
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overrun> {
@@ -31,14 +58,15 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<
     }
     let is_booked =
         |line: &HoldLine| state.timelines.contains_key(&(state.root_of(line.scope), line.resource));
-    let mut jumps: Vec<Jump> = demand.iter().map(|(place, units)| (*place, cx.now, *units)).collect();
-    if step.after.iter().any(is_booked) {
-        jumps = span(cx, step.after, step.expires_at, step.booking).collect();
-        let before =
-            step.before.into_iter().flat_map(|hold| span(cx, &hold.lines, hold.expires_at, step.booking));
-        jumps.extend(before.map(|(place, time, units)| (place, time, -units)));
+    // Without bookings the firm load only falls.
+    if !step.after.iter().any(is_booked) {
+        return overruns(cx, &loads.clone().with(demand, 1), &loads, demand);
     }
-    intrusions(cx, &loads, jumps, step.before)
+    let before =
+        step.before.into_iter().flat_map(|hold| span(cx, &hold.lines, hold.expires_at, step.booking));
+    let jumps = span(cx, step.after, step.expires_at, step.booking)
+        .chain(before.map(|(place, time, units)| (place, time, -units)));
+    intrusions(cx, &loads, jumps.collect(), step.before)
 }
 
 pub(super) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
@@ -109,7 +137,8 @@ fn expiries<'a>(cx: Context<'_>, jumps: impl Iterator<Item = &'a Jump>, except: 
 
 /// The highest firm load of a place from now on.
 pub(super) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 {
-    let mut jumps = bookings(cx, place, LogTime::MAX);
+    // A move may bring bookings from anywhere in the tree.
+    let mut jumps = bookings(cx, (cx.state.root_of(place.0), place.1), LogTime::MAX);
     jumps.extend(expiries(cx, jumps.iter(), None));
     jumps.sort_by_key(|&(_, time, units)| (time, units));
     jumps.into_iter().fold(loads.at(place), |peak, (line, _, units)| {
@@ -132,14 +161,14 @@ fn intrusions(cx: Context<'_>, loads: &Loads<'_>, mut own: Vec<Jump>, hold: Opti
         tops.into_iter().flat_map(|top| bookings(cx, top, until.unwrap_or(LogTime::MAX))).collect();
     others.extend(hold.into_iter().flat_map(|hold| expiry(cx, hold)));
     // Most requests fit without the search for expiries.
-    if first_intrusions(state, loads, &own, &others).is_empty() {
+    if first_intrusions(cx, loads, &own, &others).is_empty() {
         return Vec::new();
     }
     others.extend(expiries(cx, own.iter().chain(&others), hold));
-    first_intrusions(state, loads, &own, &others)
+    first_intrusions(cx, loads, &own, &others)
 }
 
-fn first_intrusions(state: &State, loads: &Loads<'_>, own: &[Jump], others: &[Jump]) -> Vec<Overrun> {
+fn first_intrusions(cx: Context<'_>, loads: &Loads<'_>, own: &[Jump], others: &[Jump]) -> Vec<Overrun> {
     let mut jumps: Vec<_> =
         own.iter().map(|jump| (jump, true)).chain(others.iter().map(|jump| (jump, false))).collect();
     jumps.sort_by_key(|(jump, _)| jump.1);
@@ -150,19 +179,25 @@ fn first_intrusions(state: &State, loads: &Loads<'_>, own: &[Jump], others: &[Ju
             if is_own { *lines.entry(place).or_default() += units } else { without.add(place, units) }
         }
         let demand: Demand = lines.iter().map(|(place, units)| (*place, *units)).collect();
-        let found = state.spread(&demand).into_iter().filter_map(|(place, asked)| {
-            let bound = ceiling(state, place)?;
-            let shortfall = with.at(place) - bound.max(without.at(place));
-            (shortfall > 0).then(|| {
-                let alone = Loads::new(state, View::Promised).with(&demand, 1);
-                let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
-                overrun(state, place, Rule::Guaranteed, asked.max(shortfall), shortfall, can_fit)
-            })
-        });
-        let found: Vec<_> = found.collect();
+        let found = overruns(cx, &with, &without, &demand);
         if !found.is_empty() {
             return found;
         }
     }
     Vec::new()
+}
+
+/// The places at which a demand raises the firm load beyond its bound.
+fn overruns(cx: Context<'_>, with: &Loads<'_>, without: &Loads<'_>, demand: &Demand) -> Vec<Overrun> {
+    let state = cx.state;
+    let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
+        let bound = ceiling(state, place)?;
+        let shortfall = with.at(place) - bound.max(without.at(place));
+        (shortfall > 0).then(|| {
+            let alone = Loads::new(state, View::Promised).with(demand, 1);
+            let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
+            overrun(state, place, Rule::Guaranteed, asked.max(shortfall), shortfall, can_fit)
+        })
+    });
+    found.collect()
 }

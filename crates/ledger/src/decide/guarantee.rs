@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use super::explain::{coming_limits, returns};
 use super::{Context, Rejection, State, booked, firm, precondition_failed};
 use crate::booking::timeline::Place;
 use crate::quota::Planned;
@@ -137,10 +136,7 @@ impl<'a> Scenario<'a> {
             Body::ScopeMoved { scope, to, .. } => {
                 let (mut scenario, parent) = (Self::present(cx), state.scope_at(&to.parent()?)?.id);
                 for (_, resource) in state.pool.resources_at(state.root_of(*scope)) {
-                    for loads in &mut scenario.loads {
-                        loads.attach((*scope, resource), state.scope(*scope).parent, -1);
-                        loads.attach((*scope, resource), Some(parent), 1);
-                    }
+                    scenario.loads.iter_mut().for_each(|loads| loads.set_parent((*scope, resource), parent));
                     scenario.changed.push((parent, resource));
                 }
                 Some(scenario)
@@ -163,21 +159,14 @@ impl<'a> Scenario<'a> {
     }
 
     fn balance(&self, place: Place) -> Balance {
-        let Context { state, now, .. } = self.cx;
+        let state = self.cx.state;
         let quota = self
             .quota
             .as_ref()
             .filter(|(at, _)| *at == place)
             .map(|(_, quota)| quota)
             .or_else(|| state.quota_at(place));
-        let ceiling = quota.and_then(|quota| {
-            let loans = returns(state, place.0, place.1)
-                .filter(|(id, back)| Some(*id) != self.returned && back.1 < 0)
-                .map(|(_, back)| back);
-            let coming =
-                coming_limits(state, now, quota, Amount::zero(state.resource(place.1).decimals), loans);
-            coming.into_iter().filter_map(|(_, limit)| limit).chain(quota.assured()).min()
-        });
+        let ceiling = quota.and_then(|quota| firm::lowest_ceiling(state, place, quota, self.returned));
         let guarantee = quota
             .and_then(|quota| quota.policy.sharing().guarantee)
             .map(Amount::units)

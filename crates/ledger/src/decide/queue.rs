@@ -1,7 +1,7 @@
 //! Taking a place in the queue, and leaving it.
 
 use super::reserve::{Request, held_lines, reserve_from};
-use super::{Context, Decided, Decision, Rejection, State, precondition_failed};
+use super::{Context, Decided, Decision, Rejection, State, precondition_failed, shared};
 use crate::command::{Line, Mode, Reserve, ReserveShared};
 use crate::event::EventLine;
 use crate::hold::{HoldLine, Origin};
@@ -35,7 +35,12 @@ pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
         rejection => matches!(rejection, Rejection::Locked(_)),
     };
     let Some(wait_ms) = wait_ms.filter(|_| can_fit) else { return Err(rejection) };
-    let lines = held_lines(cx.state, reserve)?.ok_or(rejection)?;
+    // A lock is told before any ceiling.
+    let is_possible = |lines: &Vec<EventLine>| {
+        !matches!(rejection, Rejection::Locked(_))
+            || shared::fits_empty_pool(cx, &cx.state.demand(&crate::evolve::hold_lines(lines)))
+    };
+    let lines = held_lines(cx.state, reserve)?.filter(is_possible).ok_or(rejection)?;
     let tags = reserve.tags.clone();
     let origin = Origin::of(cx.actor.clone(), tags.as_deref());
     let terms = WaitTerms {

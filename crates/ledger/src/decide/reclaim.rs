@@ -21,7 +21,8 @@ const MAX_BORROWERS: usize = 4096;
 pub(crate) struct Claim {
     /// With the ends of their notices.
     pub(crate) victims: Vec<(HoldId, LogTime)>,
-    pub(crate) earmark: Earmark,
+    /// `None` if the search met its bounds, and the next one must find the rest.
+    pub(crate) earmark: Option<Earmark>,
 }
 
 /// Those of other scopes come first.
@@ -101,13 +102,20 @@ impl<'a> Search<'a> {
         if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings)) {
             return None;
         }
-        let mut next = anchors.map(|anchors| self.borrowers(&anchors, &short)).unwrap_or_default();
+        let mut next = anchors.as_ref().map(|anchors| self.borrowers(anchors, &short)).unwrap_or_default();
+        let has_more_borrowers = self.examined >= MAX_BORROWERS;
         if self.demand.iter().all(|(place, _)| place.0 == self.waiter.home()) {
             next.extend(self.demand.iter().filter_map(|(place, _)| self.candidate(*place, true, None)));
         }
+        // A victim by priority can make another resource of its scope short.
+        let mut deferred = Vec::new();
         while !short.is_empty() {
-            let candidate @ Candidate { is_own, order, place } =
-                next.pop_first().filter(|_| self.victims.len() < MAX_CANDIDATES)?;
+            let is_full = self.victims.len() >= MAX_CANDIDATES;
+            let Some(candidate @ Candidate { is_own, order, place }) = next.pop_first().filter(|_| !is_full)
+            else {
+                return ((is_full || has_more_borrowers) && self.is_rest_borrowed(&anchors?, &short))
+                    .then(|| self.claim(None));
+            };
             self.examined += 1;
             let is_eligible = match is_own {
                 true => order.0 < self.waiter.terms.scheduling.priority,
@@ -117,9 +125,10 @@ impl<'a> Search<'a> {
             };
             if !is_eligible || !short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
             {
+                deferred.extend((is_own && is_eligible).then_some(candidate));
                 continue;
             }
-            next.extend(self.candidate(place, is_own, Some(order)));
+            next.extend(deferred.drain(..).chain(self.candidate(place, is_own, Some(order))));
             let hold = state.hold(order.2.0).expect("a candidate is live");
             if self.victims.iter().all(|(_, victim)| victim.id != hold.id) {
                 self.mark(self.victims.len(), (candidate, hold));
@@ -133,15 +142,28 @@ impl<'a> Search<'a> {
                 self.mark(position, spared);
             }
         }
-        let victims = self
-            .victims
-            .iter()
-            .map(|(candidate, hold)| (hold.id, self.notice_end(candidate.place)))
-            .collect();
-        Some(Claim {
-            victims,
-            earmark: if self.is_independent() { Earmark::Claim } else { Earmark::DependentClaim },
-        })
+        let earmark = if self.is_independent() { Earmark::Claim } else { Earmark::DependentClaim };
+        Some(self.claim(Some(earmark)))
+    }
+
+    fn claim(&self, earmark: Option<Earmark>) -> Claim {
+        let victims = self.victims.iter().map(|(candidate, hold)| {
+            let held: Vec<_> = hold.lines.iter().map(|line| line.resource).collect();
+            (hold.id, self.cx.now.saturating_add(self.cx.state.notice_at(candidate.place, &held)))
+        });
+        Claim { victims: victims.collect(), earmark }
+    }
+
+    /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
+    fn is_rest_borrowed(&self, anchors: &[ScopeId], short: &[Place]) -> bool {
+        let state = self.cx.state;
+        self.jumps.is_empty()
+            && self.victims.last().is_some_and(|(candidate, _)| !candidate.is_own)
+            && self.ceilings.iter().filter(|(place, _)| short.contains(place)).all(|&(place, ceiling)| {
+                state.is_shared(place)
+                    && state.load_at(place, View::Firm) <= ceiling
+                    && anchors.iter().all(|anchor| !state.is_within(place.0, *anchor))
+            })
     }
 
     fn mark(&mut self, position: usize, victim: (Candidate, &'a Hold)) {
@@ -186,14 +208,6 @@ impl<'a> Search<'a> {
         state.path_up(scope).map(move |above| (above.id, resource)).take_while(is_foreign)
     }
 
-    /// A borrower can shorten the notice below it, but not lengthen it.
-    fn notice_end(&self, place: Place) -> LogTime {
-        let state = self.cx.state;
-        self.cx.now.saturating_add(
-            state.notice_at(place).min(state.notice_at(self.side(place).last().unwrap_or(place))),
-        )
-    }
-
     fn candidate(&self, place: Place, is_own: bool, after: Option<VictimOrder>) -> Option<Candidate> {
         let from =
             after.map_or(Bound::Included((place, FIRST_VICTIM)), |order| Bound::Excluded((place, order)));
@@ -211,22 +225,19 @@ impl<'a> Search<'a> {
         };
         let is_outside = |place: &Place| anchors.iter().all(|anchor| !state.is_within(place.0, *anchor));
         let mut places: Vec<Place> = own.keys().copied().filter(is_contested).filter(is_outside).collect();
-        let mut visited = 0;
-        while let Some(&place) = places.get(visited) {
+        let mut found = BTreeSet::new();
+        // Depth first, so that a search that meets its bound has reached some holds.
+        while let Some(place) = places.pop().filter(|_| self.examined < MAX_BORROWERS) {
             let children = state
                 .pool
                 .borrowers
                 .range((place, ScopeId(0))..=(place, ScopeId(u32::MAX)))
                 .map(|(_, child)| (*child, place.1));
-            places.extend(
-                children
-                    .filter(|child| !own.contains_key(child))
-                    .take(MAX_BORROWERS.saturating_sub(places.len())),
-            );
-            visited += 1;
+            places.extend(children.filter(|child| !own.contains_key(child)).take(MAX_BORROWERS));
+            found.extend(self.candidate(place, false, None));
+            self.examined += 1;
         }
-        self.examined += visited;
-        places.into_iter().filter_map(|place| self.candidate(place, false, None)).collect()
+        found
     }
 
     /// Whether the waiter fits after its own victims, in whichever order other claims complete.

@@ -99,6 +99,24 @@ fn other_head<'a>(state: &'a State, demand: &Demand, waiter: Option<&Waiter>) ->
         .filter(|head| waiter.is_none_or(|waiter| waiter.id != head.id))
 }
 
+/// The deepest scope whose ceiling a demand would pass.
+fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Option<ScopeId> {
+    let (state, loads) = (cx.state, Loads::new(cx.state, view).with(demand, 1));
+    let short = state.spread(demand).into_keys().filter(|place| {
+        state.enforced_ceiling(*place, cx.now).is_some_and(|ceiling| loads.at(*place) > ceiling)
+    });
+    short.map(|place| place.0).max_by_key(|scope| state.path_up(*scope).count())
+}
+
+/// The scope within which a waiter, as the head, holds others back.
+pub(crate) fn bottleneck(cx: Context<'_>, waiter: &Waiter) -> Option<ScopeId> {
+    deepest_excess(cx, &cx.state.demand(&waiter.lines), View::Claimed)
+}
+
+pub(super) fn fits_empty_pool(cx: Context<'_>, demand: &Demand) -> bool {
+    deepest_excess(cx, demand, View::Kept).is_none()
+}
+
 /// The head keeps only the room that it lacks first, so a team at its own limit leaves no pool idle.
 fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_firm: bool) -> Option<Overrun> {
     let state = cx.state;
@@ -109,11 +127,7 @@ fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_fir
         asked.iter().map(|(place, units)| (*place, *units)).filter(|(place, _)| places.contains_key(place))
     };
     let claimed = Loads::new(state, View::Claimed).with(&wanted, 1);
-    let short = places.keys().filter(|place| {
-        state.enforced_ceiling(**place, cx.now).is_some_and(|ceiling| claimed.at(**place) > ceiling)
-    });
-    let deepest = short.map(|place| place.0).max_by_key(|scope| state.path_up(*scope).count());
-    if deepest.is_some_and(|scope| common().all(|(place, _)| place.0 != scope)) {
+    if bottleneck(cx, head).is_some_and(|scope| common().all(|(place, _)| place.0 != scope)) {
         return None;
     }
     if !head.terms.scheduling.preemptible {
@@ -202,9 +216,14 @@ pub(super) fn overrun(
     Overrun { scope, resource, blocking, reason: OverrunReason::Forced }
 }
 
-pub(crate) fn room(cx: Context<'_>, (scope, resource): Place, preemptible: bool) -> Option<Amount> {
+pub(crate) fn room(
+    cx: Context<'_>,
+    (scope, resource): Place,
+    preemptible: bool,
+    is_visible: &dyn Fn(ScopeId) -> bool,
+) -> Option<Amount> {
     let (state, zero) = (cx.state, Amount::zero(cx.state.resource(resource).decimals));
-    let places = state.path_up(scope).map(|above| (above.id, resource));
+    let places = state.path_up(scope).filter(|above| is_visible(above.id)).map(|above| (above.id, resource));
     let free = places
         .filter_map(|place| Some(state.enforced_ceiling(place, cx.now)? - state.taken_at(place)))
         .min()?;
@@ -220,7 +239,8 @@ pub(crate) fn room(cx: Context<'_>, (scope, resource): Place, preemptible: bool)
                 ..Step::new(vec![(scope, resource, Change::of(0, units))])
             },
         )
-        .is_empty()
+        .iter()
+        .all(|overrun| !is_visible(overrun.scope))
     };
     (state.resource(resource).kind == ResourceKind::Capacity)
         .then(|| zero.clamped(most(free.max(0), 1, fits)))

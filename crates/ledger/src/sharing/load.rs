@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use smallvec::SmallVec;
+
 use super::Sharing;
 use crate::booking::timeline::Place;
 use crate::hold::HoldLine;
@@ -134,11 +136,14 @@ impl State {
         if (old.contribution, old.parent, old.borrows) == (contribution, parent, borrows) {
             return;
         }
+        let is_relisted = (old.parent, old.borrows) != (parent, borrows);
         for (node, sign) in [(old, -1), (new, 1)] {
             let Some(above) = node.parent.map(|parent| (parent, resource)) else { continue };
             let sums = &mut pool.loads.entry(above).or_default().extra;
             sums.iter_mut().zip(node.contribution).for_each(|(sum, units)| *sum += sign * units);
-            super::store::toggle(&mut pool.borrowers, (above, scope), sign > 0 && node.borrows);
+            if is_relisted && node.borrows {
+                super::store::toggle(&mut pool.borrowers, (above, scope), sign > 0);
+            }
             pool.stale_loads.insert(above);
         }
     }
@@ -149,13 +154,16 @@ impl State {
 pub(crate) struct Loads<'a> {
     state: &'a State,
     view: View,
-    changes: BTreeMap<Place, i128>,
+    /// Sorted by place.
+    changes: SmallVec<[(Place, i128); 4]>,
     new_floor: Option<(Place, i128)>,
+    /// A scope with its new parent.
+    moved: Option<(ScopeId, ScopeId)>,
 }
 
 impl<'a> Loads<'a> {
     pub(crate) fn new(state: &'a State, view: View) -> Self {
-        Self { state, view, changes: BTreeMap::new(), new_floor: None }
+        Self { state, view, changes: SmallVec::new(), new_floor: None, moved: None }
     }
 
     pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
@@ -172,7 +180,7 @@ impl<'a> Loads<'a> {
     }
 
     pub(crate) fn change(&self, place: Place) -> i128 {
-        self.changes.get(&place).copied().unwrap_or(0)
+        self.changes.binary_search_by_key(&place, |change| change.0).map_or(0, |found| self.changes[found].1)
     }
 
     fn floor(&self, place: Place) -> i128 {
@@ -182,18 +190,34 @@ impl<'a> Loads<'a> {
     }
 
     pub(crate) fn add(&mut self, (scope, resource): Place, mut units: i128) {
-        for place in self.state.path_up(scope).map(|above| (above.id, resource)) {
+        let (state, moved) = (self.state, self.moved);
+        let parent = |below: &ScopeId| {
+            moved
+                .filter(|moved| moved.0 == *below)
+                .map(|moved| moved.1)
+                .or_else(|| state.find_scope(*below)?.parent)
+        };
+        for place in std::iter::successors(Some(scope), parent).map(|above| (above, resource)) {
             let (before, floor) = (self.at(place), self.floor(place));
-            *self.changes.entry(place).or_default() += units;
+            match self.changes.binary_search_by_key(&place, |change| change.0) {
+                Ok(found) => self.changes[found].1 += units,
+                Err(gap) => self.changes.insert(gap, (place, units)),
+            }
             units = floor.max(before + units) - floor.max(before);
         }
     }
 
     /// Adds the load of a place to a parent, or subtracts it.
-    pub(crate) fn attach(&mut self, place: Place, parent: Option<ScopeId>, sign: i128) {
+    fn attach(&mut self, place: Place, parent: Option<ScopeId>, sign: i128) {
         if let Some(parent) = parent {
             self.add((parent, place.1), sign * self.at(place).max(self.floor(place)));
         }
+    }
+
+    pub(crate) fn set_parent(&mut self, place: Place, parent: ScopeId) {
+        self.attach(place, self.state.scope(place.0).parent, -1);
+        self.moved = Some((place.0, parent));
+        self.attach(place, Some(parent), 1);
     }
 
     pub(crate) fn set_sharing(&mut self, place: Place, sharing: &Sharing<Amount>) {

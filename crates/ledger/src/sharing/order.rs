@@ -88,16 +88,21 @@ impl QueueNode {
         self.listing.entry.as_ref().map_or(I256::ZERO, |entry| entry.rank.0)
     }
 
-    fn list(&mut self, entry: &Entry, is_in: bool) {
-        toggle(&mut self.all, entry.rank, is_in);
-        toggle(&mut self.entitled, entry.rank, is_in && entry.is_entitled);
-        toggle(&mut self.outranking, entry.rank, is_in && entry.is_outranking);
-        for &(resource, units) in &entry.needs {
-            let needs = self.needs.entry(resource).or_default();
-            toggle(needs, (units, entry.rank.2), is_in);
-            if needs.is_empty() {
-                self.needs.remove(&resource);
+    /// Most changes leave the needs of a child as they are.
+    fn replace(&mut self, old: Option<&Entry>, new: Option<&Entry>) {
+        let keeps_needs =
+            old.zip(new).is_some_and(|(old, new)| old.rank.2 == new.rank.2 && old.needs == new.needs);
+        for (entry, is_in) in [(old, false), (new, true)] {
+            let Some(entry) = entry else { continue };
+            toggle(&mut self.all, entry.rank, is_in);
+            toggle(&mut self.entitled, entry.rank, is_in && entry.is_entitled);
+            toggle(&mut self.outranking, entry.rank, is_in && entry.is_outranking);
+            for &(resource, units) in entry.needs.iter().filter(|_| !keeps_needs) {
+                toggle(self.needs.entry(resource).or_default(), (units, entry.rank.2), is_in);
             }
+        }
+        if !keeps_needs {
+            self.needs.retain(|_, needs| !needs.is_empty());
         }
     }
 }
@@ -128,27 +133,29 @@ impl State {
             return;
         }
         let demand = self.demand(&waiter.lines);
-        let needs: Units = demand
+        let mut needs: Units = demand
             .iter()
             .filter(|(place, _)| place.0 == home)
             .map(|(place, units)| (place.1, *units))
             .collect();
         // The guarantees of lines at other scopes are not indexed.
         let is_entitled = needs.len() < demand.len();
+        // Their resources count for the share all the same, or a first line of something else would dodge it.
+        for ((_, resource), _) in demand {
+            needs.extend(needs.iter().all(|need| need.0 != resource).then_some((resource, 0)));
+        }
+        let turn = |id| (Reverse(shape.priority), id);
+        let entry = |id| Entry {
+            rank: (I256::ZERO, turn(id), Item::Waiter(id)),
+            is_entitled,
+            is_outranking: false,
+            needs: needs.clone(),
+        };
         let node = self.pool.queues.entry(home).or_default();
+        node.replace(old.map(entry).as_ref(), new.map(entry).as_ref());
         for (first, is_in) in [(old, false), (new, true)] {
             let Some(id) = first else { continue };
-            let turn = (Reverse(shape.priority), id);
-            node.list(
-                &Entry {
-                    rank: (I256::ZERO, turn, Item::Waiter(id)),
-                    is_entitled,
-                    is_outranking: false,
-                    needs: needs.clone(),
-                },
-                is_in,
-            );
-            toggle(&mut node.own, turn, is_in);
+            toggle(&mut node.own, turn(id), is_in);
             toggle(&mut self.pool.scanned, (root, id), is_in);
         }
     }
@@ -219,11 +226,13 @@ impl State {
         if old == new {
             return;
         }
-        for (listing, sign) in [(old, -1), (new, 1)] {
-            let Some(parent) = listing.parent else { continue };
+        let absent = Listing::default();
+        for parent in [old.parent, parent.filter(|_| parent != old.parent)].into_iter().flatten() {
+            let [old, new] =
+                [&old, &new].map(|listing| if listing.parent == Some(parent) { listing } else { &absent });
             let above = pool.queues.entry(parent).or_default();
-            above.depth += sign * listing.depth;
-            listing.entry.iter().for_each(|entry| above.list(entry, sign > 0));
+            above.depth += new.depth - old.depth;
+            above.replace(old.entry.as_ref(), new.entry.as_ref());
             pool.stale_queues.insert(parent);
         }
     }

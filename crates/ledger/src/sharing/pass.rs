@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::order::{Item, QueueNode};
+use crate::decide::{Context, shared};
 use crate::{HoldId, LogTime, ScopeId, State};
 
 /// The blocked waiters and subtrees that one stage examines.
@@ -19,7 +20,7 @@ pub(super) enum Stage {
     Head,
     /// Preempts by priority, and grants nothing.
     Outranking,
-    /// Finds the head, and grants nothing.
+    /// Grants in order, up to the first waiter that may become the head.
     Ageing,
     Backfill,
 }
@@ -39,8 +40,9 @@ struct Visits {
 pub(super) struct Pass([Visits; STAGES.len()]);
 
 impl Pass {
-    pub(super) fn next(&mut self, state: &State, root: ScopeId, now: LogTime) -> Option<(Stage, HoldId)> {
-        let head = state.pool.heads.get(&root).copied();
+    pub(super) fn next(&mut self, cx: Context<'_>, root: ScopeId) -> Option<(Stage, HoldId)> {
+        let Context { state, now, .. } = cx;
+        let head = state.pool.head(root);
         STAGES.into_iter().zip(&mut self.0).filter(|(_, visits)| visits.cost < LOOKAHEAD).find_map(
             |(stage, visits)| {
                 let is_new = |id: &HoldId| !visits.blocked.contains(&Item::Waiter(*id));
@@ -53,8 +55,14 @@ impl Pass {
                             .take_while(|waiter| state.is_ready(waiter) || early.next().is_some());
                         tried.map(|waiter| waiter.id).find(is_new)
                     }
-                    Head => head.filter(is_new),
-                    Ageing if head.is_some() => None,
+                    Head => head.map(|head| head.id).filter(is_new),
+                    Ageing
+                        if head.is_some_and(|head| {
+                            shared::bottleneck(cx, head).is_none_or(|scope| scope == root)
+                        }) =>
+                    {
+                        None
+                    }
                     _ => Walk { state, now, stage, visits }.first(Item::Child(root), false),
                 };
                 Some((stage, id?))
@@ -66,13 +74,6 @@ impl Pass {
         let visits = &mut self.0[stage as usize];
         visits.blocked.insert(Item::Waiter(id));
         visits.cost += cost;
-    }
-
-    /// After grants, a waiter that fitted may have to preempt or to earmark.
-    pub(super) fn reconsider(&mut self) {
-        for stage in [Outranking, Ageing] {
-            self.0[stage as usize] = Visits::default();
-        }
     }
 
     pub(super) fn is_complete(&self) -> bool {

@@ -4,7 +4,7 @@ use rust_decimal::Decimal;
 
 use crate::booking::timeline::Place;
 use crate::quota::MAX_DURATION_MS;
-use crate::{Amount, Malformed, Policy, Quota, State};
+use crate::{Amount, Malformed, Policy, Quota, ResourceId, ScopeId, State};
 
 pub const DEFAULT_NOTICE_MS: u64 = 120_000;
 
@@ -116,9 +116,21 @@ impl State {
         self.sharing_at(place).guarantee.map(Amount::units).or_else(topmost).unwrap_or(0)
     }
 
-    pub(crate) fn notice_at(&self, (scope, resource): Place) -> u64 {
+    /// Each scope within a pool of a resource that the victim holds bounds the notices below it. Otherwise a team could
+    /// preempt its own hold with an endless notice, and nobody could reclaim it.
+    pub(crate) fn notice_at(&self, (scope, resource): Place, held: &[ResourceId]) -> u64 {
+        let inherited = |scope: ScopeId| {
+            self.path_up(scope)
+                .find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
+                .unwrap_or(DEFAULT_NOTICE_MS)
+        };
+        let is_in_pool =
+            |scope: &ScopeId| held.iter().any(|resource| self.limit_above((*scope, *resource)).is_some());
         self.path_up(scope)
-            .find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
-            .unwrap_or(DEFAULT_NOTICE_MS)
+            .skip(1)
+            .map(|above| above.id)
+            .filter(is_in_pool)
+            .map(inherited)
+            .fold(inherited(scope), u64::min)
     }
 }

@@ -148,11 +148,12 @@ impl<'a> Run<'a> {
     fn pass(&mut self, root: ScopeId) -> Option<Pass> {
         let (mut pass, mut has_granted, mut may_stop) = (Pass::default(), false, true);
         while *self.budget > 0 || !may_stop {
-            let Some((stage, id)) = pass.next(self.state, root, self.now) else {
+            let Some((stage, id)) = pass.next(self.context(), root) else {
                 if !std::mem::take(&mut has_granted) {
                     return Some(pass);
                 }
-                pass.reconsider();
+                // After grants, a waiter that was passed over may have to preempt or to earmark.
+                pass = Pass::default();
                 continue;
             };
             let examined = self.examine(id, stage);
@@ -199,7 +200,6 @@ impl<'a> Run<'a> {
                 self.change(id, QueueChange::Dequeued(WaitEnd::TimedOut));
             }
             Ok(_) if stage == Stage::Outranking => return Examined::Blocked(1),
-            Ok(_) if stage == Stage::Ageing => return Examined::Blocked(LOOKAHEAD),
             Ok(decision) => self.record(decision),
             Err(Rejection::Denied(blocking)) => return self.denied(&waiter, stage, &blocking),
             Err(Rejection::Locked(_)) => return self.drop_earmark(&waiter),
@@ -233,7 +233,9 @@ impl<'a> Run<'a> {
         for &(victim, until) in &claim.victims {
             self.change(victim, QueueChange::Preempted { claimant: waiter.id, until });
         }
-        self.change(waiter.id, QueueChange::Earmarked(Some(claim.earmark)));
+        if claim.earmark.is_some() {
+            self.change(waiter.id, QueueChange::Earmarked(claim.earmark));
+        }
         let now = self.now;
         claim
             .victims
@@ -248,13 +250,29 @@ impl<'a> Run<'a> {
         if blocking.iter().any(|blocking| blocking.shortfall >= blocking.requested) {
             return Examined::Blocked(1);
         }
+        let head = self.state.pool.head(self.state.root_of(waiter.home()));
+        if head.is_some_and(|head| {
+            blocking.iter().all(|blocking| blocking.rule == Rule::Earmarked) || !self.yields(head, waiter)
+        }) {
+            return Examined::Blocked(1);
+        }
+        let head = head.map(|head| head.id);
         let aged_at = waiter.queued_at.saturating_add(self.state.settings().get(Setting::BackfillWindow));
         if aged_at > self.now {
             self.retry_by(Some(aged_at));
             return Examined::Blocked(LOOKAHEAD);
         }
+        head.into_iter().for_each(|head| self.change(head, QueueChange::Earmarked(None)));
         self.change(waiter.id, QueueChange::Earmarked(Some(Earmark::Head)));
         Examined::Changed
+    }
+
+    /// A head that its own team's limit blocks must not leave the waiters for the pool above without one.
+    fn yields(&self, head: &Waiter, waiter: &Waiter) -> bool {
+        let depth = |waiter| {
+            shared::bottleneck(self.context(), waiter).map_or(1, |scope| self.state.path_up(scope).count())
+        };
+        depth(waiter) < depth(head)
     }
 
     fn drop_earmark(&mut self, waiter: &Waiter) -> Examined {

@@ -401,9 +401,18 @@ impl State {
     /// Notes the trees in which an event may let a waiter proceed.
     fn wake(&mut self, event: &Event) {
         let scope = match event.body.plain() {
-            Body::Reserved(_) | Body::Accrued { .. } | Body::DenialsCounted { .. } => return,
+            // A new hold can make its scope a borrower, or move the bottleneck of the head.
+            Body::Reserved(reserved) => reserved
+                .lines
+                .iter()
+                .find(|line| self.is_pooled((line.scope, line.resource)))
+                .map(|line| line.scope),
+            Body::Accrued { .. } | Body::DenialsCounted { .. } => return,
             Body::Consumed(spend) if spend.hold.is_none() => return,
-            Body::PriceSet { .. } | Body::PriceListed(_) | Body::ClusterSettingsUpdated { .. } => {
+            Body::PriceSet { .. }
+            | Body::PriceListed(_)
+            | Body::ClusterSettingsUpdated { .. }
+            | Body::AccessChanged(_) => {
                 let roots = self.pool.awaited.keys().map(|place| self.root_of(place.0));
                 return self.pool.woken.extend(roots.collect::<Vec<_>>());
             }

@@ -123,7 +123,7 @@ impl State {
             preemptible: amount(self.load_at(place, View::Preemptible)),
             earmarked: amount(self.load_at(place, View::Earmarked)),
             share_per_mille: per_mille.try_into().unwrap_or(u64::MAX),
-            notice_ms: self.notice_at(place),
+            notice_ms: self.notice_at(place, &[resource]),
         })
     }
 
@@ -135,11 +135,24 @@ impl State {
         preemptible: bool,
         now: LogTime,
     ) -> Option<Amount> {
+        self.visible_pool_room(scope, resource, preemptible, now, &|_| true)
+    }
+
+    /// As [`Self::pool_room`], by the ceilings of the visible scopes alone.
+    pub fn visible_pool_room(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        preemptible: bool,
+        now: LogTime,
+        is_visible: &dyn Fn(ScopeId) -> bool,
+    ) -> Option<Amount> {
         let place = Some((scope, resource)).filter(|place| self.is_pooled(*place))?;
         shared::room(
             Context { state: self, now, actor: &Arc::default(), places_later: false, force: false },
             place,
             preemptible,
+            is_visible,
         )
     }
 }
