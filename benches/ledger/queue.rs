@@ -16,13 +16,17 @@ pub fn measure(quick: bool) {
         let kind = if is_shared { "with guarantees" } else { "without guarantees" };
         let [mut few, mut many] = [waiters, 10 * waiters].map(|count| Pool::new(users, count, is_shared));
         let time = median_ratio(10 * pairs, || (many.release(), few.release()));
-        println!("a release beside {} waiters against {waiters}, {kind}: {time:.2} of the time", 10 * waiters);
+        println!(
+            "a release beside {} waiters against {waiters}, {kind}: {time:.2} of the time",
+            10 * waiters
+        );
         let speed = median_ratio(pairs, || (plain.entry(reserve), few.drain()));
         println!("draining a queue {kind} against plain reserves: {speed:.2} of the speed");
     }
 
     let [mut alone, mut beside] = [users; 2].map(ledger);
-    let scope = |path: &str| Message::CreateScope(v1::CreateScopeRequest { path: path.into(), ..Default::default() });
+    let scope =
+        |path: &str| Message::CreateScope(v1::CreateScopeRequest { path: path.into(), ..Default::default() });
     beside.apply([scope("pool"), scope("pool/a"), quota("pool", 1, None), quota("pool/a", 1, Some(1))]);
     beside.apply((0..waiters).map(|_| waiting("pool/a".into(), true)));
     let speed = median_ratio(3 * pairs, || (alone.entry(reserve), beside.entry(reserve)));
@@ -41,7 +45,12 @@ fn quota(scope: &str, limit: usize, guarantee: Option<usize>) -> Message {
         guarantee: guarantee.map(|amount| amount.to_string()).unwrap_or_default(),
         ..Default::default()
     };
-    Message::SetQuota(Box::new(v1::SetQuotaRequest { scope: scope.into(), resource: GPUS.into(), policy: Some(policy), ..Default::default() }))
+    Message::SetQuota(Box::new(v1::SetQuotaRequest {
+        scope: scope.into(),
+        resource: GPUS.into(),
+        policy: Some(policy),
+        ..Default::default()
+    }))
 }
 
 fn waiting(scope: String, preemptible: bool) -> Message {
@@ -62,8 +71,15 @@ impl Pool {
     fn new(users: usize, waiters: usize, is_shared: bool) -> Self {
         let (mut ledger, large) = (ledger(users), 1_000_000_000);
         let child_policy = v1::ChildPolicy::Unchecked.into();
-        ledger.apply([Message::UpdateScope(v1::UpdateScopeRequest { path: "org".into(), child_policy, ..Default::default() })]);
-        ledger.apply((0..TEAMS).map(|team| quota(&format!("org/t{team}"), large, is_shared.then_some(ENTRY / TEAMS / 2))));
+        ledger.apply([Message::UpdateScope(v1::UpdateScopeRequest {
+            path: "org".into(),
+            child_policy,
+            ..Default::default()
+        })]);
+        ledger.apply(
+            (0..TEAMS)
+                .map(|team| quota(&format!("org/t{team}"), large, is_shared.then_some(ENTRY / TEAMS / 2))),
+        );
         ledger.apply([quota("org", ENTRY, None)]);
         let mut pool = Self { ledger, users, is_shared, limit: ENTRY, arrivals: 0 };
         pool.enqueue(ENTRY + waiters);

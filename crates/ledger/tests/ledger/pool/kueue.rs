@@ -31,7 +31,8 @@ fn tree(scopes: &Value) -> Ledger {
 }
 
 fn reserve(ledger: &mut Ledger, path: &str, amounts: &Value, terms: &str) -> u64 {
-    let lines: Vec<_> = entries(amounts).map(|(resource, amount)| format!("{path}@{resource}={amount}")).collect();
+    let lines: Vec<_> =
+        entries(amounts).map(|(resource, amount)| format!("{path}@{resource}={amount}")).collect();
     ledger.grant(&format!("reserve {} preemptible {terms}", lines.join(" ")))
 }
 
@@ -90,7 +91,8 @@ fn the_shares_are_those_of_kueue() {
         add_usage(&mut ledger, &case);
         let state = &ledger.state;
         for (path, expected) in entries(&case["expected_share_per_mille"]) {
-            let shares = RESOURCES.map(|name| state.pool_share(scope_id(state, path), resource_id(state, name)).unwrap());
+            let shares = RESOURCES
+                .map(|name| state.pool_share(scope_id(state, path), resource_id(state, name)).unwrap());
             assert_eq!(shares.iter().map(|share| share.share_per_mille).max(), expected.as_u64());
         }
     }

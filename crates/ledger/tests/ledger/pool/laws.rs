@@ -59,7 +59,9 @@ impl Laws {
             Body::Reserved(reserved) if !reserved.forced => self.check_grant(event, reserved)?,
             Body::Resized { .. } => self.check_growth(event)?,
             Body::Queue(queue) => self.check_change(queue, event.time)?,
-            Body::ScopeMoved { scope, .. } => self.count("a move of waiters", self.state.queue_depth(*scope) > 0),
+            Body::ScopeMoved { scope, .. } => {
+                self.count("a move of waiters", self.state.queue_depth(*scope) > 0)
+            }
             _ => {}
         }
         self.state.evolve(event);
@@ -67,11 +69,20 @@ impl Laws {
     }
 
     fn check_growth(&self, event: &Event) -> Checked {
-        for touched in event.touched.iter().filter(|touched| touched.held_change + touched.used_change > 0.into()) {
-            let quota = self.state.scope(touched.scope).quota(touched.resource).filter(|quota| quota.is_enforced());
-            let ceiling = quota.and_then(|quota| quota.ceiling(event.time)).filter(|_| self.resources.contains(&touched.resource));
+        for touched in
+            event.touched.iter().filter(|touched| touched.held_change + touched.used_change > 0.into())
+        {
+            let quota =
+                self.state.scope(touched.scope).quota(touched.resource).filter(|quota| quota.is_enforced());
+            let ceiling = quota
+                .and_then(|quota| quota.ceiling(event.time))
+                .filter(|_| self.resources.contains(&touched.resource));
             let taken = touched.used.units() + touched.held.units();
-            ensure!(ceiling.is_none_or(|ceiling| taken <= ceiling.amount.units()), "no grant passes a ceiling", touched);
+            ensure!(
+                ceiling.is_none_or(|ceiling| taken <= ceiling.amount.units()),
+                "no grant passes a ceiling",
+                touched
+            );
         }
         Ok(())
     }
@@ -84,16 +95,28 @@ impl Laws {
         }
         let (model, state) = (self.model(event.time), &self.state);
         let scheduled = event.body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
-        let lines = reserved.lines.iter().filter_map(|line| Some((model.place(line.scope, line.resource)?, line.held.units() + line.used.units())));
-        let job = Job { lines: lines.collect(), is_firm: scheduled.is_none_or(|it| !it.scheduling.preemptible), ..Job::default() };
+        let lines = reserved.lines.iter().filter_map(|line| {
+            Some((model.place(line.scope, line.resource)?, line.held.units() + line.used.units()))
+        });
+        let job = Job {
+            lines: lines.collect(),
+            is_firm: scheduled.is_none_or(|it| !it.scheduling.preemptible),
+            ..Job::default()
+        };
         ensure!(model.admits(&job), "the model admits each grant", reserved.hold);
-        let Some(granted) = state.waiter(reserved.hold).filter(|waiter| waiter.earmark.is_none()) else { return Ok(()) };
+        let Some(granted) = state.waiter(reserved.hold).filter(|waiter| waiter.earmark.is_none()) else {
+            return Ok(());
+        };
         let turn = |id| (model.anchors(model.waiter(id)).is_none(), Reverse(model.waiter(id).priority), id);
         let own = turn(granted.id);
         for other in state.waiters_from(0) {
             let turn = turn(other.id);
             let is_ahead = turn < own && (turn.0 != own.0 || other.lines[0].scope == granted.lines[0].scope);
-            ensure!(!is_ahead || state.obstacle(other, event.time).is_some(), "no waiter that fits is overtaken", (other.id, granted.id));
+            ensure!(
+                !is_ahead || state.obstacle(other, event.time).is_some(),
+                "no waiter that fits is overtaken",
+                (other.id, granted.id)
+            );
         }
         Ok(())
     }
@@ -102,7 +125,11 @@ impl Laws {
         match *change {
             QueueChange::Preempted { claimant, .. } => {
                 let terms = self.state.preemptible(hold);
-                ensure!(terms.is_some_and(|terms| terms.notice.is_none()), "a victim is preemptible, and has one claimant", hold);
+                ensure!(
+                    terms.is_some_and(|terms| terms.notice.is_none()),
+                    "a victim is preemptible, and has one claimant",
+                    hold
+                );
                 if self.expected.is_none() && !has_bookings(&self.state) {
                     let model = self.model(now);
                     let victims = model.victims(model.waiter(claimant)).unwrap_or_default();
@@ -112,14 +139,22 @@ impl Laws {
                     self.expected = Some(victims);
                 }
                 if let Some(expected) = &mut self.expected {
-                    ensure!(expected.contains(&hold), "the victims are those of the model", (hold, &expected));
+                    ensure!(
+                        expected.contains(&hold),
+                        "the victims are those of the model",
+                        (hold, &expected)
+                    );
                     expected.retain(|other| *other != hold);
                 }
             }
             QueueChange::Earmarked(earmark) => {
                 let missing = self.expected.take().unwrap_or_default();
                 ensure!(missing.is_empty(), "the victims suffice", missing);
-                ensure!(!self.is_calm || !self.state.waiter(hold).unwrap().is_claimant(), "a claim stands", hold);
+                ensure!(
+                    !self.is_calm || !self.state.waiter(hold).unwrap().is_claimant(),
+                    "a claim stands",
+                    hold
+                );
                 self.count("a claim", earmark == Some(Earmark::Claim));
                 self.count("a dependent claim", earmark == Some(Earmark::DependentClaim));
                 self.count("a head", earmark == Some(Earmark::Head));
@@ -134,8 +169,14 @@ impl Laws {
     pub fn check_rest(&self, state: &State, now: LogTime) -> Checked {
         let model = self.model(now);
         let (promised, firm) = (model.promised(), model.firm_loads(None));
-        for (place, node) in model.nodes.iter().enumerate().filter(|(place, _)| !self.has_forced && promised[*place] > 0) {
-            ensure!(node.assured.is_none_or(|assured| firm[place] <= assured), "firm holds leave the guarantees", node.key);
+        for (place, node) in
+            model.nodes.iter().enumerate().filter(|(place, _)| !self.has_forced && promised[*place] > 0)
+        {
+            ensure!(
+                node.assured.is_none_or(|assured| firm[place] <= assured),
+                "firm holds leave the guarantees",
+                node.key
+            );
         }
         model.waiters.iter().try_for_each(|waiter| self.check_waiter(state, &model, waiter, now))
     }
@@ -150,17 +191,22 @@ impl Laws {
             ensure!(victim.is_some(), "a claimant is granted once its victims have ended", (id, obstacle));
             return Ok(());
         }
-        let Some(rules) = obstacle.as_ref().and_then(lacking).filter(|_| !has_bookings(state)) else { return Ok(()) };
+        let Some(rules) = obstacle.as_ref().and_then(lacking).filter(|_| !has_bookings(state)) else {
+            return Ok(());
+        };
         if !rules.contains(&Rule::Guaranteed) {
             let victims = model.victims(waiter).unwrap_or_default();
             ensure!(victims.is_empty(), "a waiter that can preempt does", (id, victims));
         }
         if !self.has_forced && !model.waiters.iter().any(Job::is_claimant) {
-            let head = model.sums(model.waiters.iter().filter(|other| other.earmark.is_some() && other.id != id));
+            let head =
+                model.sums(model.waiters.iter().filter(|other| other.earmark.is_some() && other.id != id));
             let (loads, firm) = (model.projected(waiter, &[]), model.firm_loads(Some(waiter)));
             let is_guaranteed = waiter.lines.iter().all(|&(place, _)| {
                 let node = &model.nodes[place];
-                node.parent.is_some() && node.is_enforced && loads[place].max(firm[place]) + head[place] <= node.guarantee
+                node.parent.is_some()
+                    && node.is_enforced
+                    && loads[place].max(firm[place]) + head[place] <= node.guarantee
             });
             ensure!(!is_guaranteed, "a waiter within its guarantee claims it", (id, obstacle));
         }
@@ -176,11 +222,27 @@ impl Laws {
         for (place, (scope, resource)) in model.nodes.iter().filter_map(|node| node.key).enumerate() {
             let Some(share) = state.pool_share(scope, resource) else { continue };
             let sums = (share.preemptible.units(), share.earmarked.units());
-            ensure!(sums == (preemptible[place], earmarked[place]), "the sums are those of the model", (scope, share));
-            let is_firm = (state.revision() + u64::from(scope.0)).is_multiple_of(2);
-            let Some(room) = state.pool_room(scope, resource, !is_firm, now).filter(|_| is_modelled) else { continue };
-            let admits = |units| units == 0 || model.admits(&Job { lines: vec![(place, units)], is_firm, ..Job::default() });
-            ensure!(admits(room.units()) && !admits(room.units() + 1), "the room is that of the model", (scope, is_firm, room));
+            ensure!(
+                sums == (preemptible[place], earmarked[place]),
+                "the sums are those of the model",
+                (scope, share)
+            );
+            let changes_later = state.path_up(scope).any(|above| {
+                state.loans(above.id, resource).next().is_some()
+                    || above.quota(resource).is_some_and(|quota| !quota.schedule().is_empty())
+            });
+            let is_firm = !changes_later && (state.revision() + u64::from(scope.0)).is_multiple_of(2);
+            let Some(room) = state.pool_room(scope, resource, !is_firm, now).filter(|_| is_modelled) else {
+                continue;
+            };
+            let admits = |units| {
+                units == 0 || model.admits(&Job { lines: vec![(place, units)], is_firm, ..Job::default() })
+            };
+            ensure!(
+                admits(room.units()) && !admits(room.units() + 1),
+                "the room is that of the model",
+                (scope, is_firm, room)
+            );
         }
         for waiter in state.waiters_from(0) {
             let is_entitled = model.anchors(model.waiter(waiter.id)).is_some();

@@ -54,7 +54,8 @@ pub struct Model {
 fn node(quota: &Quota, now: LogTime) -> Node {
     let (sharing, terms, is_enforced) = (quota.policy.sharing(), quota.policy.terms(), quota.is_enforced());
     let guarantee = sharing.guarantee.map_or(0, Amount::units);
-    let limits = [quota.effective(), quota.policy.effective(), terms.soft.filter(|_| terms.grace_ms.is_some())];
+    let limits =
+        [quota.effective(), quota.policy.effective(), terms.soft.filter(|_| terms.grace_ms.is_some())];
     Node {
         guarantee,
         kept: (guarantee - sharing.lend.map_or(guarantee, Amount::units)).max(0),
@@ -109,7 +110,10 @@ impl Model {
     }
 
     fn lines(&self, lines: &[HoldLine]) -> Vec<Line> {
-        lines.iter().filter_map(|line| Some((self.place(line.scope, line.resource)?, line.live().units()))).collect()
+        lines
+            .iter()
+            .filter_map(|line| Some((self.place(line.scope, line.resource)?, line.live().units())))
+            .collect()
     }
 
     pub fn waiter(&self, id: HoldId) -> &Job {
@@ -163,13 +167,16 @@ impl Model {
     }
 
     pub fn over_ceilings(&self, job: &Job, loads: &[i128]) -> Vec<Place> {
-        self.paths(job).filter(|place| self.nodes[*place].ceiling.is_some_and(|ceiling| loads[*place] > ceiling)).collect()
+        self.paths(job)
+            .filter(|place| self.nodes[*place].ceiling.is_some_and(|ceiling| loads[*place] > ceiling))
+            .collect()
     }
 
     /// Apart from earmarks, bookings and limits to come.
     pub fn admits(&self, job: &Job) -> bool {
         let leaves_guarantees = || {
-            let (promised, before, after) = (self.promised(), self.firm_loads(None), self.firm_loads(Some(job)));
+            let (promised, before, after) =
+                (self.promised(), self.firm_loads(None), self.firm_loads(Some(job)));
             self.paths(job)
                 .filter(|place| promised[*place] > 0 && after[*place] > before[*place])
                 .all(|place| self.nodes[place].assured.is_none_or(|assured| after[place] <= assured))
@@ -181,15 +188,22 @@ impl Model {
     /// The deepest scope that entitles each shared line.
     pub fn anchors(&self, waiter: &Job) -> Option<Vec<ScopeId>> {
         let loads = self.projected(waiter, &[]);
-        let head = self.sums(self.waiters.iter().filter(|other| other.earmark == Some(Earmark::Head) && other.id != waiter.id));
+        let head = self.sums(
+            self.waiters.iter().filter(|other| other.earmark == Some(Earmark::Head) && other.id != waiter.id),
+        );
         let is_within = |place: Place| {
             let node = &self.nodes[place];
             let ahead = if head[place] <= node.guarantee { head[place] } else { 0 };
             node.parent.is_some() && node.is_enforced && loads[place] + ahead <= node.guarantee
         };
-        let shared: Vec<_> = waiter.lines.iter().map(|line| line.0).filter(|place| self.is_shared(*place)).collect();
+        let shared: Vec<_> =
+            waiter.lines.iter().map(|line| line.0).filter(|place| self.is_shared(*place)).collect();
         let entitles = |scope: &ScopeId| {
-            shared.iter().flat_map(|line| self.path(*line)).filter(|place| self.scope(*place) == *scope).all(is_within)
+            shared
+                .iter()
+                .flat_map(|line| self.path(*line))
+                .filter(|place| self.scope(*place) == *scope)
+                .all(is_within)
         };
         shared.first()?;
         shared.iter().map(|line| self.path(*line).map(|place| self.scope(place)).find(entitles)).collect()
@@ -213,7 +227,8 @@ impl Model {
     /// In the order of their choice; `None` if all candidates together do not suffice.
     pub fn victims(&self, waiter: &Job) -> Option<Vec<HoldId>> {
         let (anchors, own) = (self.anchors(waiter), Vec::from_iter(self.paths(waiter)));
-        let has_one_scope = waiter.lines.iter().all(|line| self.scope(line.0) == self.scope(waiter.lines[0].0));
+        let has_one_scope =
+            waiter.lines.iter().all(|line| self.scope(line.0) == self.scope(waiter.lines[0].0));
         let mut victims: Vec<(HoldId, bool)> = Vec::new();
         while let short @ [_, ..] = &self.short(waiter, &victims)[..] {
             let chosen = Vec::from_iter(victims.iter().map(|victim| victim.0));
@@ -225,17 +240,25 @@ impl Model {
                         && side.all(|above| loads[above] > self.nodes[above].guarantee)
                         && self.is_shared(place)
                 });
-                let is_outranked = has_one_scope && hold.priority < waiter.priority && waiter.lines.iter().any(|line| line.0 == place);
+                let is_outranked = has_one_scope
+                    && hold.priority < waiter.priority
+                    && waiter.lines.iter().any(|line| line.0 == place);
                 ((is_reclaimable || is_outranked) && self.path(place).any(|above| short.contains(&above)))
                     .then_some((!is_reclaimable, hold.priority, Reverse((hold.since, hold.id))))
             };
-            let candidates = self.holds.iter().filter(|hold| !hold.is_firm && !hold.is_victim && !chosen.contains(&hold.id));
+            let candidates = self
+                .holds
+                .iter()
+                .filter(|hold| !hold.is_firm && !hold.is_victim && !chosen.contains(&hold.id));
             let ranks = candidates.flat_map(|hold| hold.lines.iter().filter_map(|line| rank(hold, line.0)));
             let (by_priority, _, Reverse((_, id))) = ranks.min()?;
             victims.push((id, by_priority));
         }
-        let without = |victims: &[(HoldId, bool)], spared: usize| [&victims[..spared], &victims[spared + 1..]].concat();
-        while let Some(spared) = (0..victims.len()).rfind(|spared| self.short(waiter, &without(&victims, *spared)).is_empty()) {
+        let without =
+            |victims: &[(HoldId, bool)], spared: usize| [&victims[..spared], &victims[spared + 1..]].concat();
+        while let Some(spared) =
+            (0..victims.len()).rfind(|spared| self.short(waiter, &without(&victims, *spared)).is_empty())
+        {
             victims.remove(spared);
         }
         Some(victims.into_iter().map(|victim| victim.0).collect())

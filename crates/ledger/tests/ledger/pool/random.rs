@@ -65,7 +65,11 @@ impl Random {
     }
 
     fn name_of(&self, id: HoldId) -> String {
-        self.trial.named.iter().find(|(_, other)| **other == id).map_or(id.to_string(), |(name, _)| name.clone())
+        self.trial
+            .named
+            .iter()
+            .find(|(_, other)| **other == id)
+            .map_or(id.to_string(), |(name, _)| name.clone())
     }
 
     fn any(&mut self, among: fn(&State) -> Vec<HoldId>) -> Option<HoldId> {
@@ -103,7 +107,8 @@ impl Random {
                 let limit = self.pick(&["inherit", "inherit", &limit]);
                 let lend = self.maybe(20, &[" lend=0", " lend=1", " lend=3"]);
                 let term = self.maybe(40, &[" weight=3", " notice=0s", " notice=1m", " notice=1h"]);
-                self.trial.step(&format!("quota {path} {resource} {limit} guarantee={guarantee}{lend}{term}"))?;
+                self.trial
+                    .step(&format!("quota {path} {resource} {limit} guarantee={guarantee}{lend}{term}"))?;
             }
             scopes.push((path, guarantees));
         }
@@ -124,7 +129,10 @@ impl Random {
             lines = format!("{lines} {}", self.line(&path));
         }
         let terms = [
-            self.maybe(100 - self.firm_percent, &[" preemptible", " preemptible", " preemptible confirm_release"]),
+            self.maybe(
+                100 - self.firm_percent,
+                &[" preemptible", " preemptible", " preemptible confirm_release"],
+            ),
             self.maybe(50, &[" priority=1", " priority=2", " priority=3"]),
             self.maybe(25, &[" commit", " ttl=1m", " ttl=4m"]),
         ];
@@ -154,14 +162,18 @@ impl Random {
         let (path, other) = (if self.chance(25) { "acme".into() } else { self.path() }, self.path());
         let (resource, span) = (self.pick(self.resources), self.pick(&["1m", "3m"]));
         let (small, large) = (self.rng.random_range(1..=5), self.rng.random_range(3..=18));
-        let (quota, force) = (format!("{path} {resource}"), self.maybe(50 * u32::from(self.may_force), &[" force"]));
+        let (quota, force) =
+            (format!("{path} {resource}"), self.maybe(50 * u32::from(self.may_force), &[" force"]));
         let later = self.maybe(25, &[" effective_in=1m"]);
         Some(match kind {
             0 | 1 => format!("move_scope {other} {path}/m{}{force}", self.trial.steps.len()),
             2 | 3 => format!("patch {quota} guarantee={}{later}{force}", self.pick(&[0, small, large])),
             4 | 5 => format!("patch {quota} limit={large}{later}{force}"),
             6 => format!("patch {quota} lend={} weight={large}", small - 1),
-            7 => format!("patch {quota} enforcement={}{later}", self.pick(&["warn", "shadow", "enforce", "enforce"])),
+            7 => format!(
+                "patch {quota} enforcement={}{later}",
+                self.pick(&["warn", "shadow", "enforce", "enforce"])
+            ),
             8 => format!("patch {quota} soft={large} grace={span}{later}{force}"),
             9 => format!("patch {quota} burst={} max_burst={span}", large + 5),
             10 => format!("override {quota} {large} end_in=4m{}{force}", self.maybe(50, &[" start_in=1m"])),
@@ -171,10 +183,15 @@ impl Random {
             14 => format!("delete_quota {quota}"),
             15 if other != "acme" => format!("delete_scope {other} recursive"),
             16 => format!("{}{force}", self.reserve()),
-            17 | 18 if self.chance(50) => format!("price {resource} {} per_hour{}", small * 10, self.maybe(30, &[" at=1m_ahead"])),
+            17 | 18 if self.chance(50) => {
+                format!("price {resource} {} per_hour{}", small * 10, self.maybe(30, &[" at=1m_ahead"]))
+            }
             17 | 18 => format!("quota {path} cost_usd {large}{}", self.maybe(50, &[" period=5m"])),
             _ => self.booking().unwrap_or_else(|| {
-                format!("book {other}@{resource}={small} end_in=4m{}", self.maybe(60, &[" start_in=1m", " start_in=2m"]))
+                format!(
+                    "book {other}@{resource}={small} end_in=4m{}",
+                    self.maybe(60, &[" start_in=1m", " start_in=2m"])
+                )
             }),
         })
     }
@@ -183,9 +200,15 @@ impl Random {
         let id = self.any(|state| state.bookings_from(0).map(|booking| booking.id).collect())?;
         let (name, state) = (self.name_of(id), &self.trial.state);
         let line = state.bookings_from(id).next()?.lines[0];
-        let line = format!("{}@{}={}", state.scope(line.scope).path, state.resource(line.resource).name, line.amount);
+        let line = format!(
+            "{}@{}={}",
+            state.scope(line.scope).path,
+            state.resource(line.resource).name,
+            line.amount
+        );
         match self.rng.random_range(0..6) {
             0 => Some(format!("cancel_booking {name}")),
+            4 => Some(format!("extend_booking {name} end_in=6m")),
             1..4 => Some(format!("reserve {line} booking={name}{}", self.maybe(30, &[" commit"]))),
             _ => None,
         }
@@ -197,7 +220,9 @@ impl Random {
             2..5 => self.disturbance(),
             _ => None,
         };
-        command.unwrap_or_else(|| self.reserve() + self.maybe(85 * u32::from(may_wait), &[" wait=9d", " wait=9d", " wait=3m"]))
+        command.unwrap_or_else(|| {
+            self.reserve() + self.maybe(85 * u32::from(may_wait), &[" wait=9d", " wait=9d", " wait=3m"])
+        })
     }
 
     fn send(&mut self, command: &str) -> Checked {
@@ -211,7 +236,12 @@ impl Random {
             let step = match self.rng.random_range(0..20) {
                 0 | 1 => format!("wait {}", self.pick(&["30s", "1m", "2m"])),
                 2 => format!("preview {}", self.command(true)),
-                3 => format!("batch\n{}\n{}{}\nend", self.command(false), self.command(false), self.maybe(70, &["\nscope acme"])),
+                3 => format!(
+                    "batch\n{}\n{}{}\nend",
+                    self.command(false),
+                    self.command(false),
+                    self.maybe(70, &["\nscope acme"])
+                ),
                 _ => format!("{} named=h{}", self.command(true), self.trial.steps.len()),
             };
             self.trial.step(&step)?;
@@ -226,10 +256,15 @@ impl Random {
             ensure!(round < MAX_ROUNDS, "preemption settles", round);
             let state = &self.trial.state;
             let lines = state.lines_of(state.hold(victim).unwrap());
-            let lines: Vec<_> = lines.map(|(line, path)| format!("{path}@{}={}", state.resource(line.resource).name, line.live())).collect();
+            let lines: Vec<_> = lines
+                .map(|(line, path)| format!("{path}@{}={}", state.resource(line.resource).name, line.live()))
+                .collect();
             let priority = state.preemptible(victim).unwrap().priority;
             self.trial.step(&format!("release {}", self.name_of(victim)))?;
-            self.send(&format!("reserve {} priority={priority} preemptible confirm_release wait=9d", lines.join(" ")))?;
+            self.send(&format!(
+                "reserve {} priority={priority} preemptible confirm_release wait=9d",
+                lines.join(" ")
+            ))?;
         }
         Ok(())
     }
@@ -242,7 +277,11 @@ impl Random {
         let Trial { state, now, laws, .. } = &self.trial;
         for waiter in state.waiters_from(0) {
             let rules = state.obstacle(waiter, *now).as_ref().and_then(lacking).unwrap_or_default();
-            ensure!(!laws.is_calm && !rules.contains(&Rule::Earmarked), "an empty pool has no deadlock", waiter.id);
+            ensure!(
+                !laws.is_calm && !rules.contains(&Rule::Earmarked),
+                "an empty pool has no deadlock",
+                waiter.id
+            );
         }
         Ok(())
     }
@@ -261,12 +300,18 @@ fn search(seeds: impl Iterator<Item = u64>) -> (Tally, BTreeMap<String, String>)
     for seed in seeds {
         let mut random = Random::new(&empty, seed);
         let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| random.run()));
-        let checked = checked.unwrap_or_else(|_| panic!("QUORATE_POOL_SEED={seed}\n{}", random.trial.steps.join("\n")));
-        random.trial.laws.tally.iter().for_each(|(situation, count)| *tally.entry(situation).or_default() += count);
+        let checked =
+            checked.unwrap_or_else(|_| panic!("QUORATE_POOL_SEED={seed}\n{}", random.trial.steps.join("\n")));
+        random
+            .trial
+            .laws
+            .tally
+            .iter()
+            .for_each(|(situation, count)| *tally.entry(situation).or_default() += count);
         if let Err(failure) = checked {
-            failures
-                .entry(failure.lines().take(1).collect())
-                .or_insert_with(|| format!("QUORATE_POOL_SEED={seed} breaks: {}", random.trial.report(&empty, failure)));
+            failures.entry(failure.lines().take(1).collect()).or_insert_with(|| {
+                format!("QUORATE_POOL_SEED={seed} breaks: {}", random.trial.report(&empty, failure))
+            });
         }
     }
     (tally, failures)
@@ -274,7 +319,8 @@ fn search(seeds: impl Iterator<Item = u64>) -> (Tally, BTreeMap<String, String>)
 
 fn check_trees(usual: u64) {
     let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
-    let (first, trees) = (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
+    let (first, trees) =
+        (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
     let threads: [_; THREADS] = std::array::from_fn(|thread| {
         let bound = |thread: usize| first + trees * thread as u64 / THREADS as u64;
         let seeds = bound(thread)..bound(thread + 1);

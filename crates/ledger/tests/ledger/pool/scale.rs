@@ -100,17 +100,40 @@ fn a_long_queue_drains_in_order_over_several_entries() {
 }
 
 #[test]
-fn one_reclaim_has_at_most_1024_victims() {
-    let mut ledger = pool(1025, &["guarantee=1025", ""]);
-    let holds = ledger.repeat(1025, "reserve acme/b@gpu=1 preemptible");
-    let claimant = ledger.grant("reserve acme/a@gpu=1025 wait=1d");
+fn a_reclaim_of_more_victims_than_one_search_finds_goes_on() {
+    for notice in ["notice=0s", "notice=2m"] {
+        let mut ledger = pool(1200, &["guarantee=1100", notice]);
+        let holds = ledger.repeat(1200, "reserve acme/b@gpu=1 preemptible");
+        let claimant = ledger.grant("reserve acme/a@gpu=1100 wait=1d");
+        ledger.now += 2 * MINUTE_MS;
+        ledger.rest();
+        assert_eq!(
+            Vec::from_iter(ledger.state.holds_from(0).map(|hold| hold.id)),
+            [&holds[..100], &[claimant]].concat()
+        );
+    }
+}
+
+#[test]
+fn no_such_reclaim_starts_if_forced_holds_have_the_room() {
+    let mut ledger = pool(1200, &["guarantee=1100", ""]);
+    ledger.repeat(1099, "reserve acme/b@gpu=1 preemptible");
+    ledger.grant("reserve acme/b@gpu=101 force");
+    ledger.grant("reserve acme/a@gpu=1100 wait=1d");
     ledger.rest();
     assert_eq!(ledger.state.victims().count(), 0);
-    ledger.grant(&format!("release {}", holds[0]));
-    assert_eq!(Vec::from_iter(ledger.state.victims()), holds[1..]);
-    ledger.now += 2 * MINUTE_MS;
-    ledger.rest();
-    assert!(ledger.is_granted(claimant));
+}
+
+#[test]
+fn more_borrowing_scopes_than_one_search_visits_shield_nothing() {
+    let mut ledger = pool(4100, &["guarantee=1"]);
+    for number in 0..4100 {
+        ledger.grant(&format!("scope acme/t{number}"));
+        ledger.grant(&format!("scope acme/t{number}/user"));
+        ledger.grant(&format!("reserve acme/t{number}/user@gpu=1 preemptible"));
+    }
+    ledger.grant("reserve acme/a@gpu=1 wait=1d");
+    assert_eq!(ledger.state.victims().count(), 1);
 }
 
 #[test]
@@ -153,7 +176,8 @@ fn borrowing_converges_to_the_weights() {
     }
     let mut running = VecDeque::new();
     for round in 0..300 {
-        let started: Vec<_> = ledger.state.holds_from(0).map(|hold| hold.id).filter(|id| !running.contains(id)).collect();
+        let started: Vec<_> =
+            ledger.state.holds_from(0).map(|hold| hold.id).filter(|id| !running.contains(id)).collect();
         running.extend(started);
         ledger.grant(&format!("release {}", running.pop_front().unwrap()));
         if round >= 72 {

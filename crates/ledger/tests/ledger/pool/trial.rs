@@ -30,7 +30,14 @@ pub struct Trial {
 
 impl Trial {
     pub fn new(empty: &State, is_thorough: bool) -> Self {
-        Self { state: empty.clone(), now: BEGIN_MS, laws: Laws::new(empty.clone()), steps: Vec::new(), named: BTreeMap::new(), is_thorough }
+        Self {
+            state: empty.clone(),
+            now: BEGIN_MS,
+            laws: Laws::new(empty.clone()),
+            steps: Vec::new(),
+            named: BTreeMap::new(),
+            is_thorough,
+        }
     }
 
     /// `None` if it is malformed, or names the hold of a removed step.
@@ -43,7 +50,9 @@ impl Trial {
             parse::command(verb, &arguments, self.now).ok()?.ok()
         };
         let command = match step.strip_prefix("batch\n").and_then(|lines| lines.strip_suffix("\nend")) {
-            Some(lines) => Command::Batch(Batch::new(lines.lines().map(command).collect::<Option<_>>()?).ok()?),
+            Some(lines) => {
+                Command::Batch(Batch::new(lines.lines().map(command).collect::<Option<_>>()?).ok()?)
+            }
             None => command(step)?,
         };
         let id = request_id(self.now, self.state.revision());
@@ -83,7 +92,10 @@ impl Trial {
 
     fn classify(&mut self, step: &str) {
         let keeps_calm = |line: &str| match line.split(' ').next() {
-            Some("reserve" | "release" | "commit" | "renew" | "resize" | "settings" | "scope" | "batch" | "end") => true,
+            Some(
+                "reserve" | "release" | "commit" | "renew" | "resize" | "settings" | "scope" | "batch"
+                | "end",
+            ) => true,
             verb => verb == Some("quota") && self.named.is_empty(),
         };
         self.laws.has_forced |= step.contains(" force");
@@ -93,14 +105,19 @@ impl Trial {
     /// The revision of the request's outcome.
     fn enter(&mut self, requests: &[Request]) -> Checked<Option<u64>> {
         let is_compared = self.is_thorough && !self.named.is_empty();
-        let others = is_compared.then(|| [State::from_rows(self.state.rows()).unwrap(), self.laws.state.clone()]);
+        let others =
+            is_compared.then(|| [State::from_rows(self.state.rows()).unwrap(), self.laws.state.clone()]);
         let applied = apply(&mut self.state, self.now, requests);
         ensure!(applied.events.len() < MAX_EVENTS, "an entry comes to rest", applied.events.len());
         for mut other in others.into_iter().flatten() {
             let theirs = apply(&mut other, self.now, requests);
             ensure!(theirs == applied, "a reloaded or folded state decides the same", theirs.events);
             let view = |state: &State| (state.queue(state.trees().next().unwrap().id), state.next_deadline());
-            ensure!(view(&other) == view(&self.state), "a reloaded or folded state has the same queue", view(&other));
+            ensure!(
+                view(&other) == view(&self.state),
+                "a reloaded or folded state has the same queue",
+                view(&other)
+            );
         }
         applied.events.iter().try_for_each(|event| self.laws.follow(event))?;
         Ok(applied.outcomes.first().map(|outcome| outcome.revision))
@@ -112,14 +129,18 @@ impl Trial {
         while position < steps.len() {
             let (mut trial, skipped) = (Self::new(empty, self.is_thorough), steps.len() - 1 - position);
             match steps[..skipped].iter().chain(&steps[skipped + 1..]).try_for_each(|step| trial.step(step)) {
-                Err(found) if found.lines().next() == failure.lines().next() && trial.steps.len() < steps.len() => {
+                Err(found)
+                    if found.lines().next() == failure.lines().next() && trial.steps.len() < steps.len() =>
+                {
                     (steps, failure) = (trial.steps, found);
                 }
                 _ => position += 1,
             }
         }
-        let resources = RESOURCES.map(|name| format!("(resource {name} unit=unit decimals=0 kind=capacity)\n")).concat();
-        let script = format!("(upgrade 14 new)\n(scope acme)\n{resources}itemize\n{}\n---\n", steps.join("\n"));
+        let resources =
+            RESOURCES.map(|name| format!("(resource {name} unit=unit decimals=0 kind=capacity)\n")).concat();
+        let script =
+            format!("(upgrade 14 new)\n(scope acme)\n{resources}itemize\n{}\n---\n", steps.join("\n"));
         format!("{failure}\n{}", goldenscript::generate(&mut Script::default(), &script).unwrap_or(script))
     }
 }

@@ -19,6 +19,7 @@ use quorate_codec::event::{Position, Recorded};
 use quorate_codec::{batch, block, event, idempotency, rows};
 use quorate_ledger::access::{AccessChange, NewKey, PrincipalName, SYSTEM};
 use quorate_ledger::event::OverrunReason;
+use quorate_ledger::sharing::{QueueChange, WaitEnd};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::version::UpgradeCluster;
 use quorate_ledger::*;
@@ -47,6 +48,7 @@ struct Run<'a> {
     applied: Applied,
     /// What each principal has asked under each idempotency key.
     keys: BTreeMap<(&'static str, &'static str), (Wish, Outcome)>,
+    waiters: BTreeMap<HoldId, Caller>,
     replay: Replay,
     tally: &'a mut Tally,
 }
@@ -61,6 +63,7 @@ impl<'a> Run<'a> {
             before: State::default(),
             applied: Applied::default(),
             keys: BTreeMap::new(),
+            waiters: BTreeMap::new(),
             replay: Replay::default(),
             tally,
         };
@@ -120,7 +123,7 @@ impl<'a> Run<'a> {
         assert_eq!(is_recorded, expected == Expected::Allowed, "{context}");
         let is_right = match expected {
             Expected::Unauthenticated => reason == "UNAUTHENTICATED",
-            Expected::Hidden => ["UnknownScopes", "UnknownHold"].contains(&&*reason),
+            Expected::Hidden => ["UnknownScopes", "UnknownHold", "UNKNOWN_BOOKING"].contains(&&*reason),
             Expected::Refused => match wish {
                 Wish::Move(..) | Wish::Batch(_) => ["PERMISSION_DENIED", "UnknownScopes"].contains(&&*reason),
                 _ => ["PERMISSION_DENIED", "UNKNOWN_API_KEY"].contains(&&*reason),
@@ -138,10 +141,40 @@ impl<'a> Run<'a> {
         if outcome.verdict.is_ok() {
             self.oracle.follow(wish, outcome.revision);
         }
+        if let Ok(Grant { what: Granted::Waiting { hold, .. }, .. }) = outcome.verdict {
+            self.waiters.insert(hold, caller);
+        }
+        self.follow_queue(revision);
         if is_recorded && !key.is_empty() {
             self.keys.insert((caller.principal, key), (wish.clone(), outcome));
         }
         assert_eq!(grants(&self.state), self.oracle.grants, "{context}");
+    }
+
+    /// The queue grants only to principals that may still reserve.
+    fn follow_queue(&mut self, after: Revision) {
+        for event in
+            self.applied.events.iter().filter(|event| event.revision > after && event.cause == Cause::Time)
+        {
+            match event.body.plain() {
+                Body::Reserved(reserved) => {
+                    assert!(
+                        self.oracle.has(
+                            &self.waiters[&reserved.hold],
+                            "reserve",
+                            reserved.lines[0].path.as_str()
+                        ),
+                        "{event:?}"
+                    );
+                    self.tally.count("a waiter granted");
+                }
+                Body::Queue(queue) if matches!(queue.change, QueueChange::Dequeued(WaitEnd::Rejected(_))) => {
+                    self.oracle.follow(&Wish::Release(queue.hold), event.revision);
+                    self.tally.count("a waiter rejected");
+                }
+                _ => {}
+            }
+        }
     }
 
     /// Whether it would go over a limit at a scope where the caller may not force.
@@ -233,13 +266,29 @@ fn the_ledger_allows_what_a_naive_list_of_grants_allows() {
             "deciding the events again gives another state"
         );
     }
-    let on_scopes =
-        ["Create", "Delete", "Move", "Label", "Quota", "Reserve", "Release", "CreateKey", "Grant", "Revoke"];
+    let on_scopes = [
+        "Create",
+        "Delete",
+        "Move",
+        "Label",
+        "Quota",
+        "Reserve",
+        "Release",
+        "CreateKey",
+        "Grant",
+        "Revoke",
+        "Wait",
+        "Book",
+        "Extend",
+    ];
     let all = on_scopes.iter().chain(&["Compact", "RotateKey", "RevokeKey", "PutRole", "Batch"]);
     let mut kinds = Vec::from_iter(on_scopes.map(|wish| format!("{wish} Hidden")));
     kinds.extend(
         all.flat_map(|wish| ["Allowed", "Refused", "Unauthenticated"].map(|it| format!("{wish} {it}"))),
     );
-    kinds.extend(["a key used again", "forced above the grant"].map(String::from));
+    kinds.extend(
+        ["a key used again", "forced above the grant", "a waiter granted", "a waiter rejected"]
+            .map(String::from),
+    );
     tally.assert_reached(&Vec::from_iter(kinds.iter().map(String::as_str)));
 }

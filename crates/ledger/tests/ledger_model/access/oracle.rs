@@ -58,6 +58,7 @@ pub struct Oracle {
     pub grants: BTreeSet<(String, String, String)>,
     roles: BTreeMap<&'static str, Vec<&'static str>>,
     holds: BTreeMap<u64, Hold>,
+    pub bookings: BTreeMap<u64, String>,
 }
 
 fn is_within(path: &str, top: &str) -> bool {
@@ -140,6 +141,8 @@ impl Oracle {
             Wish::Delete(path) | Wish::Move(path, _) | Wish::Label(path) | Wish::Quota(path, _) => {
                 is_unseen(path)
             }
+            Wish::Wait { scope, .. } | Wish::Book(scope) => is_unseen(scope),
+            Wish::Extend(id, _) => !self.sees(caller, self.bookings.get(id).map_or(TOP, String::as_str)),
             Wish::Reserve { scopes, .. } => scopes.iter().any(|path| is_unseen(path)),
             Wish::Release(id) => {
                 let mut known_at = self.holds.get(id).into_iter().flat_map(|hold| &hold.known_at);
@@ -178,6 +181,14 @@ impl Oracle {
                 self.roles_of(caller).iter().any(|(_, top)| has("settle", top))
                     && lines.all(|path| has("settle", path))
             }
+            Wish::Wait { scope, confirm_release, .. } => {
+                has("reserve", scope) && (!confirm_release || has("force", &scope[..1]))
+            }
+            Wish::Book(scope) => has("book", scope),
+            Wish::Extend(id, _) => {
+                self.roles_of(caller).iter().any(|(_, top)| has("book", top))
+                    && self.bookings.get(id).is_none_or(|scope| has("book", scope))
+            }
             Wish::Compact => has("cluster", TOP),
             Wish::CreateKey(Grant { principal, role, scope }, ..) => {
                 gives(self.role(role), scope)
@@ -213,7 +224,11 @@ impl Oracle {
         let stored =
             |grant: &Grant| (grant.principal.to_owned(), grant.role.to_owned(), grant.scope.to_owned());
         match wish {
-            Wish::Create(_) | Wish::Label(_) | Wish::Quota(..) | Wish::Compact => {}
+            Wish::Create(_) | Wish::Label(_) | Wish::Quota(..) | Wish::Compact | Wish::Extend(..) => {}
+            Wish::Book(scope) => self.bookings.extend([(revision, (*scope).into())]),
+            &Wish::Wait { scope, amount, .. } => {
+                self.follow(&Wish::Reserve { scopes: vec![scope], amount, force: false }, revision)
+            }
             Wish::Delete(gone) => {
                 self.grants.retain(|(.., scope)| !is_within(scope, gone));
                 self.holds.values_mut().for_each(|hold| hold.known_at.retain(|path| !is_within(path, gone)));
@@ -235,6 +250,7 @@ impl Oracle {
                 self.holds
                     .values_mut()
                     .flat_map(|hold| hold.lines.iter_mut().chain(&mut hold.known_at))
+                    .chain(self.bookings.values_mut())
                     .for_each(moved);
             }
             Wish::Reserve { scopes, .. } => {

@@ -51,7 +51,7 @@ impl Random {
             role: self.pick(&ROLES),
             scope: if self.is(12) { TOP } else { path },
         };
-        match self.0.random_range(0..40) {
+        match self.0.random_range(0..46) {
             0..3 => Wish::Create(path),
             3 => Wish::Delete(self.pick(&PATHS[1..5])),
             4 | 5 => {
@@ -71,6 +71,14 @@ impl Random {
             28 => Wish::RevokeKey(key),
             29..35 => Wish::Grant(grant),
             35..37 => Wish::Revoke(self.existing(oracle).unwrap_or(grant)),
+            40..44 => {
+                Wish::Wait { scope: path, amount: self.pick(&[1, 10, 20]), confirm_release: self.is(4) }
+            }
+            44 => Wish::Book(self.pick(&PATHS[4..])),
+            45 => Wish::Extend(
+                self.pick(&Vec::from_iter(oracle.bookings.keys().copied().chain([1]))),
+                now % 1000,
+            ),
             37 => self.role(),
             _ => Wish::Batch(vec![self.reserve(), if self.is(2) { self.quota() } else { self.reserve() }]),
         }

@@ -12,6 +12,9 @@ pub const TOP: &str = "/";
 
 const RESOURCE: &str = "vcpus";
 
+/// Later than any run, so that time ends no booking.
+const BOOKED_MS: u64 = 1_800_000_000_000;
+
 #[derive(Debug, Clone, Copy)]
 pub struct Caller {
     pub principal: &'static str,
@@ -47,7 +50,16 @@ pub enum Wish {
         amount: u64,
         force: bool,
     },
+    /// A preemptible request that may queue.
+    Wait {
+        scope: &'static str,
+        amount: u64,
+        confirm_release: bool,
+    },
     Release(u64),
+    Book(&'static str),
+    /// With the time that it adds to the first end.
+    Extend(u64, u64),
     Compact,
     /// With its token and its expiry.
     CreateKey(Grant, u64, Option<u64>),
@@ -110,6 +122,21 @@ impl Wish {
                 };
                 let mode = if force { v1::Mode::Force } else { v1::Mode::default() };
                 message!(Reserve ReserveRequest { lines: Vec::from_iter(scopes.iter().map(line)), mode: mode })
+            }
+            Self::Wait { scope, amount, confirm_release } => {
+                let (scope, resource, amount) = (scope.into(), RESOURCE.into(), amount.to_string());
+                let lines = [v1::Line { scope, resource, amount, ..Default::default() }];
+                message!(Reserve ReserveRequest {
+                    lines: lines, wait_ms: 60_000_u64, preemptible: true, confirm_release: confirm_release
+                })
+            }
+            Self::Book(scope) => {
+                let lines =
+                    [v1::HoldAmount { scope: scope.into(), resource: RESOURCE.into(), amount: "1".into() }];
+                message!(CreateBooking CreateBookingRequest { lines: lines, end_ms: BOOKED_MS })
+            }
+            Self::Extend(id, more) => {
+                message!(ExtendBooking ExtendBookingRequest { booking_id: id, end_ms: BOOKED_MS + more })
             }
             Self::Release(id) => message!(Release ReleaseRequest { hold_id: id }),
             Self::Compact => message!(CompactEvents CompactEventsRequest { through_revision: 1_u64 }),

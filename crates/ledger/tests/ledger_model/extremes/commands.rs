@@ -100,6 +100,7 @@ kinds! { d;
     SetPrice, 10 => d.set_price()?.into();
     CreateBooking, 6 => d.create_booking()?.into();
     CancelBooking, 1 => d.booking();
+    ExtendBooking, 4 => command::ExtendBooking::new(d.booking(), d.time()).ok()?;
     ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
     ReserveShared, 30 => d.reserve_shared()?.into();
     Forced, 16 => command::Forced::new(d.command()?).ok()?.into();
