@@ -137,8 +137,7 @@ fn expiries<'a>(cx: Context<'_>, jumps: impl Iterator<Item = &'a Jump>, except: 
 
 /// The highest firm load of a place from now on.
 pub(super) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 {
-    // A move may bring bookings from anywhere in the tree.
-    let mut jumps = bookings(cx, (cx.state.root_of(place.0), place.1), LogTime::MAX);
+    let mut jumps = bookings(cx, place, LogTime::MAX);
     jumps.extend(expiries(cx, jumps.iter(), None));
     jumps.sort_by_key(|&(_, time, units)| (time, units));
     jumps.into_iter().fold(loads.at(place), |peak, (line, _, units)| {

@@ -10,7 +10,7 @@ use crate::hold::HoldLine;
 use crate::sharing::load::{Demand, Loads, View};
 use crate::sharing::store::{FIRST_VICTIM, VictimOrder};
 use crate::sharing::{Earmark, Waiter};
-use crate::{Hold, HoldId, LogTime, ScopeId};
+use crate::{Hold, HoldId, LogTime, ScopeId, State};
 
 /// Most holds that one search removes.
 const MAX_CANDIDATES: usize = 1024;
@@ -54,16 +54,21 @@ fn ceilings(cx: Context<'_>, demand: &Demand) -> Vec<(Place, i128)> {
         .collect()
 }
 
-fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)]) -> bool {
-    ceilings
-        .iter()
-        .any(|(place, _)| cx.state.load_at(*place, View::Projected) < cx.state.load_at(*place, View::Claimed))
+/// Whether the end of victims lowers a load. Within an unlent guarantee that may show only with a further demand.
+fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)], further: &Demand) -> bool {
+    let [claimed, projected] =
+        [View::Claimed, View::Projected].map(|view| Loads::new(cx.state, view).with(further, 1));
+    ceilings.iter().any(|(place, _)| projected.at(*place) < claimed.at(*place))
+}
+
+fn is_outside(state: &State, place: Place, anchors: &[Place]) -> bool {
+    anchors.iter().all(|anchor| anchor.1 != place.1 || !state.is_within(place.0, anchor.0))
 }
 
 /// Whether the victims of others will make the room of a claimant.
 pub(crate) fn is_room_coming(cx: Context<'_>, claimant: &Waiter) -> bool {
     let ceilings = ceilings(cx, &cx.state.demand(&claimant.lines));
-    has_notices(cx, &ceilings)
+    has_notices(cx, &ceilings, &Demand::new())
         && ceilings.iter().all(|(place, ceiling)| cx.state.load_at(*place, View::Projected) <= *ceiling)
 }
 
@@ -99,7 +104,7 @@ impl<'a> Search<'a> {
         let state = self.cx.state;
         let anchors = shared::anchors(state, &self.demand, Some(self.waiter));
         let mut short = self.short();
-        if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings)) {
+        if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings, &self.demand)) {
             return None;
         }
         let mut next = anchors.as_ref().map(|anchors| self.borrowers(anchors, &short)).unwrap_or_default();
@@ -155,14 +160,14 @@ impl<'a> Search<'a> {
     }
 
     /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
-    fn is_rest_borrowed(&self, anchors: &[ScopeId], short: &[Place]) -> bool {
+    fn is_rest_borrowed(&self, anchors: &[Place], short: &[Place]) -> bool {
         let state = self.cx.state;
         self.jumps.is_empty()
             && self.victims.last().is_some_and(|(candidate, _)| !candidate.is_own)
             && self.ceilings.iter().filter(|(place, _)| short.contains(place)).all(|&(place, ceiling)| {
                 state.is_shared(place)
                     && state.load_at(place, View::Firm) <= ceiling
-                    && anchors.iter().all(|anchor| !state.is_within(place.0, *anchor))
+                    && is_outside(state, place, anchors)
             })
     }
 
@@ -216,15 +221,19 @@ impl<'a> Search<'a> {
     }
 
     /// The first candidate of each borrowing scope outside the anchors.
-    fn borrowers(&mut self, anchors: &[ScopeId], short: &[Place]) -> BTreeSet<Candidate> {
+    fn borrowers(&mut self, anchors: &[Place], short: &[Place]) -> BTreeSet<Candidate> {
         let state = self.cx.state;
         let own = state.spread(&self.demand);
         let is_contested = |place: &Place| {
             state.is_shared(*place)
                 && short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
         };
-        let is_outside = |place: &Place| anchors.iter().all(|anchor| !state.is_within(place.0, *anchor));
-        let mut places: Vec<Place> = own.keys().copied().filter(is_contested).filter(is_outside).collect();
+        let mut places: Vec<Place> = own
+            .keys()
+            .copied()
+            .filter(is_contested)
+            .filter(|place| is_outside(state, *place, anchors))
+            .collect();
         let mut found = BTreeSet::new();
         // Depth first, so that a search that meets its bound has reached some holds.
         while let Some(place) = places.pop().filter(|_| self.examined < MAX_BORROWERS) {

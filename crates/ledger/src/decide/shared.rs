@@ -160,7 +160,7 @@ fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_fir
 }
 
 /// For each shared line, the deepest scope that stays within its guarantees; `None` if the demand borrows.
-pub(super) fn anchors(state: &State, demand: &Demand, waiter: Option<&Waiter>) -> Option<Vec<ScopeId>> {
+pub(super) fn anchors(state: &State, demand: &Demand, waiter: Option<&Waiter>) -> Option<Vec<Place>> {
     let shared: Demand = demand.iter().copied().filter(|(place, _)| state.is_shared(*place)).collect();
     shared.first()?;
     let loads = Loads::new(state, View::Projected)
@@ -180,7 +180,8 @@ pub(super) fn anchors(state: &State, demand: &Demand, waiter: Option<&Waiter>) -
     shared
         .iter()
         .map(|(place, _)| {
-            state.path_up(place.0).filter(|above| above.parent.is_some()).map(|above| above.id).find(covers)
+            let below_root = state.path_up(place.0).filter(|above| above.parent.is_some());
+            Some((below_root.map(|above| above.id).find(covers)?, place.1))
         })
         .collect()
 }

@@ -157,13 +157,11 @@ pub(crate) struct Loads<'a> {
     /// Sorted by place.
     changes: SmallVec<[(Place, i128); 4]>,
     new_floor: Option<(Place, i128)>,
-    /// A scope with its new parent.
-    moved: Option<(ScopeId, ScopeId)>,
 }
 
 impl<'a> Loads<'a> {
     pub(crate) fn new(state: &'a State, view: View) -> Self {
-        Self { state, view, changes: SmallVec::new(), new_floor: None, moved: None }
+        Self { state, view, changes: SmallVec::new(), new_floor: None }
     }
 
     pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
@@ -190,14 +188,7 @@ impl<'a> Loads<'a> {
     }
 
     pub(crate) fn add(&mut self, (scope, resource): Place, mut units: i128) {
-        let (state, moved) = (self.state, self.moved);
-        let parent = |below: &ScopeId| {
-            moved
-                .filter(|moved| moved.0 == *below)
-                .map(|moved| moved.1)
-                .or_else(|| state.find_scope(*below)?.parent)
-        };
-        for place in std::iter::successors(Some(scope), parent).map(|above| (above, resource)) {
+        for place in self.state.path_up(scope).map(|above| (above.id, resource)) {
             let (before, floor) = (self.at(place), self.floor(place));
             match self.changes.binary_search_by_key(&place, |change| change.0) {
                 Ok(found) => self.changes[found].1 += units,
@@ -216,7 +207,6 @@ impl<'a> Loads<'a> {
 
     pub(crate) fn set_parent(&mut self, place: Place, parent: ScopeId) {
         self.attach(place, self.state.scope(place.0).parent, -1);
-        self.moved = Some((place.0, parent));
         self.attach(place, Some(parent), 1);
     }
 
