@@ -186,7 +186,7 @@ impl Model {
     }
 
     /// The deepest scope that entitles each shared line.
-    pub fn anchors(&self, waiter: &Job) -> Option<Vec<ScopeId>> {
+    pub fn anchors(&self, waiter: &Job) -> Option<Vec<Place>> {
         let loads = self.projected(waiter, &[]);
         let head = self.sums(
             self.waiters.iter().filter(|other| other.earmark == Some(Earmark::Head) && other.id != waiter.id),
@@ -206,7 +206,7 @@ impl Model {
                 .all(is_within)
         };
         shared.first()?;
-        shared.iter().map(|line| self.path(*line).map(|place| self.scope(place)).find(entitles)).collect()
+        shared.iter().map(|line| self.path(*line).find(|place| entitles(&self.scope(*place)))).collect()
     }
 
     /// The places at which these victims, each with whether priority chose it, leave a waiter too little room.
@@ -236,7 +236,7 @@ impl Model {
             let rank = |hold: &Job, place: Place| {
                 let mut side = self.path(place).take_while(|above| !own.contains(above));
                 let is_reclaimable = anchors.as_ref().is_some_and(|anchors| {
-                    self.path(place).all(|above| !anchors.contains(&self.scope(above)))
+                    self.path(place).all(|above| !anchors.contains(&above))
                         && side.all(|above| loads[above] > self.nodes[above].guarantee)
                         && self.is_shared(place)
                 });

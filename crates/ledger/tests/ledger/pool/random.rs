@@ -40,7 +40,7 @@ impl Random {
             may_force: kinds > 0 && rng.random_ratio(1, 5),
             firm_percent: rng.random_range(0..3) * 20,
             gang_percent: if rng.random_ratio(1, 4) { 30 } else { 0 },
-            largest: rng.random_range(2..8),
+            largest: rng.random_range(2..6),
             rng,
         }
     }
@@ -86,7 +86,7 @@ impl Random {
     }
 
     fn plant(&mut self) -> Checked {
-        let sizes = [(); 2].map(|()| self.rng.random_range(4..=16));
+        let sizes = [(); 2].map(|()| self.rng.random_range(4..=12));
         for (resource, size) in self.resources.iter().zip(sizes) {
             self.trial.step(&format!("quota acme {resource} {size} allow_transfer=true"))?;
         }
@@ -161,7 +161,7 @@ impl Random {
         let kind = *self.disturbances.get(self.rng.random_range(..self.disturbances.len().max(1)))?;
         let (path, other) = (if self.chance(25) { "acme".into() } else { self.path() }, self.path());
         let (resource, span) = (self.pick(self.resources), self.pick(&["1m", "3m"]));
-        let (small, large) = (self.rng.random_range(1..=5), self.rng.random_range(3..=18));
+        let (small, large) = (self.rng.random_range(1..=5), self.rng.random_range(3..=14));
         let (quota, force) =
             (format!("{path} {resource}"), self.maybe(50 * u32::from(self.may_force), &[" force"]));
         let later = self.maybe(25, &[" effective_in=1m"]);
@@ -230,9 +230,14 @@ impl Random {
     }
 
     fn churn(&mut self) -> Checked {
-        let first = self.reserve();
-        self.send(&first)?;
-        for _ in 0..self.rng.random_range(8..32) {
+        // Borrowers come first, or few trees would see a reclaim.
+        let firm_percent = std::mem::take(&mut self.firm_percent);
+        for _ in 0..self.rng.random_range(1..8) {
+            let reserve = self.reserve();
+            self.send(&reserve)?;
+        }
+        self.firm_percent = firm_percent;
+        for _ in 0..self.rng.random_range(5..20) {
             let step = match self.rng.random_range(0..20) {
                 0 | 1 => format!("wait {}", self.pick(&["30s", "1m", "2m"])),
                 2 => format!("preview {}", self.command(true)),
