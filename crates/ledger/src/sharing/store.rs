@@ -386,7 +386,7 @@ impl State {
     /// The last step of folding any event.
     #[inline]
     pub(crate) fn note_for_pool(&mut self, event: &Event) {
-        if self.pool.is_active() {
+        if self.pool.is_active() && !self.is_outside_pools(event) {
             event
                 .touched
                 .iter()
@@ -396,6 +396,16 @@ impl State {
             }
         }
         self.refresh_pool();
+    }
+
+    /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
+    fn is_outside_pools(&self, event: &Event) -> bool {
+        matches!(
+            event.body.plain(),
+            Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_)
+        ) && event.touched.first().map(|touched| self.root_of(touched.scope)).is_some_and(|root| {
+            !self.pool.queues.contains_key(&root) && self.pool.resources_at(root).next().is_none()
+        })
     }
 
     /// Notes the trees in which an event may let a waiter proceed.

@@ -232,6 +232,8 @@ impl World {
             | Command::CommitActual(_)
             | Command::AddCredit(_)
             | Command::VoidCredit(_)
+            | Command::ReserveShared(_)
+            | Command::ExtendBooking(_)
             | Command::ResetQuota(_)
             | Command::CountDenials(_)
             | Command::RecordOperation(_)

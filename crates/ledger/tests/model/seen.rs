@@ -95,6 +95,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             | Row::Credit(..) => {
                 panic!("nothing was priced or booked: {row:?}")
             }
+            Row::Pool(_) => panic!("nothing waits or is preemptible: {row:?}"),
             Row::Automation(_) => panic!("there is no rule, autoscaling or alert: {row:?}"),
             Row::Principal(_) | Row::ClosedWithin(..) => panic!("authentication is off: {row:?}"),
         }
