@@ -73,7 +73,8 @@ pub(super) fn admit(
 ) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
     let state = cx.state;
     let is_pooled = step.after.iter().any(|line| state.is_pooled((line.scope, line.resource)));
-    if !state.has_prices_or_bookings() && !is_pooled && step.reversal.is_none() {
+    let may_cost = state.has_prices_or_bookings() || step.reversal.is_some();
+    if !may_cost && !is_pooled {
         let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
         return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));
     }
@@ -81,7 +82,7 @@ pub(super) fn admit(
         booking::check_left(cx, booking, &step)?;
     }
     let is_refusable = admission.is_checked && !step.is_actual;
-    let bill = bill::of(cx, &step, admission)?;
+    let bill = if may_cost { bill::of(cx, &step, admission)? } else { None };
     if is_refusable && !state.price_lists.is_empty() {
         super::price::check_priced(cx, &step, bill.as_ref().map(|bill| &bill.costing.0))?;
     }

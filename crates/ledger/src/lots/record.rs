@@ -45,9 +45,11 @@ impl State {
                     || hold.is_some() && self.has_auth()
                     || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))
         };
+        let has_budget =
+            || event.touched.iter().any(|it| self.resource(it.resource).kind == ResourceKind::Budget);
         let is_concerned = may_spend
             && self.is_exact()
-            && (matches!(event.body, Body::Annotated(_))
+            && (matches!(&event.body, Body::Annotated(annotated) if annotated.cost.is_some() || has_budget())
                 || hold.is_some_and(|hold| self.receipts.contains_key(&hold))
                 || event.touched.iter().any(|touched| is_recorded(touched.scope, touched.resource)));
         is_concerned.then(|| Box::new(self.find_spends(event, hold)))

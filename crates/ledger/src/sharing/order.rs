@@ -95,8 +95,12 @@ impl QueueNode {
         for (entry, is_in) in [(old, false), (new, true)] {
             let Some(entry) = entry else { continue };
             toggle(&mut self.all, entry.rank, is_in);
-            toggle(&mut self.entitled, entry.rank, is_in && entry.is_entitled);
-            toggle(&mut self.outranking, entry.rank, is_in && entry.is_outranking);
+            if entry.is_entitled {
+                toggle(&mut self.entitled, entry.rank, is_in);
+            }
+            if entry.is_outranking {
+                toggle(&mut self.outranking, entry.rank, is_in);
+            }
             for &(resource, units) in entry.needs.iter().filter(|_| !keeps_needs) {
                 toggle(self.needs.entry(resource).or_default(), (units, entry.rank.2), is_in);
             }

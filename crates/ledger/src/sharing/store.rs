@@ -372,8 +372,9 @@ impl State {
 
     fn drop_waiter(&mut self, id: HoldId) {
         let root = self.root_of(self.pool.waiters[&id].home());
-        self.drop_pool_row(PoolKey::Waiter(id));
-        if !self.is_awaited(root) {
+        self.mark(RowKey::Pool(PoolKey::Waiter(id)));
+        self.set_pool_row(PoolKey::Waiter(id), None);
+        if self.pool.progress.contains_key(&root) && !self.is_awaited(root) {
             self.drop_pool_row(PoolKey::Progress(root));
         }
     }
