@@ -6,7 +6,7 @@ use quorate_ledger::access::SYSTEM;
 
 use super::wish::{Caller, Grant, TOP, Wish};
 
-pub const PERMISSIONS: [&str; 17] = [
+pub const PERMISSIONS: [&str; 19] = [
     "check",
     "reserve",
     "settle",
@@ -24,6 +24,8 @@ pub const PERMISSIONS: [&str; 17] = [
     "cluster",
     "backups",
     "alerts",
+    "actuals",
+    "credits",
 ];
 
 /// What must come of a wish.
