@@ -7,7 +7,7 @@ use super::decide::{Context, Decision};
 use super::event::{Cause, Event, Part};
 use super::evolve::combined;
 use super::key::KeyedCause;
-use super::outcome::{Grant, Outcome, Verdict};
+use super::outcome::{Grant, Granted, Outcome, Verdict};
 use super::rejection::{Malformed, Rejection};
 use super::request::{AHEAD_MS, Request};
 use super::sharing::Scheduler;
@@ -188,6 +188,9 @@ pub fn preview_with<T>(
             admitted.and_then(|()| carry_out(state, now, request, asker.as_ref(), &mut applied.events));
         Outcome { revision: state.revision(), replayed: false, verdict }
     });
+    if let Ok(Grant { what: Granted::Waiting { hold, .. }, .. }) = outcome.verdict {
+        scheduler.previewed = Some(hold);
+    }
     applied.outcomes.push(outcome);
     Reactor::for_preview().follow(state, now, &mut applied.events, 0);
     state.note_clamps(&mut applied.outcomes[0].verdict, &applied.events);

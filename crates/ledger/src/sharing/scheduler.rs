@@ -17,21 +17,25 @@ const ENTRY_BUDGET: usize = 16_384;
 /// So many candidates cost as much as one waiter.
 const CANDIDATES_PER_WAITER: usize = 4;
 
-/// The budget that one log entry has left.
-pub(crate) struct Scheduler(usize);
+/// It lasts for one log entry, or one dry run.
+pub(crate) struct Scheduler {
+    budget: usize,
+    /// The waiter of a dry run, whose principal needs only the permission to check.
+    pub(crate) previewed: Option<HoldId>,
+}
 
 impl Scheduler {
     /// Before the first event of an entry: a dry run or a replay must leave no trace.
     pub(crate) fn new(state: &mut State) -> Self {
         state.pool.woken.clear();
-        Self(ENTRY_BUDGET)
+        Self { budget: ENTRY_BUDGET, previewed: None }
     }
 
     /// Ends the waits and notices that are due, and resumes unfinished work.
     pub(crate) fn begin(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
         let due = state.pool.deadlines.iter().take_while(|(time, _)| *time <= now);
         let due: Vec<PoolKey> = due.take(ENTRY_BUDGET / 2).map(|(_, key)| *key).collect();
-        let mut run = Run::new(state, now, events, &mut self.0);
+        let mut run = Run::new(state, now, events, self);
         let mut roots = Vec::new();
         for key in due {
             match key {
@@ -54,7 +58,7 @@ impl Scheduler {
     #[inline]
     pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
         while let Some(&root) = state.pool.woken.first() {
-            Run::new(state, now, events, &mut self.0).serve(root);
+            Run::new(state, now, events, self).serve(root);
         }
     }
 }
@@ -72,15 +76,20 @@ struct Run<'a> {
     state: &'a mut State,
     now: LogTime,
     events: &'a mut Vec<Event>,
-    budget: &'a mut usize,
+    scheduler: &'a mut Scheduler,
     nobody: Arc<str>,
     /// When time alone may unblock a waiter that was examined.
     retry_at: Option<LogTime>,
 }
 
 impl<'a> Run<'a> {
-    fn new(state: &'a mut State, now: LogTime, events: &'a mut Vec<Event>, budget: &'a mut usize) -> Self {
-        Self { state, now, events, budget, nobody: Arc::default(), retry_at: None }
+    fn new(
+        state: &'a mut State,
+        now: LogTime,
+        events: &'a mut Vec<Event>,
+        scheduler: &'a mut Scheduler,
+    ) -> Self {
+        Self { state, now, events, scheduler, nobody: Arc::default(), retry_at: None }
     }
 
     fn context(&self) -> Context<'_> {
@@ -88,7 +97,7 @@ impl<'a> Run<'a> {
     }
 
     fn spend(&mut self, cost: usize) {
-        *self.budget = self.budget.saturating_sub(cost);
+        self.scheduler.budget = self.scheduler.budget.saturating_sub(cost);
     }
 
     fn record(&mut self, decision: Decision) {
@@ -131,7 +140,7 @@ impl<'a> Run<'a> {
     fn serve(&mut self, root: ScopeId) {
         let Progress { retry_at, mut cursor } = self.progress(root);
         // A tree that gets no turn keeps its place among the deadlines.
-        self.retry_at = retry_at.filter(|time| *time > self.now || *self.budget == 0);
+        self.retry_at = retry_at.filter(|time| *time > self.now || self.scheduler.budget == 0);
         match self.pass(root) {
             None => self.retry_by(Some(self.now)),
             Some(pass) if pass.is_complete() => cursor = None,
@@ -147,7 +156,7 @@ impl<'a> Run<'a> {
     /// `None` when the budget ran out. It stops only after an event, so that a repeat gets further.
     fn pass(&mut self, root: ScopeId) -> Option<Pass> {
         let (mut pass, mut has_granted, mut may_stop) = (Pass::default(), false, true);
-        while *self.budget > 0 || !may_stop {
+        while self.scheduler.budget > 0 || !may_stop {
             let Some((stage, id)) = pass.next(self.context(), root) else {
                 if !std::mem::take(&mut has_granted) {
                     return Some(pass);
@@ -171,7 +180,7 @@ impl<'a> Run<'a> {
         let Progress { retry_at, cursor: Some(mut cursor) } = self.progress(root) else { return };
         self.retry_at = retry_at;
         let mut cost = 0;
-        while cost < LOOKAHEAD && *self.budget > 0 {
+        while cost < LOOKAHEAD && self.scheduler.budget > 0 {
             let Some(&(_, id)) =
                 self.state.pool.scanned.range((root, cursor.next)..=(root, HoldId::MAX)).next()
             else {
@@ -194,7 +203,11 @@ impl<'a> Run<'a> {
         if stage == Stage::Entitled && !shared::is_entitled(self.state, &waiter) {
             return Examined::Blocked(1);
         }
-        let permitted = self.state.permit_waiter(&waiter, self.now);
+        let permitted = if self.scheduler.previewed == Some(id) {
+            Ok(())
+        } else {
+            self.state.permit_waiter(&waiter, self.now)
+        };
         match permitted.and_then(|()| queue::grant(self.context(), &waiter, false)) {
             _ if waiter.terms.deadline <= self.now => {
                 self.change(id, QueueChange::Dequeued(WaitEnd::TimedOut));

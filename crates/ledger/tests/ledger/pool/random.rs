@@ -2,8 +2,6 @@
 //!
 //! `QUORATE_POOL_SEED` sets the first seed, and `QUORATE_POOL_TREES` the number of trees.
 
-use std::collections::BTreeMap;
-
 use quorate_ledger::rejection::Rule;
 use quorate_ledger::{HoldId, State};
 use rand::rngs::SmallRng;
@@ -299,9 +297,8 @@ impl Random {
     }
 }
 
-/// The first failure of each law is reported.
-fn search(seeds: impl Iterator<Item = u64>) -> (Tally, BTreeMap<String, String>) {
-    let (empty, mut tally, mut failures) = (ledger(0).state, Tally::new(), BTreeMap::new());
+fn search(seeds: impl Iterator<Item = u64>) -> Tally {
+    let (empty, mut tally) = (ledger(0).state, Tally::new());
     for seed in seeds {
         let mut random = Random::new(&empty, seed);
         let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| random.run()));
@@ -314,12 +311,10 @@ fn search(seeds: impl Iterator<Item = u64>) -> (Tally, BTreeMap<String, String>)
             .iter()
             .for_each(|(situation, count)| *tally.entry(situation).or_default() += count);
         if let Err(failure) = checked {
-            failures.entry(failure.lines().take(1).collect()).or_insert_with(|| {
-                format!("QUORATE_POOL_SEED={seed} breaks: {}", random.trial.report(&empty, failure))
-            });
+            panic!("QUORATE_POOL_SEED={seed} breaks: {}", random.trial.report(&empty, failure));
         }
     }
-    (tally, failures)
+    tally
 }
 
 fn check_trees(usual: u64) {
@@ -331,13 +326,9 @@ fn check_trees(usual: u64) {
         let seeds = bound(thread)..bound(thread + 1);
         std::thread::spawn(|| search(seeds))
     });
-    let mut failures = BTreeMap::new();
-    for (tally, found) in threads.map(|thread| thread.join().unwrap()) {
-        println!("{tally:?}");
-        assert!(trees < usual || tally.len() == 10 && tally.values().all(|count| *count > 0));
-        failures.extend(found);
+    for tally in threads.map(|thread| thread.join().unwrap()) {
+        assert!(trees < usual || tally.len() == 10 && tally.values().all(|count| *count > 0), "{tally:?}");
     }
-    assert!(failures.is_empty(), "{}", Vec::from_iter(failures.into_values()).join("\n"));
 }
 
 #[test]
